@@ -129,7 +129,7 @@ function warningsOf(config: ClusterConfig): readonly string[] {
   const count = config.members.length;
   if (count % 2 === 0) {
     warnings.push(
-      `${count} members tolerate the loss of ${count / 2 - 1}, the same as ${count - 1} members: use an odd number`,
+      `${count} members tolerate the loss of ${count / 2 - 1}, the same as ${count - 1} ${count === 2 ? "member" : "members"}: use an odd number`,
     );
   }
   return warnings;

@@ -65,14 +65,14 @@ describe("cluster certificates", () => {
       result.issued.map((one) => [one.id, one.why]);
 
     expect(why(renewCertificates(folder, [moved, n2, { ...n2, id: "n3" }], { now }))).toEqual([
-      ["n1", "other names"],
+      ["n1", "names changed"],
       ["n3", "new"],
     ]);
     expect(why(renewCertificates(folder, [n2], { now: inDays(200) }))).toEqual([]);
     expect(why(renewCertificates(folder, [n2], { now: inDays(280) }))).toEqual([
-      ["n2", "in the last third of its life"],
+      ["n2", "in the last third of its lifetime"],
     ]);
-    expect(why(renewCertificates(folder, [n2], { now, isForced: true }))).toEqual([["n2", "asked for"]]);
+    expect(why(renewCertificates(folder, [n2], { now, isForced: true }))).toEqual([["n2", "requested"]]);
   });
 
   it("rotate to a new CA in three steps, with all nodes trusting each other throughout", () => {
@@ -108,7 +108,9 @@ describe("cluster certificates", () => {
   it("recover from an expired CA by rotation, as the node's error message advises", () => {
     renewCertificates(folder, members, { now });
     const later = inDays(4_000);
-    expect(() => readNodeFolder(file("n1"), self, later)).toThrow(/ca\.crt ended on .*--rotate` three times/);
+    expect(() => readNodeFolder(file("n1"), self, later)).toThrow(
+      /ca\.crt expired on .*--rotate` three times/,
+    );
 
     for (let step = 1; step <= 3; step++)
       renewCertificates(folder, members, { now: later, isRotating: true });
@@ -131,7 +133,7 @@ describe("cluster certificates", () => {
 
     const { issued } = renewCertificates(folder, members, { now, isNewAdmin: true });
 
-    expect(issued.map(({ why }) => why)).toEqual(["another first token", "another first token"]);
+    expect(issued.map(({ why }) => why)).toEqual(["admin token changed", "admin token changed"]);
     expect(readFileSync(file("n2/admin.hash"), "utf8")).not.toBe(before);
   });
 
@@ -150,7 +152,7 @@ describe("cluster certificates", () => {
     rmSync(file("ca.key"));
 
     expect(() => renewCertificates(folder, members, { now })).toThrow(
-      /ca\.key is missing.*where the authority was made/,
+      /ca\.key is missing.*where the CA was created/,
     );
   });
 
@@ -160,7 +162,7 @@ describe("cluster certificates", () => {
     const before = readFileSync(file("n2/node.crt"), "utf8");
 
     expect(() => renewCertificates(folder, members, { now })).toThrow(
-      /n2\/node\.crt is of an authority.*Run this where ca\.key is kept/,
+      /n2\/node\.crt was issued by a CA.*Run this command on the host that has ca\.key/,
     );
     expect([existsSync(file("ca.key")), readFileSync(file("n2/node.crt"), "utf8")]).toEqual([false, before]);
   });
@@ -182,27 +184,27 @@ describe("errors for an invalid certificate directory", () => {
     [
       "a missing certificate",
       () => rmSync(file("n1/node.crt")),
-      /node\.crt is missing\. Make it anew with `holdfast cert --config FILE` on the machine that keeps ca\.key/,
+      /node\.crt is missing\. Regenerate it with `holdfast cert --config FILE` on the host that has ca\.key/,
     ],
     [
       "a key that does not match the certificate",
       () => writeFileSync(file("n1/node.crt"), other().certificate),
-      /node\.key does not belong to node\.crt/,
+      /node\.key does not match node\.crt/,
     ],
     [
       "a CA file without a certificate",
       () => writeFileSync(file("n1/ca.crt"), "hello"),
-      /ca\.crt has no certificate in PEM/,
+      /ca\.crt does not contain a PEM certificate/,
     ],
     [
       "a key file without a private key",
       () => writeFileSync(file("n1/node.key"), "hello"),
-      /node\.key is no private key/,
+      /node\.key is not an unencrypted PEM private key/,
     ],
     [
       "a world-readable key",
       () => chmodSync(file("n1/node.key"), 0o644),
-      /node\.key can be read by everybody.*chmod o-rwx/,
+      /node\.key is world-readable.*chmod o-rwx/,
     ],
     [
       "a client-facing certificate with a truncated chain",
@@ -219,12 +221,12 @@ describe("errors for an invalid certificate directory", () => {
         writeHttp(["127.0.0.1"]);
         rmSync(file("n1/http.key"));
       },
-      /http\.key is missing\. http\.crt and http\.key come from whoever signed/,
+      /http\.key is missing\. Get http\.crt and http\.key from the certificate's issuer/,
     ],
     [
       "a malformed admin token hash",
       () => writeFileSync(file("n1/admin.hash"), "hft_secret"),
-      /admin\.hash is no hash/,
+      /admin\.hash is not a token hash/,
     ],
   ])("rejects %s", (_name, corrupt, message) => {
     corrupt();
@@ -235,10 +237,10 @@ describe("errors for an invalid certificate directory", () => {
 
   it("rejects another node's directory, and expired or not yet valid certificates", () => {
     expect(() => readNodeFolder(file("n2"), self, now)).toThrow(
-      /belongs to n2 of the cluster test, and this node is n1/,
+      /belongs to n2 of cluster test, but this node is n1/,
     );
-    expect(() => read(inDays(500))).toThrow(/node\.crt ended on/);
-    expect(() => read(inDays(-30))).toThrow(/counts only from.*clock/);
+    expect(() => read(inDays(500))).toThrow(/node\.crt expired on/);
+    expect(() => read(inDays(-30))).toThrow(/is not valid until.*clock/);
   });
 
   it("rejects a certificate signed by another CA", () => {
@@ -247,7 +249,7 @@ describe("errors for an invalid certificate directory", () => {
     writeFileSync(file("n1/ca.crt"), readFileSync(join(otherFolder, "ca.crt")));
     rmSync(otherFolder, { recursive: true });
 
-    expect(read).toThrow(/node\.crt is signed by no authority of ca\.crt/);
+    expect(read).toThrow(/node\.crt is not signed by any CA in the ca\.crt/);
   });
 });
 
@@ -300,7 +302,7 @@ describe("certificate reloading", () => {
 
     expect(logged).toMatchObject([
       { event: "tls-renewed", file: "http.crt", expiresAt: reloader.current.http.expiresAt.toISOString() },
-      { event: "tls-ends", text: expect.stringMatching(/http\.crt ends in \d+ days: .*whoever signed it/) },
+      { event: "tls-ends", text: expect.stringMatching(/http\.crt expires in \d+ days: .*from its issuer/) },
     ]);
   });
 
@@ -319,7 +321,7 @@ describe("certificate reloading", () => {
       {
         event: "tls-kept",
         text: expect.stringMatching(
-          /http\.crt is for DNS:locks\.example, IP Address:10\.0\.0\.1, and clients come to n1\.locks\.example\./,
+          /http\.crt is valid for DNS:locks\.example, IP Address:10\.0\.0\.1, but clients connect to n1\.locks\.example\./,
         ),
       },
       { event: "tls-renewed" },
@@ -334,6 +336,8 @@ describe("certificate reloading", () => {
     reloader.reload();
 
     expect(events()).toEqual(["tls-names", "tls-renewed", "tls-names"]);
-    expect(logged[0]?.["text"]).toMatch(/is for DNS:locks\.example: clients that come to 10\.0\.0\.1/);
+    expect(logged[0]?.["text"]).toMatch(
+      /is valid for DNS:locks\.example: clients that connect to 10\.0\.0\.1/,
+    );
   });
 });

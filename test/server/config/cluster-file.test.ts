@@ -51,7 +51,7 @@ test.each([
   "reports a tab %s in a cluster file, without follow-on errors",
   (_, original, replacement, positions) => {
     const expected = positions.map(
-      (position) => `c.yaml:${position}: tabs are not allowed as indentation: write spaces`,
+      (position) => `c.yaml:${position}: tabs are not allowed as indentation: use spaces`,
     );
     const text = lines.replace(original, replacement);
 
@@ -163,7 +163,7 @@ describe("a valid cluster file", () => {
 
     expect(warnings).toHaveLength(2);
     expect(warnings[0]).toMatch(/a\.example:1, a\.example:2 can be reached without encryption/);
-    expect(warnings[1]).toMatch(/2 members bear the loss of 0, as 1 would/);
+    expect(warnings[1]).toMatch(/2 members tolerate the loss of 0, the same as 1 member: use an odd number/);
   });
 });
 
@@ -177,72 +177,76 @@ describe("cluster file errors give the position, the problem and the fix", () =>
     [
       "a top level that is not a map",
       "- a\n",
-      [/^c\.yaml:1:1: the file must be a map, is a list/, /clusterName is missing/, /members is missing/],
+      [/^c\.yaml:1:1: the file must be a map, got a list/, /clusterName is missing/, /members is missing/],
     ],
-    ["a misspelled key", `${base}tming: {}\n`, [/^c\.yaml:4:1: tming is not known: did you mean timing\?$/]],
+    [
+      "a misspelled key",
+      `${base}tming: {}\n`,
+      [/^c\.yaml:4:1: tming is an unknown key: did you mean timing\?$/],
+    ],
     [
       "a misspelled nested key",
       `${base}timing: { tikMs: 1 }\n`,
-      [/^c\.yaml:4:11: timing\.tikMs is not known: did you mean tickMs\?$/],
+      [/^c\.yaml:4:11: timing\.tikMs is an unknown key: did you mean tickMs\?$/],
     ],
     [
       "an unknown key with no close match",
       `${base}node: { colour: 1 }\n`,
-      [/^c\.yaml:4:9: node\.colour is not known: known here: bodyBytes, batchBytes/],
+      [/^c\.yaml:4:9: node\.colour is an unknown key: valid keys: bodyBytes, batchBytes/],
     ],
     [
       "a duplicate key",
       `${base}clusterName: d\n`,
-      [/^c\.yaml:4:1: map keys must be unique: give each key once$/],
+      [/^c\.yaml:4:1: map keys must be unique: remove the duplicate key$/],
     ],
     [
       "a derived setting",
       `${base}settings: { electionTimeoutMaxMs: 1 }\n`,
       [
-        /^c\.yaml:4:13: settings\.electionTimeoutMaxMs is not set by hand: remove it; it is twice timing\.electionTimeoutMs$/,
+        /^c\.yaml:4:13: settings\.electionTimeoutMaxMs cannot be set: remove it; it is always twice timing\.electionTimeoutMs$/,
       ],
     ],
     [
       "a duration instead of a number",
       `${base}settings: { defaultTtlMs: 20s }\n`,
-      [/^c\.yaml:4:27: .* is the text "20s": write 20000$/],
+      [/^c\.yaml:4:27: .* got the string "20s": use 20000$/],
     ],
     [
       "a fractional number",
       `${base}timing: { tickMs: 0.5 }\n`,
-      [/^c\.yaml:4:19: .* must be a whole number of milliseconds, is 0\.5/],
+      [/^c\.yaml:4:19: .* must be a whole number of milliseconds, got 0\.5/],
     ],
     [
       "a number out of range",
       `${base}settings: { lockDelayMs: 60001 }\n`,
-      [/^c\.yaml:4:26: settings\.lockDelayMs must be between 0 and 60000 milliseconds, is 60001/],
+      [/^c\.yaml:4:26: settings\.lockDelayMs must be between 0 and 60000 milliseconds, got 60001/],
     ],
     ["a negative number", `${base}node: { connections: -1 }\n`, [/^c\.yaml:4:22: .* between 1 and/]],
     ["an infinite number", `${base}node: { logBytes: .inf }\n`, [/must be a whole number of bytes/]],
     [
       "a map instead of a number",
       `${base}timing: { tickMs: {} }\n`,
-      [/^c\.yaml:4:19: timing\.tickMs must be one value, is a map/],
+      [/^c\.yaml:4:19: timing\.tickMs must be a scalar, got a map/],
     ],
     [
       "a scalar instead of a map",
       `${base}timing: 50\n`,
-      [/^c\.yaml:4:9: timing must be a map, is a single value: write keys below it/],
+      [/^c\.yaml:4:9: timing must be a map, got a single value: nest keys under it/],
     ],
     [
       "a key without a value",
       `${base}timing:\n  tickMs:\n`,
-      [/^c\.yaml:5:\d+: timing\.tickMs has no value: write one or remove the key$/],
+      [/^c\.yaml:5:\d+: timing\.tickMs has no value: set a value or remove the key$/],
     ],
     [
       '"yes" instead of true',
       `${base}security: { open: yes }\n`,
-      [/^c\.yaml:4:19: security\.open must be true or false, is the text "yes"/],
+      [/^c\.yaml:4:19: security\.open must be true or false, got the string "yes"/],
     ],
     [
       "a number as the cluster name",
       `clusterName: 7\n${members}`,
-      [/^c\.yaml:1:14: clusterName must be text, is the number 7: put it in quotes: "7"$/],
+      [/^c\.yaml:1:14: clusterName must be a string, got the number 7: put it in quotes: "7"$/],
     ],
     ...["07", "1.10", "1e3", "0x1F", "True"].map((name): [string, string, RegExp[]] => [
       `unquoted ${name} as the cluster name`,
@@ -252,35 +256,35 @@ describe("cluster file errors give the position, the problem and the fix", () =>
     [
       "a name with a space",
       `clusterName: a b\n${members}`,
-      [/^c\.yaml:1:14: clusterName must be a name, is the text "a b": write 1 to 64/],
+      [/^c\.yaml:1:14: clusterName must be a name, got the string "a b": use 1 to 64/],
     ],
     [
       "members as a map",
       "clusterName: c\nmembers: { id: n1 }\n",
-      [/^c\.yaml:2:10: members must be a list, is a map: begin each item/],
+      [/^c\.yaml:2:10: members must be a list, got a map: start each item/],
     ],
     [
       "an empty member list",
       "clusterName: c\nmembers: []\n",
-      [/^c\.yaml:2:10: members must be 1 to 15, are 0/],
+      [/^c\.yaml:2:10: members must have 1 to 15 entries, got 0/],
     ],
     [
       "a member without its addresses",
       "clusterName: c\nmembers:\n  - id: n1\n",
       [
-        /^c\.yaml:3:5: members\[0\]\.peer is missing: add it, as peer/,
+        /^c\.yaml:3:5: members\[0\]\.peer is missing: add it, such as peer/,
         /^c\.yaml:3:5: members\[0\]\.http is missing/,
       ],
     ],
     [
       "a member with an unknown key",
       `${base.trimEnd()}\n  - { id: n2, peer: 127.0.0.1:1, http: 127.0.0.1:2, htpp: x }\n`,
-      [/^c\.yaml:4:53: members\[1\]\.htpp is not known: did you mean http\?$/],
+      [/^c\.yaml:4:53: members\[1\]\.htpp is an unknown key: did you mean http\?$/],
     ],
     [
       "a member ID with a slash",
       "clusterName: c\nmembers:\n  - { id: a/b, peer: 127.0.0.1:1, http: 127.0.0.1:2 }\n",
-      [/^c\.yaml:3:11: members\[0\]\.id must be a name, is the text "a\/b"/],
+      [/^c\.yaml:3:11: members\[0\]\.id must be a name, got the string "a\/b"/],
     ],
     [
       "a member ID that is too long",
@@ -291,48 +295,52 @@ describe("cluster file errors give the position, the problem and the fix", () =>
       "a malformed address",
       "clusterName: c\nmembers:\n  - { id: a, peer: 127.0.0.1, http: http://127.0.0.1:2 }\n",
       [
-        /^c\.yaml:3:20: members\[0\]\.peer must be an address, is the text "127\.0\.0\.1": write host:port, as 127\.0\.0\.1:7400$/,
-        /^c\.yaml:3:37: members\[0\]\.http .* write 127\.0\.0\.1:2 without http/,
+        /^c\.yaml:3:20: members\[0\]\.peer must be an address, got the string "127\.0\.0\.1": use host:port, such as 127\.0\.0\.1:7400$/,
+        /^c\.yaml:3:37: members\[0\]\.http .* use 127\.0\.0\.1:2 without http/,
       ],
     ],
     [
       "a duplicate member ID",
       `${base}  - { id: n1, peer: 127.0.0.1:1, http: 127.0.0.1:2 }\n`,
-      [/^c\.yaml:4:11: members\[1\]\.id is n1, which members\[0\] has already: give each member an id/],
+      [
+        /^c\.yaml:4:11: members\[1\]\.id is n1, which is already used by members\[0\]: give each member a unique id/,
+      ],
     ],
     [
       "an address shared by two members",
       `${base}  - { id: n2, peer: 127.0.0.1:7400, http: 127.0.0.1:2 }\n`,
-      [/^c\.yaml:4:21: members\[1\]\.peer is 127\.0\.0\.1:7400, which members\[0\]\.http has already/],
+      [/^c\.yaml:4:21: members\[1\]\.peer is 127\.0\.0\.1:7400, which is already used by members\[0\]\.http/],
     ],
     [
       "the same address for peer and http",
       "clusterName: c\nmembers:\n  - { id: a, peer: 127.0.0.1:1, http: 127.0.0.1:1 }\n",
-      [/members\[0\]\.http is 127\.0\.0\.1:1, which members\[0\]\.peer has already/],
+      [/members\[0\]\.http is 127\.0\.0\.1:1, which is already used by members\[0\]\.peer/],
     ],
     [
       "a wildcard as a member's address",
       "clusterName: c\nmembers:\n  - { id: a, peer: 0.0.0.0:1, http: 127.0.0.1:2 }\nsecurity: { open: true }\n",
-      [/^c\.yaml:3:20: members\[0\]\.peer is 0\.0\.0\.0:1, which nobody can dial: .* under listen$/],
+      [
+        /^c\.yaml:3:20: members\[0\]\.peer is 0\.0\.0\.0:1, a wildcard address that cannot be dialed: .* under listen$/,
+      ],
     ],
     [
       "an unsecured public address",
       "clusterName: c\nmembers:\n  - { id: a, peer: 10.0.0.1:1, http: 127.0.0.1:2 }\nlisten:\n  http: 0.0.0.0:2\n",
       [
-        /^c\.yaml:3:20: members\[0\]\.peer is 10\.0\.0\.1:1, which other machines may reach, and nothing protects it: .*open: true/,
-        /^c\.yaml:5:9: listen\.http is 0\.0\.0\.0:2, which other machines/,
+        /^c\.yaml:3:20: members\[0\]\.peer is 10\.0\.0\.1:1, which other hosts may reach without TLS or without a token: .*open: true/,
+        /^c\.yaml:5:9: listen\.http is 0\.0\.0\.0:2, which other hosts/,
       ],
     ],
     [
       "a heartbeat that is not a multiple of the tick",
       `${base}timing: { heartbeatMs: 120 }\n`,
-      [/^c\.yaml:4:24: timing\.heartbeatMs must be a multiple of tickMs \(50\), is 120: write 100$/],
+      [/^c\.yaml:4:24: timing\.heartbeatMs must be a multiple of tickMs \(50\), got 120: use 100$/],
     ],
     [
       "an election timeout that is too short",
       `${base}timing: { electionTimeoutMs: 200 }\n`,
       [
-        /^c\.yaml:4:30: timing\.electionTimeoutMs must be more than twice heartbeatMs \(100\), is 200: .* write 250 or more$/,
+        /^c\.yaml:4:30: timing\.electionTimeoutMs must be more than twice heartbeatMs \(100\), got 200: use 250 or more, so that .*election$/,
       ],
     ],
     [
@@ -346,21 +354,19 @@ describe("cluster file errors give the position, the problem and the fix", () =>
     [
       "a default TTL above the maximum",
       `${base}settings: { ttlMsMax: 10000 }\n`,
-      [
-        /^c\.yaml:4:23: settings\.defaultTtlMs is 15000 and must not exceed settings\.ttlMsMax, which is 10000/,
-      ],
+      [/^c\.yaml:4:23: settings\.defaultTtlMs must not exceed settings\.ttlMsMax \(10000\), got 15000/],
     ],
     [
       "a batch size limit below the body size limit",
       `${base}node: { batchBytes: 2048 }\n`,
-      [/node\.bodyBytes is 65536 and must not exceed node\.batchBytes/],
+      [/node\.bodyBytes must not exceed node\.batchBytes \(2048\), got 65536/],
     ],
-    ["two YAML documents", `${base}---\nx: 1\n`, [/^c\.yaml:\d+:\d+: .*correct the YAML here$/]],
-    ["invalid YAML", "clusterName: [c\n", [/^c\.yaml:\d+:\d+: .*: correct the YAML here$/]],
+    ["two YAML documents", `${base}---\nx: 1\n`, [/^c\.yaml:\d+:\d+: .*fix the YAML syntax$/]],
+    ["invalid YAML", "clusterName: [c\n", [/^c\.yaml:\d+:\d+: .*: fix the YAML syntax$/]],
     [
       "an unknown YAML tag",
       `${base}timing: { tickMs: !secret 50 }\n`,
-      [/^c\.yaml:4:19: .*tag.*correct the YAML/i],
+      [/^c\.yaml:4:19: .*tag.*fix the YAML/i],
     ],
   ];
 
@@ -465,7 +471,7 @@ describe("config overrides from the environment and flags", () => {
 
     expect(problemsOf(base, { environment, flags })).toEqual([
       expect.stringMatching(
-        /^flag --set timing\.tickMs: timing\.tickMs must be a whole number .*: write 5000$/,
+        /^flag --set timing\.tickMs: timing\.tickMs must be a whole number .*: use 5000$/,
       ),
       expect.stringMatching(
         /^environment HOLDFAST_NODE_LOG_BYTES: node\.logBytes must be a whole number of bytes/,
@@ -473,7 +479,7 @@ describe("config overrides from the environment and flags", () => {
       expect.stringMatching(/^environment HOLDFAST_LISTEN_HTTP: listen\.http must be an address/),
       expect.stringMatching(/^environment HOLDFAST_SECURITY_OPEN: security\.open must be true or false/),
       expect.stringMatching(
-        /^flag --set timing\.ticMs: timing\.ticMs is no key .*: did you mean timing\.tickMs\?$/,
+        /^flag --set timing\.ticMs: timing\.ticMs is not a cluster file key: did you mean timing\.tickMs\?$/,
       ),
     ]);
   });
@@ -495,7 +501,9 @@ describe("config overrides from the environment and flags", () => {
 
     const { warnings } = parse(base, { environment });
 
-    expect(warnings).toEqual(["HOLDFAST_TIMING_TIK_MS sets nothing: did you mean HOLDFAST_TIMING_TICK_MS?"]);
+    expect(warnings).toEqual([
+      "HOLDFAST_TIMING_TIK_MS is unknown and has no effect: did you mean HOLDFAST_TIMING_TICK_MS?",
+    ]);
   });
 
   test("can supply a cluster name that the file omits", () => {

@@ -83,7 +83,7 @@ describe("addresses", () => {
 
   test.each([
     ["127.0.0.1", /host:port/],
-    ["127.0.0.1:", /the port is a number/],
+    ["127.0.0.1:", /the port must be a number/],
     [":7400", /host:port/],
     ["127.0.0.1:0", /between 1 and 65535/],
     ["127.0.0.1:65536", /between 1 and 65535/],
@@ -91,7 +91,7 @@ describe("addresses", () => {
     ["256.0.0.1:7400", /host:port/],
     ["127.1:7400", /host:port/],
     ["::1", /brackets and quotes: "\[::1\]:7400"/],
-    ["[127.0.0.1]:7400", /brackets are for IPv6/],
+    ["[127.0.0.1]:7400", /brackets are only for IPv6/],
     ["http://127.0.0.1:7400", /127\.0\.0\.1:7400 without http/],
     ["a b:7400", /host:port/],
     ["-a:7400", /host:port/],

@@ -1,9 +1,14 @@
-/** Tests that the catalog, the docs page and the published metrics agree, and that the values are correct. */
+/** Tests that the catalog, the docs pages and the published metrics agree, and that the values are correct. */
 
+import { readFileSync } from "node:fs";
 import { afterEach, describe, expect, it } from "vitest";
 import { type MetricEntry, metricCatalog, metricPrefix } from "../../../src/server/metrics/catalog.ts";
 import { createMetrics, type Gauges, type Metrics } from "../../../src/server/metrics/metrics.ts";
 import { memberOf } from "../frontend/http/harness.ts";
+
+const pages = ["reference/metrics.md", "operations/monitoring.md"].map(
+  (path) => new URL(`../../../docs/${path}`, import.meta.url),
+);
 
 const open: Metrics[] = [];
 afterEach(() => {
@@ -91,8 +96,8 @@ describe("the metrics catalog", () => {
     }
   });
 
-  it("contains every metric that the docs page mentions", () => {
-    const names = readFileSync(page, "utf8").match(/holdfast_[a-z_]+/g) ?? [];
+  it("contains every metric that the docs pages mention", () => {
+    const names = pages.flatMap((page) => readFileSync(page, "utf8").match(/holdfast_[a-z_]+/g) ?? []);
 
     expect(names.length).toBeGreaterThan(50);
     expect(names.filter((name) => !isPublished(name.slice(metricPrefix.length)))).toEqual([]);

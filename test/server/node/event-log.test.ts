@@ -28,7 +28,7 @@ class LogRecorder {
 describe("the event log", () => {
   it.each([
     { kind: "snapshot-dropped", index: 7, why: "the log is gone" },
-    { kind: "fetch-dropped", index: 7, why: "what came is damaged: a sum" },
+    { kind: "fetch-dropped", index: 7, why: "the received data is corrupt: CRC mismatch" },
   ] as const)("warns when work was lost: %s", (event) => {
     const { kind, ...fields } = event;
     expect(new LogRecorder().of(event)).toEqual([["warn", kind, fields]]);

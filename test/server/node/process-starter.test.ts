@@ -73,7 +73,7 @@ describe.each([
     await until(() => ends.length > 0);
 
     expect(ends).toEqual([
-      expect.objectContaining({ isClean: false, lastWords: expect.stringContaining("restart the node") }),
+      expect.objectContaining({ isClean: false, stderrTail: expect.stringContaining("restart the node") }),
     ]);
   });
 
@@ -86,7 +86,7 @@ describe.each([
       one.send({ end: 0 });
       await until(() => ends.length > 0);
 
-      expect(ends).toEqual([{ isClean: true, why: "0", lastWords: "last words" }]);
+      expect(ends).toEqual([{ isClean: true, why: "0", stderrTail: "last words" }]);
       expect(messages.map(({ heard, ends: isLast }) => heard ?? isLast)).toEqual([undefined, words, true]);
     }
   });
@@ -101,7 +101,7 @@ describe.each([
       await pid();
       one.send({ end });
       await until(() => ends.length > 0);
-      expect(ends).toEqual([{ isClean: false, why, lastWords: "last words" }]);
+      expect(ends).toEqual([{ isClean: false, why, stderrTail: "last words" }]);
     }
   });
 

@@ -78,6 +78,9 @@ it("a snapshot process that cannot be spawned is reported asynchronously as inte
     hasReturned = true;
   });
 
-  expect(made).toEqual([true, { kind: "interrupted", why: "no process can be started: spawn ENOMEM" }]);
+  expect(made).toEqual([
+    true,
+    { kind: "interrupted", why: "cannot start the snapshot process: spawn ENOMEM" },
+  ]);
   await maker.close();
 });

@@ -205,7 +205,7 @@ describe("snapshot creation by log replay", () => {
     disk.make(0, 120);
     disk.damage(120);
 
-    expect(String((disk.make(120, 300) as { error?: Error }).error)).toContain("120 cannot be read any more");
+    expect(String((disk.make(120, 300) as { error?: Error }).error)).toContain("120 is no longer readable");
   });
 
   it("is cancelled instead of failing if an install removed its base snapshot", () => {
@@ -275,7 +275,7 @@ it("a snapshot file that shrinks while being read is reported as damaged", () =>
     );
     while (pendingReads.length > 0) pendingReads.shift()?.();
 
-    expect(results).toEqual([{ kind: "damaged", why: "its file changed its size" }]);
+    expect(results).toEqual([{ kind: "damaged", why: "its file changed size while it was being read" }]);
   }
 });
 
@@ -310,9 +310,7 @@ describe("loading a snapshot at startup", () => {
     const load = disk.start(stored);
 
     expect(load).toMatchObject({ kind: "loaded", start: { snapshot: boundaryAt(100) } });
-    expect(load.kind === "loaded" && load.start.damaged.join()).toMatch(
-      /^the snapshot at 200 is of no use: /,
-    );
+    expect(load.kind === "loaded" && load.start.damaged.join()).toMatch(/^the snapshot at 200 is unusable: /);
     expect(disk.folder.indexes).toEqual([100]);
   });
 
@@ -337,7 +335,7 @@ describe("loading a snapshot at startup", () => {
 
     disk.folder.wipe();
     const gone = disk.start(stored);
-    expect(gone).toMatchObject({ kind: "damaged", why: expect.stringContaining("its file has gone") });
+    expect(gone).toMatchObject({ kind: "damaged", why: expect.stringContaining("its file is missing") });
   });
 
   it("rejects a snapshot from another cluster, entry or log", () => {
@@ -356,9 +354,9 @@ describe("loading a snapshot at startup", () => {
     };
 
     expect(why({})).toBe("loaded");
-    expect(why({ clusterId: "another" })).toContain("it is of the cluster another");
-    expect(why({ last: { ...boundaryAt(200), chain: 7 } })).toContain("it is not of this log");
-    expect(why({ last: { ...boundaryAt(200), time: 7 } })).toContain("its state is not of the entry");
+    expect(why({ clusterId: "another" })).toContain("it belongs to cluster another");
+    expect(why({ last: { ...boundaryAt(200), chain: 7 } })).toContain("it does not match the log");
+    expect(why({ last: { ...boundaryAt(200), time: 7 } })).toContain("its state does not match the entry");
   });
 });
 
@@ -501,7 +499,7 @@ describe("the snapshot manager", () => {
     stopping.snapshots.stop();
     return Promise.resolve().then(() =>
       expect(responses).toEqual([
-        { kind: "failed", why: "this node stops" },
+        { kind: "failed", why: "this node is stopping" },
         { kind: "failed", why: "no memory" },
       ]),
     );
@@ -739,8 +737,8 @@ describe("a snapshot transfer", () => {
     }
     expect([...seen].sort()).toEqual([
       "resumed",
-      "what an earlier transfer left is damaged",
-      "what came is damaged",
+      "the data from an earlier transfer is corrupt",
+      "the received data is corrupt",
     ]);
   });
 

@@ -211,7 +211,7 @@ test("with two corruptions, opening reports the one before the log entries and s
   for (let i = 0; i < 10; i++) {
     const again = join(temporary.path, `again-${i}`);
     cpSync(path, again, { recursive: true });
-    await expect(reopenAt(again)).rejects.toThrow(/key of 2 bytes is unknown/);
+    await expect(reopenAt(again)).rejects.toThrow(/unknown key of 2 bytes/);
   }
 
   temporary.remove();
@@ -281,14 +281,18 @@ describe("the log start record", () => {
 
   test("is rejected if the log starts after its newest snapshot", () => {
     expect(() => decodeStart(encodeStart({ boundary: start.last, last: start.boundary }))).toThrow(
-      /begins behind/,
+      /starts after its latest snapshot/,
     );
   });
 
   test.each([
     ["is missing", undefined, /missing/],
     ["belongs to another log", { ...start, boundary: { ...boundary, chain: 3 } }, /chain breaks/],
-    ["names a snapshot of another log", { ...start, last: { ...start.last, chain: 3 } }, /not of this log/],
+    [
+      "names a snapshot of another log",
+      { ...start, last: { ...start.last, chain: 3 } },
+      /does not match the log/,
+    ],
     [
       "names a snapshot past the end of the log",
       { ...start, last: { ...start.last, index: 2 ** 41 } },

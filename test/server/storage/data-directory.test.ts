@@ -220,7 +220,7 @@ describe("bootstrapping a data directory", () => {
 
     const founding = { clusterId, founders: { n1: "9".repeat(32) }, since: 0 };
 
-    await expect(opened.bind(founding)).rejects.toThrow("founder");
+    await expect(opened.bind(founding)).rejects.toThrow("initial members are in the roster");
   });
 });
 
@@ -245,8 +245,8 @@ describe("a joining data directory", () => {
     const opened = await openNew();
     const own = { clusterId, founders: { ...founders, n1: incarnation } };
 
-    await expect(opened.bind({ ...own, since: 0 })).rejects.toThrow("founds nothing");
-    await expect((await openNew()).bind({ ...own, since: 3 })).rejects.toThrow("nobody else");
+    await expect(opened.bind({ ...own, since: 0 })).rejects.toThrow("does not bootstrap a cluster");
+    await expect((await openNew()).bind({ ...own, since: 3 })).rejects.toThrow("exactly the initial members");
   });
 
   test("fails to open with exit code 72 once it is marked as removed", async () => {
@@ -291,12 +291,16 @@ describe("a data directory initialized from a backup", () => {
   test("must be bound at the backup's index, which other directories reject", async () => {
     initDataDirectory({ path, ...expected, backup: backup() });
     const opened = await openNew();
-    await expect(opened.bind(bootstrapParamsOf(opened.identity))).rejects.toThrow("behind a backup");
+    await expect(opened.bind(bootstrapParamsOf(opened.identity))).rejects.toThrow(
+      "exactly when there is a backup",
+    );
     const other = join(temporary.path, "other");
     initDataDirectory({ path: other, ...expected });
     const fresh = await openDataDirectory({ path: other, expect: expected });
     if (fresh.kind !== "new") throw new Error("new");
-    await expect(fresh.bind(bootstrapParamsOf(fresh.identity), last)).rejects.toThrow("behind a backup");
+    await expect(fresh.bind(bootstrapParamsOf(fresh.identity), last)).rejects.toThrow(
+      "exactly when there is a backup",
+    );
   });
 
   test("cannot be created if the backup file is missing", () => {
@@ -381,7 +385,10 @@ describe("opening a data directory rejects", () => {
     await db.put(entryKey(4), bytes);
     await db.close();
 
-    await expectRejection("newer-format", { exitCode: 78, text: /an entry has format 2, known is 1/ });
+    await expectRejection("newer-format", {
+      exitCode: 78,
+      text: /an entry has format 2, but this release supports format 1/,
+    });
 
     expect(existsSync(join(path, rejectionFileName))).toBe(false);
   });
@@ -393,7 +400,7 @@ describe("opening a data directory rejects", () => {
 
     rmSync(join(path, "identity.json"));
 
-    await expectRejection("damaged", { exitCode: 70, text: /has gone/ });
+    await expectRejection("damaged", { exitCode: 70, text: /identity\.json is missing/ });
   });
 
   test.each(["anchor", "store"])("a bootstrapped directory whose %s is missing", async (part) => {
@@ -422,9 +429,9 @@ describe("opening a data directory rejects", () => {
     rmSync(join(path, "store"), { recursive: true });
     cpSync(join(temporary.path, "old"), join(path, "store"), { recursive: true });
 
-    await expectRejection("lost", { exitCode: 70, text: /step 3; step 4 was acknowledged/ });
+    await expectRejection("lost", { exitCode: 70, text: /step 3, but step 4 was acknowledged/ });
     rmSync(join(path, "anchor"));
-    await expectRejection("lost", { exitCode: 70, text: /refused before/ });
+    await expectRejection("lost", { exitCode: 70, text: /rejected by an earlier startup/ });
 
     expect(readFileSync(join(path, rejectionFileName), "utf8")).toContain("step 4");
   });
@@ -438,7 +445,7 @@ describe("opening a data directory rejects", () => {
 
     for (const change of newer) {
       createAnchorFile(join(path, "anchor"), { ...state, ...change });
-      await expectRejection("lost", { exitCode: 70, text: /with the vote/ });
+      await expectRejection("lost", { exitCode: 70, text: /with vote/ });
       rmSync(join(path, rejectionFileName));
     }
   });
@@ -455,7 +462,7 @@ describe("opening a data directory rejects", () => {
     path = join(temporary.path, "copy");
     cpSync(join(other, "anchor"), join(path, "anchor"));
 
-    await expectRejection("damaged", { exitCode: 70, text: /the anchor is of/ });
+    await expectRejection("damaged", { exitCode: 70, text: /the anchor belongs to/ });
   });
 });
 
@@ -510,7 +517,7 @@ describe("opening a data directory", () => {
     for (const name of readdirSync(store)) if (name.endsWith(".log")) rmSync(join(store, name));
     writeFileSync(join(store, old), bytes);
 
-    await expectRejection("lost", { exitCode: 70, text: /write-ahead log has gone/ });
+    await expectRejection("lost", { exitCode: 70, text: /write-ahead log is missing/ });
   });
 
   test("and closing it again writes no step", async () => {

@@ -102,7 +102,7 @@ test("identities that need format 2 are written in it, and a mismatched format i
 
 test("an identity's backup seed must be a valid hash and is allowed only in the new state", () => {
   expect(() => decodeIdentity(encodeIdentity({ ...fresh, seed: "abc" }))).toThrow(DamageError);
-  expect(() => encodeIdentity({ ...joining, seed: "ab".repeat(32) })).toThrow("only who is new");
+  expect(() => encodeIdentity({ ...joining, seed: "ab".repeat(32) })).toThrow("only a new identity");
 });
 
 test("a joined identity is rejected if it is an initial member or has an invalid `since`", () => {

@@ -102,7 +102,7 @@ describe("the LevelDB write-ahead log scan", () => {
     writeFileSync(join(path, "000005.log"), bytes);
 
     expect(() => checkLevelLogs(path)).toThrow(
-      /000003.log ends in an unreadable batch, but 000005.log goes on/,
+      /000003.log ends in an unreadable batch, but 000005.log contains later batches/,
     );
   });
 
@@ -131,6 +131,6 @@ describe("the LevelDB write-ahead log scan", () => {
   test("reports a database without a write-ahead log as having lost it", () => {
     writeFileSync(join(temporary.path, "CURRENT"), "MANIFEST-000002\n");
 
-    expect(() => checkLevelLogs(temporary.path)).toThrow(/write-ahead log has gone/);
+    expect(() => checkLevelLogs(temporary.path)).toThrow(/write-ahead log is missing/);
   });
 });

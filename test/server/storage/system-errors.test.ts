@@ -63,7 +63,7 @@ describe.runIf(existsSync(unreadable))("a read error at startup", () => {
       await expect(opening).rejects.toMatchObject({
         code: "unusable",
         exitCode: 73,
-        message: expect.stringMatching(/(EIO|Input\/output error)[^]*start it again/),
+        message: expect.stringMatching(/(EIO|Input\/output error)[^]*restart the node/),
       });
       rmSync(file);
       if (found !== undefined) renameSync(join(temporary.path, "whole"), file);
@@ -88,7 +88,10 @@ test.runIf(existsSync(unreadable))(
     const anchor = join(path, "anchor");
     renameSync(anchor, join(temporary.path, "whole"));
     symlinkSync(unreadable, anchor);
-    const rejection = { code: "damaged", message: expect.stringMatching(/LevelDB left something out/) };
+    const rejection = {
+      code: "damaged",
+      message: expect.stringMatching(/LevelDB dropped data during recovery/),
+    };
     await expect(openDataDirectory({ path, expect: expected })).rejects.toMatchObject(rejection);
     rmSync(anchor);
     renameSync(join(temporary.path, "whole"), anchor);

@@ -268,7 +268,7 @@ describe("HELLO validation", () => {
   it.each([
     [["n1", "n3"], "it was removed", "--id n2"],
     // Under its old name it would displace its own replacement.
-    [["n1", "n2"], "another node is n2 now", "--id NEW-NAME"],
+    [["n1", "n2"], "another node has replaced it as n2", "--id NEW-NAME"],
   ])("tells a removed member how to rejoin when the members are %j", (members, why, command) => {
     const verdict = checkHello(helloOf(joinedIdentity("n2", three, 7, "c")), atLater(...members));
 

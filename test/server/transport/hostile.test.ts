@@ -104,7 +104,7 @@ describe("the peer port closes the connection, logs why and keeps serving after"
     await until(() => attacker.isClosed);
 
     expect(attacker.got).toEqual([]);
-    expect(n1.notices.some((text) => text.startsWith("closed the connection with 127.0.0.1"))).toBe(true);
+    expect(n1.notices.some((text) => text.startsWith("closed the connection to 127.0.0.1"))).toBe(true);
     await expectServing();
   });
 
@@ -123,7 +123,7 @@ describe("the peer port closes the connection, logs why and keeps serving after"
     attacker.socket.write(bytes());
     await until(() => attacker.isClosed);
 
-    expect(n1.notices.some((text) => text.includes("closed the connection with n3"))).toBe(true);
+    expect(n1.notices.some((text) => text.includes("closed the connection to n3"))).toBe(true);
     await expectServing();
   });
 
@@ -207,7 +207,7 @@ describe("the peer port keeps serving members despite", () => {
       expect(Buffer.concat(attacker.got).includes("reinitialised")).toBe(true);
     }
 
-    expect(n1.notices.filter((text) => text.startsWith("refused n3"))).toHaveLength(1);
+    expect(n1.notices.filter((text) => text.startsWith("rejected n3"))).toHaveLength(1);
     await expectServing();
   });
 

@@ -417,7 +417,7 @@ describe("bootstrap over TCP", () => {
 
     expect(performance.now() - begunMs).toBeGreaterThan(300);
     expect(founded[0]).toEqual(founded[1]);
-    expect(n1?.notices.join()).toContain("its clients may believe in their locks");
+    expect(n1?.notices.join()).toContain("its clients may consider their locks valid");
   });
 
   it("gives all members the same cluster, and delivers messages only afterwards", async () => {
@@ -555,7 +555,9 @@ describe("membership changes over TCP", () => {
     await until(() => n4.refusals.length > 0);
 
     expect(n4.refusals).toMatchObject([{ code: "outgrown", exitCode: 78 }]);
-    expect(n4.refusals[0]?.text).toContain("runs version 2 of the lock machine, and the build of n4 knows 1");
+    expect(n4.refusals[0]?.text).toContain(
+      "runs lock machine version 2, but the build of n4 supports only up to 1",
+    );
     expect(n1.transport.joiners()).toEqual([]);
   });
 
@@ -634,7 +636,7 @@ describe("membership changes over TCP", () => {
         message: () => undefined,
         leaderLost: () => undefined,
         refused: () => undefined,
-        notice: (_level, text) => void (refused += Number(text.includes("other data directory"))),
+        notice: (_level, text) => void (refused += Number(text.includes("different data directory"))),
       },
     });
     const n1 = await startMember(founded("n1"), members);
@@ -649,7 +651,7 @@ describe("membership changes over TCP", () => {
     await until(() => n1.notices.length > 0);
 
     expect([beforeConfiguration, whileReplaced]).toEqual([[], []]);
-    expect(n1.notices[0]).toContain("refused this node (other-incarnation)");
+    expect(n1.notices[0]).toContain("rejected this node (other-incarnation)");
   });
 
   it("a member that was removed while down is rejected with exit code 72 and is not dialed", async () => {
@@ -801,7 +803,7 @@ describe("peer rejections", () => {
     });
     await startMember(founded("n2"), members);
 
-    await until(() => n1.notices.some((text) => text.includes("refused this node (wrong-cluster)")));
+    await until(() => n1.notices.some((text) => text.includes("rejected this node (wrong-cluster)")));
 
     expect(n1.refusals).toEqual([]);
   });
@@ -821,7 +823,7 @@ describe("a HELLO response", () => {
     await until(() => dials > 3);
 
     expect(n1.notices).toHaveLength(1);
-    expect(n1.notices[0]).toContain("n9 answers for n2");
+    expect(n1.notices[0]).toContain("expected n2, but reached n9");
     expect(isConnected(n1, "n2")).toBe(false);
     expect(n1.transport.peers()).toMatchObject([{ name: "n2", connected: false, lastContactMs: undefined }]);
     server.close();

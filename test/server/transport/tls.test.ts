@@ -105,24 +105,24 @@ describe("members using TLS", () => {
 
 describe("a member that requires TLS rejects", () => {
   const wrong = {
-    "a client without a certificate": [{}, /^certificate: it shows no certificate/],
+    "a client without a certificate": [{}, /^certificate: it presented no certificate/],
     "a certificate from another CA": [
       issued("n2", foreignCa),
-      /^certificate: .*not in the ca\.crt of the node that refuses it\. .*may have an old ca\.crt: copy its folder/,
+      /^certificate: .*not in the rejecting node's ca\.crt\. .*may have an outdated ca\.crt: update its certificate directory/,
     ],
     "an expired certificate": [
       issued("n2", authority, {
         from: new Date(Date.now() - 9 * dayMs),
         to: new Date(Date.now() - dayMs),
       }),
-      /^certificate: its certificate ended on/,
+      /^certificate: its certificate expired on/,
     ],
     "a certificate that is not yet valid": [
       issued("n2", authority, {
         from: new Date(Date.now() + dayMs),
         to: new Date(Date.now() + 9 * dayMs),
       }),
-      /^certificate: its certificate counts only from/,
+      /^certificate: its certificate is not valid until/,
     ],
     "a certificate for server authentication only": [
       issue(
@@ -135,11 +135,11 @@ describe("a member that requires TLS rejects", () => {
         },
         tenDays,
       ),
-      /^certificate: .*not made for members/,
+      /^certificate: .*not a member certificate/,
     ],
     "a client certificate that names no member": [
       issue(authority, { name: "web", uris: [], hosts: ["web.example"], uses: memberUses }, tenDays),
-      /^certificate: its certificate names no member/,
+      /^certificate: its certificate does not identify exactly one cluster member/,
     ],
     "a certificate that names two members": [
       issue(
@@ -152,15 +152,15 @@ describe("a member that requires TLS rejects", () => {
         },
         tenDays,
       ),
-      /^certificate: its certificate names no member of a cluster, or several/,
+      /^certificate: its certificate does not identify exactly one cluster member/,
     ],
     "a certificate from another cluster": [
       issueMember(authority, { clusterName: "other", id: "n2", hosts: [] }, tenDays),
-      /^certificate: its certificate is of the cluster other/,
+      /^certificate: its certificate belongs to cluster other/,
     ],
     "a peer that claims to be n3 with n2's certificate": [
       issued("n2"),
-      /^certificate: n3 shows the certificate of n2/,
+      /^certificate: n3 presented the certificate of n2/,
       "n3",
     ],
   } as const;
@@ -171,7 +171,7 @@ describe("a member that requires TLS rejects", () => {
     const options = "certificate" in shown ? { cert: shown.certificate, key: shown.key } : {};
 
     expect(await rejectionFor(address as MemberAddress, options, name)).toMatch(expected);
-    expect(member.notices.join("\n")).toMatch(/refused/);
+    expect(member.notices.join("\n")).toMatch(/rejected/);
     expect(member.refusals).toEqual([]);
   });
 
@@ -182,7 +182,7 @@ describe("a member that requires TLS rejects", () => {
     await until(() => n2.notices.some((text) => text.includes("tls-required")));
 
     expect(n2.notices.join("\n")).toMatch(
-      /n1 speaks only TLS with other members.*n1 needs plain: true and anonymous: admin/,
+      /n1 requires TLS from other members.*n1 needs plain: true and anonymous: admin/,
     );
     expect([n1.refusals, n2.refusals]).toEqual([[], []]);
   });
@@ -196,7 +196,7 @@ describe("a member that requires TLS rejects", () => {
     const [error] = (await once(socket, "error")) as [Error];
 
     expect(error.message).toMatch(/protocol version/);
-    await until(() => notices.some((text) => text.includes("no TLS handshake")));
+    await until(() => notices.some((text) => /TLS handshake with .* failed/.test(text)));
   });
 
   it("a connection that never starts the handshake", async () => {

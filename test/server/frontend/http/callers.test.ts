@@ -90,8 +90,8 @@ describe("GET /openapi.json", () => {
     const { body } = await send("get-openapi", { host: "balancer.internal:8080" });
 
     expect(body.detail).toBe(
-      'This node does not know the host name "balancer.internal". ' +
-        "If it is yours, add it to security.hosts in the cluster file of each node.",
+      'Host name "balancer.internal" is not allowed. ' +
+        "If the name is yours, add it to security.hosts in the cluster file of each node.",
     );
   });
 });

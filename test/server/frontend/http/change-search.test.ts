@@ -31,8 +31,8 @@ function changesOf(count: number): Changes {
       mode: "exclusive",
     })),
   })) as unknown as readonly Change[];
-  const placeAfter = (revision: number): number => list.filter((one) => one.revision <= revision).length;
-  return { list, completeAfter: 0, placeAfter } as unknown as Changes;
+  const indexAfter = (revision: number): number => list.filter((one) => one.revision <= revision).length;
+  return { list, completeAfter: 0, indexAfter } as unknown as Changes;
 }
 
 const grants = Array.from({ length: 64 }, (_, i) => ({ role: "read", names: `team${i}/` }) as const);

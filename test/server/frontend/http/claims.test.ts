@@ -129,7 +129,7 @@ describe("an acquire request", () => {
     expect(body).toMatchObject({ code: "claim-conflict", forgotten: false });
   });
 
-  it.each([
+  it.each<[fields: object, path: string, details?: object]>([
     [{}, "/lock"],
     [{ lock: "a", resources: [{ lock: "a" }] }, "/lock"],
     [{ lock: "_a" }, "/lock"],
@@ -157,18 +157,18 @@ describe("an acquire request", () => {
     [{ lock: "a", claimId: ".." }, "/claimId"],
     [{ lock: "a", claimId: "a b" }, "/claimId"],
     [{ lock: "a", waitMs: -1 }, "/waitMs"],
-    [{ lock: "a", waitMs: 86_400_001 }, "/waitMs"],
-    [{ lock: "a", pollMs: 25_001 }, "/pollMs"],
-    [{ lock: "a", lockDelayMs: 60_001 }, "/lockDelayMs"],
+    [{ lock: "a", waitMs: 86_400_001 }, "/waitMs", { max: 86_400_000 }],
+    [{ lock: "a", pollMs: 25_001 }, "/pollMs", { max: 25_000 }],
+    [{ lock: "a", lockDelayMs: 60_001 }, "/lockDelayMs", { max: 60_000 }],
     [{ lock: "a", metadata: { a: "x".repeat(4_096) } }, "/metadata"],
     [{ lock: "a", onDisconnect: "drop" }, "/onDisconnect"],
-  ])("with %j fails validation at %s", async (fields, path) => {
+  ])("with %j fails validation at %s", async (fields, path, details) => {
     const { mine } = await arrange();
 
     const { status, body } = await acquire("/v1/claims", { sessionId: mine, ...fields });
 
     expect([status, body["code"]]).toEqual([422, "invalid"]);
-    expect(body["errors"]).toEqual([{ path, message: expect.any(String) }]);
+    expect(body["errors"]).toEqual([{ path, message: expect.any(String), ...details }]);
   });
 
   it.each([

@@ -125,7 +125,7 @@ describe("a WebSocket frame", () => {
     victim.send(frame);
     await until(() => victim.closed() !== undefined);
     expect(victim.closed()?.[0]).toBe(code);
-    if (code === 1008) expect(victim.closed()?.[1]).toMatch(/frame|integer|list/);
+    if (code === 1008) expect(victim.closed()?.[1]).toMatch(/frame|integer/);
   });
 
   it("that is not valid UTF-8 closes the connection instead of being repaired", async () => {

@@ -160,7 +160,7 @@ describe("/readyz", () => {
   it.each([
     [{ leader: undefined }, "no leader"],
     [{ isFounded: false }, "settings"],
-    [{ role: "leader" as const, leader: "n1", isServing: false }, "not committed"],
+    [{ role: "leader" as const, leader: "n1", isServing: false }, "not yet committed"],
     [{ missing: 2 }, "2 committed entries"],
     [{ leader: undefined, members: [] }, "no leader is known"],
     [
@@ -173,7 +173,7 @@ describe("/readyz", () => {
     ],
     [
       { missing: 9, fetching: { index: 70, from: "n2", bytes: 3 * 2 ** 19, total: 2 ** 22 } },
-      "it fetches a snapshot from n2, up to entry 70: 1.5 of 4.0 MiB are here",
+      "fetching a snapshot up to entry 70 from n2: 1.5 of 4.0 MiB received",
     ],
   ])("returns 503 with a reason for the status %j", async (status, reason) => {
     const { app } = appFor(stubNode({ status: () => ({ ...followerOf("n2"), ...status }) }));

@@ -129,7 +129,7 @@ describe("a membership change request", () => {
   it("to replace the leader advises transferring leadership first", async () => {
     const { body } = await add(await serveRejecting("not-waiting", "n5"), { id: "n1", replaces: "n1" });
 
-    expect(body["detail"]).toContain("n1 leads");
+    expect(body["detail"]).toContain("n1 is the leader");
     expect(body["detail"]).toContain("holdfast cluster transfer-leadership");
   });
 
@@ -137,7 +137,7 @@ describe("a membership change request", () => {
     const { status, body } = await remove(await serveRejecting("unknown", "n1", "n2"), "n9");
 
     expect([status, body["code"]]).toEqual([404, "not-found"]);
-    expect(body["detail"]).toBe("No member is named n9: they are n1, n2.");
+    expect(body["detail"]).toBe('Member "n9" does not exist. Current members: n1, n2.');
   });
 
   it.each([
@@ -146,8 +146,8 @@ describe("a membership change request", () => {
     ["name-taken", /holdfast cluster replace/],
     ["stale", /holdfast cluster status/],
     ["changing", /holdfast cluster status/],
-    ["not-ready", /again in a moment/],
-    ["no-quorum", /Start those that are down/],
+    ["not-ready", /Retry shortly/],
+    ["no-quorum", /Start the members that are down/],
     ["too-many", /15/],
     ["nobody", /the only member/],
     ["unchanged", /already/],

@@ -76,9 +76,7 @@ it("a multi-lock claim accepts up to the documented number of resources, without
   ];
 
   expect([atLimit.status, tooMany.status, twice.status]).toEqual([200, 422, 422]);
-  expect(twice.body["errors"]).toEqual([
-    { path: "/resources/1/semaphore", message: "names many/x a second time" },
-  ]);
+  expect(twice.body["errors"]).toEqual([{ path: "/resources/1/semaphore", message: 'duplicates "many/x"' }]);
 });
 
 it("a multi-lock claim requires permission for every name", async () => {

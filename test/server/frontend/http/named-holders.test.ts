@@ -36,7 +36,9 @@ it("a named holder's session reports lost locks, and must be closed after a kill
     [410, { reason: "killed", lostHolds: true }],
     [410, { reason: "killed", lostHolds: true }],
   ]);
-  expect(rejected.body["detail"]).toMatch(/Others may have worked.*Close the session to say that you know/);
+  expect(rejected.body["detail"]).toMatch(
+    /Other clients may have acquired.*Close the session to acknowledge the loss/,
+  );
   expect(again.status).toBe(201);
 });
 

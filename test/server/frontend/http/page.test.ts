@@ -19,7 +19,7 @@ describe("the status page", () => {
     const { status, headers, html } = await pageOf(server);
 
     expect([status, headers.get("content-type")]).toEqual([200, "text/html; charset=utf-8"]);
-    expect(html).toContain("n1 is the only member, and leads.");
+    expect(html).toContain("Healthy: single-member cluster. Leader: n1.");
     expect(html).toContain('<a href="#lock=orders%2F42" class="name"><bdi>orders/42</bdi></a>');
     expect(html).toContain("<bdi>billing@web-3</bdi>");
     await server.close();
@@ -101,7 +101,7 @@ describe("the status page of a secured cluster", () => {
     const seen = async (headers = {}) => {
       const { status, html } = await pageOf(server, headers);
       const has = (text: string): boolean => html.includes(text);
-      return [status, has('data-needs="token"'), has("is the only member"), has("secret-name")];
+      return [status, has('data-needs="token"'), has("single-member cluster"), has("secret-name")];
     };
 
     expect(await seen()).toEqual([200, true, false, false]);
@@ -122,7 +122,7 @@ describe("the status page of an unhealthy node", () => {
     const { status, html } = await pageOf(served);
 
     expect(status).toBe(200);
-    expect(html).toContain("n1 takes no part in a cluster yet: waiting for n2, n3.");
+    expect(html).toContain("Node n1 has not joined a cluster yet: waiting for n2, n3.");
     await served.server.close();
   });
 
@@ -133,8 +133,8 @@ describe("the status page of an unhealthy node", () => {
 
     const { html } = await pageOf(served);
 
-    expect(html).toContain("No majority: nobody can take, keep or give back a lock here.");
-    expect(html).toContain("Nothing is held.");
+    expect(html).toContain("Quorum lost: this node cannot grant, renew or release locks.");
+    expect(html).toContain("No locks are held.");
     await served.server.close();
   });
 
@@ -145,7 +145,7 @@ describe("the status page of an unhealthy node", () => {
 
     const { html } = await pageOf(served);
 
-    expect(html).toContain("it cannot say yet which locks there are");
+    expect(html).toContain("it cannot list locks yet");
     expect(html).toContain("<dt>locks</dt><dd>?</dd>");
     expect(html).not.toContain("<dd>0</dd>");
     await served.server.close();
@@ -159,7 +159,7 @@ describe("the status page of an unhealthy node", () => {
 
     expect(code).toBe(200);
     expect(html).toContain("n1</b> follower");
-    expect(html).toContain("This node cannot say it at the moment.");
+    expect(html).toContain("This node did not respond in time.");
     await served.server.close();
   });
 });

@@ -68,7 +68,7 @@ describe("numbered permit slots", () => {
 
     expect([many, lock].map(({ status, body }) => [status, body["errors"]])).toEqual([
       [422, [{ path: "/permits", message: "must be at most 64 with `slots`" }]],
-      [422, [{ path: "/slots", message: "is for semaphores" }]],
+      [422, [{ path: "/slots", message: "is valid only for semaphores" }]],
     ]);
   });
 });

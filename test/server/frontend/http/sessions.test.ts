@@ -64,39 +64,39 @@ describe("opening a session", () => {
     expect([status, body["code"]]).toEqual([410, "session-expired"]);
     expect(body["ended"]).toMatchObject({ state: "ended", reason: "closed", endedAt: expect.any(String) });
     // The caller is already opening a session, so the generic advice would not help.
-    expect(body["detail"]).toContain("choose another `sessionId`");
-    expect(body["detail"]).not.toContain("Open a new one");
+    expect(body["detail"]).toContain("Choose another `sessionId`");
+    expect(body["detail"]).not.toContain("Open a new session");
   });
 
   it("describes the session ID format in words, not as a regular expression", async () => {
     const { body } = await request("POST", "/v1/sessions", { sessionId: "fourteen-chars" });
 
-    expect(body["detail"]).toBe("/sessionId must have 16 to 64 characters of A-Z a-z 0-9 . _ ~ -");
+    expect(body["detail"]).toBe("/sessionId must be 16 to 64 characters from A-Z a-z 0-9 . _ ~ -");
   });
 
-  it.each([
-    [{ sesionId: "x".repeat(16) }, "/sesionId"],
+  it.each<[body: object, path: string, details?: object]>([
+    [{ sesionId: "x".repeat(16) }, "/sesionId", { unknown: true }],
     [{ sessionId: "short" }, "/sessionId"],
     [{ sessionId: `${"x".repeat(16)}:y` }, "/sessionId"],
     [{ ttlMs: "15000" }, "/ttlMs"],
     [{ ttlMs: 0 }, "/ttlMs"],
     [{ ttlMs: 1.5 }, "/ttlMs"],
-    [{ ttlMs: 1_814_400_001 }, "/ttlMs"],
-    [{ ttlMs: 1e300 }, "/ttlMs"],
+    [{ ttlMs: 1_814_400_001 }, "/ttlMs", { max: 1_814_400_000 }],
+    [{ ttlMs: 1e300 }, "/ttlMs", { max: Number.MAX_SAFE_INTEGER }],
     [{ ttlMs: null }, "/ttlMs"],
     [{ lockDelayMs: -1 }, "/lockDelayMs"],
-    [{ lockDelayMs: 60_001 }, "/lockDelayMs"],
+    [{ lockDelayMs: 60_001 }, "/lockDelayMs", { max: 60_000 }],
     [{ label: 7 }, "/label"],
     [{ label: "x".repeat(257) }, "/label"],
     [{ metadata: [] }, "/metadata"],
     [{ metadata: { a: 1 } }, "/metadata/a"],
     [{ metadata: { a: "x".repeat(4_096) } }, "/metadata"],
     [{ metadata: { a: "é".repeat(2_048) } }, "/metadata"],
-  ])("rejects %j at %s", async (body, path) => {
+  ])("rejects %j at %s", async (body, path, details) => {
     const response = await request("POST", "/v1/sessions", body);
 
     expect([response.status, response.body["code"]]).toEqual([422, "invalid"]);
-    expect(response.body["errors"]).toEqual([{ path, message: expect.any(String) }]);
+    expect(response.body["errors"]).toEqual([{ path, message: expect.any(String), ...details }]);
   });
 
   it("rejects strings with lone surrogates", async () => {

@@ -50,7 +50,9 @@ describe("token quotas", () => {
       [429, "quota", "sessionsMax", 1],
       [429, "quota", "claimsMax", 1],
     ]);
-    expect(rejected[0]?.body["detail"]).toMatch(/token ci is reached.*close something.*holdfast token set/);
+    expect(rejected[0]?.body["detail"]).toMatch(
+      /Quota exceeded: .* for token "ci".*close sessions.*holdfast token set/,
+    );
     expect(await listed("ci")).toMatchObject({
       sessionsMax: 1,
       claimsMax: 1,

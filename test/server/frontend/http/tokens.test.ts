@@ -159,7 +159,7 @@ describe("a token", () => {
         return (await frames.request("GET", "/v1/locks/a")).status;
       } catch (error) {
         // A ping may already have detected the invalid token and closed the connection.
-        if (String(error).includes("the token is not valid any more")) return 401;
+        if (String(error).includes("the token is no longer valid")) return 401;
         throw error;
       }
     };

@@ -40,9 +40,9 @@ interface Request {
 
 const requests: Readonly<Record<string, () => Request>> = {
   "reads of a lock with many holders": () => ({ method: "GET", path: "/v1/locks/held" }),
-  "a list of locks": () => ({ method: "GET", path: "lock listings" }),
+  "lock listings": () => ({ method: "GET", path: "/v1/locks?limit=1000" }),
   "reads of a multi-lock claim": () => ({ method: "GET", path: "/v1/claims/wide" }),
-  "the claims of a session": () => ({ method: "GET", path: `listings of a session's claims` }),
+  "listings of a session's claims": () => ({ method: "GET", path: `/v1/sessions/${sessionId}/claims` }),
   "failing try-locks": () => ({
     method: "POST",
     path: "/v1/locks/held:acquire",

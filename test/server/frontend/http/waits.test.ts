@@ -73,8 +73,8 @@ it("a lock shows its wait-for chain as far as the caller may read, and a cycle i
     body: {
       code: "deadlock",
       detail:
-        "This wait would never end: ann has db/1 and waits for db/2, bob has db/2 and waits for db/3, cat has db/3 and waits for db/4, " +
-        "which you have. Take them in the same order everywhere, or together in one claim.",
+        "Deadlock: ann holds db/1 and waits for db/2, bob holds db/2 and waits for db/3, cat holds db/3 and waits for db/4, " +
+        "which you hold. Acquire locks in the same order everywhere, or together in one claim.",
     },
   });
 });
@@ -100,7 +100,7 @@ it("a deadlock error hides the parts of the cycle that the caller may not read",
   expect(JSON.stringify(body)).not.toMatch(/secret|bob/);
   expect(JSON.stringify(body)).not.toContain(secret);
   expect(body["detail"]).toMatch(
-    /ann has own\/1 and waits for something else, \w+ has something else and waits for own\/2/,
+    /ann holds own\/1 and waits for another resource, \w+ holds another resource and waits for own\/2/,
   );
 });
 

@@ -48,7 +48,7 @@ it("a starting node does not reveal member names to unauthenticated callers", as
       .map(async (pending) => (await pending).text()),
   );
 
-  expect(bodies.join("\n")).toContain("takes no part in a cluster yet");
+  expect(bodies.join("\n")).toContain("has not joined a cluster yet");
   expect(bodies.join("\n")).not.toContain("secret-node-2");
 });
 

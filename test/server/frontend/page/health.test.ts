@@ -32,10 +32,10 @@ describe("the cluster health summary", () => {
   it("is good when all members are reachable", () => {
     expect(healthOf(clusterOf("n1", [n1, n2, n3]))).toEqual({
       level: "good",
-      title: "All 3 members are there, and n1 leads.",
+      title: "Healthy: 3 of 3 members reachable. Leader: n1.",
       advice: [],
     });
-    expect(healthOf(clusterOf("n1", [n1], 1)).title).toBe("n1 is the only member, and leads.");
+    expect(healthOf(clusterOf("n1", [n1], 1)).title).toBe("Healthy: single-member cluster. Leader: n1.");
   });
 
   it("reports how many more members can fail", () => {
@@ -44,10 +44,10 @@ describe("the cluster health summary", () => {
 
     expect([one.level, one.title]).toEqual([
       "weak",
-      "n2 cannot be reached from n1. The others go on, and n1 leads.",
+      "Degraded: n2 unreachable from n1. The cluster is still available. Leader: n1.",
     ]);
-    expect(one.advice[0]).toContain("if one more member fails, nobody gets a lock");
-    expect(five.advice[0]).toContain("1 more may fail");
+    expect(one.advice[0]).toContain("If one more member fails, quorum is lost and no locks can be granted");
+    expect(five.advice[0]).toContain("can tolerate 1 more failure");
   });
 
   it("is bad without a quorum, even before the old leader steps down", () => {
@@ -56,12 +56,12 @@ describe("the cluster health summary", () => {
     for (const leader of [undefined, "n1"]) {
       const { level, title, advice } = healthOf(clusterOf(leader, members));
 
-      expect([level, title]).toEqual(["bad", "No majority: nobody can take, keep or give back a lock here."]);
+      expect([level, title]).toEqual(["bad", "Quorum lost: this node cannot grant, renew or release locks."]);
       expect(advice[0]).toBe(
-        "n1 reaches 1 of 3 members, itself included; 2 are needed. Out of reach: n2 and n3.",
+        "n1 can reach 1 of 3 members, including itself; a quorum needs 2. Unreachable: n2 and n3.",
       );
-      expect(advice.join(" ")).toContain("who cannot renew them");
-      expect(advice.join(" ")).toContain("look at http://n2:7400 and http://n3:7400");
+      expect(advice.join(" ")).toContain("keep their locks but cannot renew them");
+      expect(advice.join(" ")).toContain("Check http://n2:7400 and http://n3:7400");
     }
   });
 
@@ -84,7 +84,7 @@ describe("the cluster health summary", () => {
       const members = [n1, memberOf("n2", down), leaving, learner];
 
       expect(healthOf(clusterOf("n1", members, 2, "catching-up")).title).toBe(
-        "n2 cannot be reached from n1. The others go on, and n1 leads.",
+        "Degraded: n2 unreachable from n1. The cluster is still available. Leader: n1.",
       );
     });
 
@@ -93,10 +93,10 @@ describe("the cluster health summary", () => {
 
       expect([level, title]).toEqual([
         "weak",
-        "n3 cannot be reached from n1. The others go on, and n1 leads.",
+        "Degraded: n3 unreachable from n1. The cluster is still available. Leader: n1.",
       ]);
       expect(advice).toEqual([
-        "The change of members that is under way takes out n3: if one more member fails, nobody gets a lock.",
+        "The membership change in progress will remove n3. If one more member fails, quorum is lost and no locks can be granted.",
       ]);
     });
 
@@ -110,8 +110,10 @@ describe("the cluster health summary", () => {
         );
 
         expect(level).toBe("weak");
-        expect(title).toContain("n2 and n3 cannot be reached from n1 while the members change");
-        expect([title, ...advice].join(" ")).not.toMatch(/go on|majority is there|may fail/);
+        expect(title).toContain("n2 and n3 unreachable from n1 during a membership change");
+        expect([title, ...advice].join(" ")).not.toMatch(
+          /still available|may still have a quorum|quorum is reachable|can tolerate/,
+        );
       }
     });
 
@@ -119,7 +121,7 @@ describe("the cluster health summary", () => {
       const members = [n1, memberOf("n2", down), leaving, memberOf("n4", down)];
 
       expect(healthOf(clusterOf("n1", members, 2, "joint")).advice[0]).toBe(
-        "n1 reaches 1 of 3 members, itself included; 2 are needed. Out of reach: n2 and n4.",
+        "n1 can reach 1 of 3 members, including itself; a quorum needs 2. Unreachable: n2 and n4.",
       );
     });
   });

@@ -26,37 +26,37 @@ async function missingMessage(
 
 describe("an item that the status page cannot load", () => {
   it("is reported as gone if the API confirms that it does not exist", async () => {
-    const unknown = { code: "not-found", detail: "No such thing." };
+    const unknown = { code: "not-found", detail: "Not found." };
 
     expect(await missingMessage(session, 404, unknown)).toBe("This session has ended.");
     expect(await missingMessage(session, 410, { code: "session-expired", detail: "Gone." })).toBe(
       "This session has ended.",
     );
-    expect(await missingMessage(semaphore, 404, unknown)).toBe("No semaphore has this name now.");
-    expect(await missingMessage(lock, 409, { code: "kind-mismatch", detail: "a is a semaphore." })).toBe(
-      "No lock has this name now.",
-    );
+    expect(await missingMessage(semaphore, 404, unknown)).toBe("No semaphore with this name exists.");
+    expect(
+      await missingMessage(lock, 409, { code: "kind-mismatch", detail: '"a" is in use as a semaphore.' }),
+    ).toBe("No lock with this name exists.");
   });
 
   it("is reported as unknown after any other error, with the error's detail", async () => {
     for (const location of [session, lock, semaphore]) {
-      expect(await missingMessage(location, 503, { code: "no-leader", detail: "No node leads." })).toBe(
-        "This is not known here. No node leads.",
-      );
+      expect(
+        await missingMessage(location, 503, { code: "no-leader", detail: "No leader is currently known." }),
+      ).toBe("Not available on this node. No leader is currently known.");
       expect(
         await missingMessage(location, 403, { code: "forbidden", detail: "The token lacks a role." }),
-      ).toBe("This is not known here. The token lacks a role.");
+      ).toBe("Not available on this node. The token lacks a role.");
       expect(await missingMessage(location, 307)).toBe(
-        "This is not known here. Only the leader knows this: look at http://n2:7400.",
+        "Not available on this node. Only the leader has this information. See http://n2:7400.",
       );
     }
   });
 
   it("is not reported as an ended session if the caller may not read sessions", async () => {
-    const unknown = { code: "not-found", detail: "No session has this id." };
+    const unknown = { code: "not-found", detail: "No session with this ID exists." };
 
     expect(await missingMessage(session, 404, unknown, "a/*")).toBe(
-      "Sessions are shown to those who may read all names.",
+      "Viewing sessions requires the read role for all names.",
     );
   });
 });
@@ -73,7 +73,7 @@ it("the status page distinguishes an unavailable lock history from an empty one"
   };
 
   expect(
-    await loadChanges({ status: 503, body: { code: "no-leader", detail: "No node leads." } }),
+    await loadChanges({ status: 503, body: { code: "no-leader", detail: "No leader is currently known." } }),
   ).toBeUndefined();
   expect(await loadChanges({ status: 200, body: { revision: 1, changes: [] } })).toEqual([]);
 });

@@ -42,9 +42,9 @@ it("the status page gives no exact holder count when the list may be truncated",
     textOf({ kind: "lock", name: "a" }, { kind: "name", item: sharedBy(count) });
 
   expect(found(99)).toContain("session 0000000000000000 and 98 more");
-  expect(found(100)).toContain("session 0000000000000000 and others, 100 or more in all");
+  expect(found(100)).toContain("session 0000000000000000 and others, 100 or more in total");
   expect(detail(99)).not.toContain("or more");
-  expect(detail(100)).toContain("Held by 100 or more, the first 100");
+  expect(detail(100)).toContain("Held by 100 or more (showing 100)");
 });
 
 it("the status page marks a truncated session list", () => {
@@ -57,15 +57,15 @@ it("the status page marks a truncated session list", () => {
 
   expect(
     textOf({ kind: "overview" }, { kind: "overview", held: [], waited: [], sessions: [session] }),
-  ).toContain("Sessions, the first 1 of 1,234 by ref");
+  ).toContain("Sessions (first 1 of 1,234, by ref)");
 });
 
 it("the status page marks a truncated longest-held list, and shows a hint when nothing is held", () => {
   const textWith = (held: readonly LockView[]): string =>
     textOf({ kind: "overview" }, { kind: "overview", held, waited: [], sessions: [] });
 
-  expect(textWith(Array(20).fill(sharedBy(1)))).toContain("Held longest, the first 20");
-  expect(textWith([sharedBy(1)])).not.toMatch(/longest, the first|holdfast run/);
+  expect(textWith(Array(20).fill(sharedBy(1)))).toContain("Longest holds (first 20)");
+  expect(textWith([sharedBy(1)])).not.toMatch(/Longest \w+ \(first|holdfast run/);
   expect(textWith([])).toContain("holdfast run demo -- sleep 60");
 });
 
@@ -81,8 +81,8 @@ it("the status page lists locks in lock-delay, and hides the section when there 
   const textWith = (closed: readonly LockView[]): string =>
     textOf({ kind: "overview" }, { kind: "overview", held: [], waited: [], closed, sessions: [] });
 
-  expect(textWith([lock])).toMatch(/Closed after a lost holder.*job ?opens in 14 s/s);
-  expect(textWith([])).not.toContain("Closed after");
+  expect(textWith([lock])).toMatch(/In lock-delay after a lost holder.*job ?available in 14 s/s);
+  expect(textWith([])).not.toContain("In lock-delay after");
 });
 
 it("the status page does not report a minimum hold after a clean release as a lost holder", () => {
@@ -102,14 +102,16 @@ it("the status page does not report a minimum hold after a clean release as a lo
   const detail = (reason: string): string =>
     textOf({ kind: "lock", name: "a" }, { kind: "name", item: delayedLock(reason) });
 
-  expect(overview("released", "session-closed")).not.toContain("Closed after");
+  expect(overview("released", "session-closed")).not.toContain("In lock-delay after");
   expect(overview("released", "session-expired")).toMatch(
-    /Closed after a lost holder.*after-session-expired/s,
+    /In lock-delay after a lost holder.*after-session-expired/s,
   );
   expect(overview("released", "session-expired")).not.toContain("after-released");
   for (const reason of ["released", "session-closed"])
-    expect(detail(reason)).toContain("closed for 57 s more, as annU+202E asked (--at-least)");
-  expect(detail("session-expired")).toContain("opens in 57 s: its last holder may still believe in it");
+    expect(detail(reason)).toContain("available in 57 s: minimum hold time set by annU+202E (--at-least)");
+  expect(detail("session-expired")).toContain(
+    "available in 57 s: in lock-delay, because the last holder may still be running",
+  );
 });
 
 it("the status page shows no lease countdown without a leader", () => {

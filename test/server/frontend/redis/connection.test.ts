@@ -69,8 +69,8 @@ function connect(
 it("WATCH and FENCE also reject invalid keys, and WATCH requires authentication", () => {
   const long = "k".repeat(600);
 
-  expect(connect()(`WATCH ${long}`)).toMatch(/^-ERR the name of a key/);
-  expect(connect()(`FENCE ${long} x`)).toMatch(/^-ERR the name of a key/);
+  expect(connect()(`WATCH ${long}`)).toMatch(/^-ERR key name/);
+  expect(connect()(`FENCE ${long} x`)).toMatch(/^-ERR key name/);
   expect(connect(["secret"])("WATCH k")).toMatch(/^-NOAUTH/);
 });
 
@@ -238,11 +238,11 @@ it("limits a transaction's size and the number of keys that a connection watches
 
   const replies = send("MULTI", ...Array.from({ length: 300 }, () => part), "EXEC");
 
-  expect(replies).toMatch(/-ERR a transaction has at most 1048576 bytes\r\n/);
+  expect(replies).toMatch(/-ERR transaction exceeds 1048576 bytes\r\n/);
   expect(replies).toMatch(/-EXECABORT [^\r]*\r\n$/);
   const keys = Array.from({ length: 1_100 }, (_, i) => `WATCH k${i}`);
   expect(send(...keys, "MULTI", "SET k v", "EXEC")).toMatch(
-    /-ERR a connection watches at most 1024 keys\r\n\+OK\r\n\+QUEUED\r\n\$-1\r\n$/,
+    /-ERR a connection can watch at most 1024 keys\r\n\+OK\r\n\+QUEUED\r\n\$-1\r\n$/,
   );
 });
 
@@ -250,7 +250,7 @@ it("an unauthenticated client is disconnected for pipelining too many commands",
   const send = connect(["secret"]);
 
   expect(send(...Array.from({ length: 100 }, () => "AUTH wrong"))).toMatch(
-    /-NOAUTH [^\r]*too many requests at once\r\n(closed)+$/,
+    /-NOAUTH [^\r]*too many pipelined requests\r\n(closed)+$/,
   );
 });
 
@@ -278,7 +278,7 @@ it("scripts in one transaction share a single request's work limit", () => {
   const loop = "EVAL for/**/i=1,6000/**/do/**/end 0".replaceAll("/**/", "\t");
 
   expect(send("MULTI", loop, loop, "EXEC")).toMatch(
-    /\*2\r\n\$-1\r\n-ERR one request has at most 10000 calls/,
+    /\*2\r\n\$-1\r\n-ERR request exceeds the limit of 10000 steps/,
   );
   expect(send(loop, loop)).toBe("$-1\r\n$-1\r\n");
 });
@@ -316,7 +316,7 @@ it("the total reply size of a transaction is limited", () => {
   const reply = send("EXEC");
 
   expect(reply.length).toBeLessThan(2_000_000);
-  expect(reply).toMatch(/-ERR done, but [^\r]*\r\n$/);
+  expect(reply).toMatch(/-ERR command executed, but [^\r]*\r\n$/);
   expect(send("GET k")).toBe("$1\r\nv\r\n");
 });
 

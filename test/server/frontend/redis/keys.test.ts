@@ -61,7 +61,7 @@ async function start(
   const send = (text: string) => decide(() => null, text.split(" "));
   const sendSized = (bytes: number, text: string, caller?: string) =>
     decide(() => null, text.split(" "), bytes, caller);
-  return { node: member.node, failures, decide, say: send, ask: sendSized };
+  return { node: member.node, failures, decide, send, sendSized };
 }
 
 const firstWord = (reply: RedisReply | undefined): unknown =>
@@ -69,7 +69,7 @@ const firstWord = (reply: RedisReply | undefined): unknown =>
 
 describe("batched Redis commands", () => {
   it("see the effects of earlier commands and share one log entry", async () => {
-    const { node, say: send } = await start();
+    const { node, send } = await start();
     const before = node.staleView().revision;
 
     const replies = await Promise.all(
@@ -81,7 +81,7 @@ describe("batched Redis commands", () => {
   });
 
   it("write no log entry if they change nothing", async () => {
-    const { node, say: send } = await start();
+    const { node, send } = await start();
     await send("SET a 1");
     const before = node.staleView().revision;
 
@@ -95,7 +95,7 @@ describe("batched Redis commands", () => {
   });
 
   it("succeed or fail individually at the cluster's claim limit", async () => {
-    const { node, say: send } = await start({ claims: 20 });
+    const { node, send } = await start({ claims: 20 });
     const commands = Array.from({ length: 50 }, (_, i) => `SET k${i} 1 NX`);
 
     const replies = (await Promise.all(commands.map(send))).map(firstWord);
@@ -107,7 +107,7 @@ describe("batched Redis commands", () => {
   });
 
   it("are re-evaluated after losing a race with HTTP, and never applied twice", async () => {
-    const { node, say: send } = await start();
+    const { node, send } = await start();
     node.propose(
       {
         kind: "open-session",
@@ -149,7 +149,7 @@ describe("batched Redis commands", () => {
   });
 
   it("are unaffected by an internal error in one of them", async () => {
-    const { failures, decide, say: send } = await start();
+    const { failures, decide, send } = await start();
     const bug = new TypeError("a bug");
 
     const replies = await Promise.all([
@@ -167,23 +167,20 @@ describe("batched Redis commands", () => {
 
 describe("a Redis command gets no reply", () => {
   it("when the outcome of its log entry is unknown", async () => {
-    const { say: send } = await start({}, { propose: (_, reply) => reply({ kind: "indeterminate" }) });
+    const { send } = await start({}, { propose: (_, reply) => reply({ kind: "indeterminate" }) });
 
     expect(await send("SET a 1")).toBeUndefined();
   });
 
   it("when the node cannot confirm that its state is current", async () => {
-    const { say: send } = await start(
-      {},
-      { read: (reply) => reply({ kind: "not-leader", leader: undefined }) },
-    );
+    const { send } = await start({}, { read: (reply) => reply({ kind: "not-leader", leader: undefined }) });
 
     expect(await send("GET a")).toBeUndefined();
   });
 });
 
 it("Redis commands over the memory budget are rejected immediately, and the rest succeed", async () => {
-  const { ask: sendSized } = await start();
+  const { sendSized } = await start();
 
   const replies = await Promise.all(Array.from({ length: 10 }, (_, i) => sendSized(20_000, `SET k${i} v`)));
 
@@ -194,7 +191,7 @@ it("Redis commands over the memory budget are rejected immediately, and the rest
 it("Redis commands are served round-robin by caller", async () => {
   let now = 0;
   // Each command takes long enough that the following ones are deferred to a later batch.
-  const { ask: sendSized } = await start({}, {}, () => (now += 20));
+  const { sendSized } = await start({}, {}, () => (now += 20));
   const completed: string[] = [];
   const track = (text: string, caller: string) => sendSized(1, text, caller).then(() => completed.push(text));
 
@@ -208,7 +205,7 @@ it("Redis commands are served round-robin by caller", async () => {
 });
 
 it("one Redis caller cannot use up the whole memory budget", async () => {
-  const { ask: sendSized } = await start();
+  const { sendSized } = await start();
 
   const busy = Array.from({ length: 100 }, (_, i) => sendSized(1_000, `SET k${i} v`, "busy"));
   const other = sendSized(1_000, "SET other v", "other");

@@ -43,28 +43,28 @@ it.each(snippets.filter((source) => !unsupported.includes(source)))(
 );
 
 it.each([
-  ["while true do end", "'while' is not understood here"],
-  ["repeat until true", "'repeat' is not understood here"],
-  ["local function f() end", "'function' is not understood here"],
-  ["return function() end", "a name expected near 'function'"],
-  ["return string.format('%d', 1)", "'string' is not understood here"],
-  ["return redis.sha1hex('')", "'redis.sha1hex' is not understood here"],
-  ["return table.concat({})", "'table.concat' is not understood here"],
-  ["for k, v in pairs({}) do end", "'pairs' is not understood after 'in', only ipairs"],
-  ["total = 1", "'total' is not understood here"],
-  ["KEYS = 1", "'KEYS' is no variable of the script: write 'local' before it"],
-  ["return ('x'):upper()", "':' is not understood here"],
-  ["return ...", "a name expected near '...'"],
+  ["while true do end", "'while' is not supported here"],
+  ["repeat until true", "'repeat' is not supported here"],
+  ["local function f() end", "'function' is not supported here"],
+  ["return function() end", "name expected near 'function'"],
+  ["return string.format('%d', 1)", "'string' is not supported here"],
+  ["return redis.sha1hex('')", "'redis.sha1hex' is not supported here"],
+  ["return table.concat({})", "'table.concat' is not supported here"],
+  ["for k, v in pairs({}) do end", "'pairs' is not supported after 'in'; use ipairs"],
+  ["total = 1", "'total' is not supported here"],
+  ["KEYS = 1", "cannot assign to 'KEYS': declare it with 'local'"],
+  ["return ('x'):upper()", "':' is not supported here"],
+  ["return ...", "name expected near '...'"],
   ["if true then return 1", "'end' expected near 'the end of the script'"],
-  ["return 1 return 2", "'return' is not understood here"],
-  ["return 7 % 3", "'%' is not understood here"],
-  ["return [[text]]", "a name expected near '['"],
-  ["return {name = 'n'}", "'name' is not understood here"],
-  ["return 'a\\nb'", "''a\\n' is not understood here"],
-  ["return 1 --[[ open", "'-' is not understood here"],
-  ["return 'open", "''' is not understood here"],
-  [`return ${"(".repeat(200)}1${")".repeat(200)}`, "it is nested too deeply"],
-  [`return ${"KEYS[".repeat(200)}1${"]".repeat(200)}`, "it is nested too deeply"],
+  ["return 1 return 2", "'return' is not supported here"],
+  ["return 7 % 3", "'%' is not supported here"],
+  ["return [[text]]", "name expected near '['"],
+  ["return {name = 'n'}", "'name' is not supported here"],
+  ["return 'a\\nb'", "''a\\n' is not supported here"],
+  ["return 1 --[[ open", "'-' is not supported here"],
+  ["return 'open", "''' is not supported here"],
+  [`return ${"(".repeat(200)}1${")".repeat(200)}`, "the script is nested too deeply"],
+  [`return ${"KEYS[".repeat(200)}1${"]".repeat(200)}`, "the script is nested too deeply"],
 ])("rejects the script %s and names the unsupported construct", (source, why) => {
   expect(() => compileScript(source)).toThrow(new LuaCompileError(why));
 });
@@ -73,7 +73,8 @@ it("a script returns an error for a type error or when it exceeds the work limit
   expect(replyOf("return nil + 1")).toBe("-ERR attempt to perform arithmetic on a nil value\r\n");
   expect(replyOf("return {} .. 'x'")).toBe("-ERR attempt to concatenate a table value\r\n");
   expect(replyOf("return 1 < 'x'")).toBe("-ERR attempt to compare number with string\r\n");
-  const tooLong = "-ERR one request has at most 10000 calls and rounds of loops, or fewer long ones\r\n";
+  const tooLong =
+    "-ERR request exceeds the limit of 10000 steps (calls and loop iterations; long ones count more)\r\n";
   expect(replyOf("for i = 1, 200 do for j = 1, 200 do end end")).toBe(tooLong);
   expect(replyOf(`local a = 0 for i = 1, 200 do ${"a = a + 1 ".repeat(2_000)} end`)).toBe(tooLong);
   expect(replyOf("local a = {1} for i = 1, 5000 do a = {i, unpack(a)} end")).toBe(tooLong);
@@ -90,14 +91,14 @@ it("a script may contain multi-line comments and escaped quotes", () => {
 it("a script cannot overflow the stack or exhaust memory", () => {
   expect(replyOf(`return 1${" + 1".repeat(10_000)}`)).toBe(":10001\r\n");
   expect(replyOf("local list = {} list[1] = list list[2] = list return list")).toBe(
-    "-ERR the answer has more than 2000 values\r\n",
+    "-ERR reply exceeds 2000 values\r\n",
   );
   expect(replyOf("local text = 'x' for i = 1, 100 do text = text .. text end")).toBe(
-    "-ERR a text is too long\r\n",
+    "-ERR string is too long\r\n",
   );
   const long = "local text = 'x' for i = 1, 16 do text = text .. text end";
   expect(replyOf(`${long} local list = {} for i = 1, 200 do list[i] = text end return list`)).toBe(
-    "-ERR the answer has more than 1048576 bytes\r\n",
+    "-ERR reply exceeds 1048576 bytes\r\n",
   );
 });
 
@@ -145,5 +146,5 @@ it("the script cache has a total size limit and evicts the oldest script first",
   const isKnown = known.map((sha) => !(scripts.find(sha) instanceof ErrorReply));
   expect(isKnown).toEqual(known.map((_, i) => i >= 24));
   expect(scripts.load(sourceOf(1) + sourceOf(2)).script).toBeInstanceOf(ErrorReply);
-  expect(rejected).toEqual(["it has more than 16384 bytes"]);
+  expect(rejected).toEqual(["the script exceeds 16384 bytes"]);
 });

@@ -64,7 +64,7 @@ describe("the RESP request reader", () => {
       expect(() => read(text), text).toThrow(RespProtocolError);
     const many = Math.ceil(requestLimits.requestBytes / requestLimits.wordBytes) + 1;
     const large = `*${many}\r\n${`$${requestLimits.wordBytes}\r\n${"x".repeat(requestLimits.wordBytes)}\r\n`.repeat(many)}`;
-    expect(() => read(large)).toThrow("too big a request");
+    expect(() => read(large)).toThrow("request too large");
     check(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         try {
