@@ -73,7 +73,8 @@ export interface TargetOptions {
 export function checkTarget(options: TargetOptions): void {
   const { exclusive, shared, slots, capacity, nonblock, wait } = options;
   const permits = options.permits ?? slots;
-  if (exclusive === true && shared === true) throw usageError("-x and -s are mutually exclusive");
+  if (exclusive === true && shared === true)
+    throw usageError("-x and -s are mutually exclusive: pass only one");
   if (options.permits !== undefined && slots !== undefined)
     throw usageError("--slots and --permits are mutually exclusive: slots are numbered permits");
   if (permits !== undefined && (exclusive === true || shared === true))
@@ -82,7 +83,8 @@ export function checkTarget(options: TargetOptions): void {
     throw usageError("--capacity applies only to semaphores: add --permits 1");
   if (nonblock === true && options.latest !== undefined)
     throw usageError("--latest applies only to waiting claims and cannot be combined with -n");
-  if (nonblock === true && wait !== undefined) throw usageError("-n and --wait are mutually exclusive");
+  if (nonblock === true && wait !== undefined)
+    throw usageError("-n and --wait are mutually exclusive: pass only one");
 }
 
 export function wantedOf(name: string, options: TargetOptions): RequestedResources {

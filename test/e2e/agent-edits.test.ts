@@ -103,8 +103,10 @@ describe("two agents with clones of one repository", () => {
     expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(allowed);
     const rejected = await edit("ben", clone, join(clone, "src/a.ts"));
     expect(rejected).toMatchObject({ code: 2, stdout: "" });
-    expect(rejected.stderr).toMatch(/^src\/a\.ts is NOT yours, so this edit was refused\.$/m);
-    expect(rejected.stderr).toMatch(/^- "agent ann of .+ in \/.+" has "src\/a\.ts", for \d+s: "edits it"$/m);
+    expect(rejected.stderr).toMatch(/^You do NOT hold the lock on src\/a\.ts, so this edit was blocked\.$/m);
+    expect(rejected.stderr).toMatch(
+      /^- "agent ann of .+ in \/.+" has held "src\/a\.ts" for \d+s: "edits it"$/m,
+    );
     expect(await edit("ben", clone, join(clone, "src/b.ts"))).toMatchObject(allowed);
 
     expect(await finish("ann")).toMatchObject(allowed);
@@ -231,7 +233,7 @@ describe("an agent that uses both the hook and the MCP tools", () => {
     const rejected = await call("ann");
 
     expect(rejected).toMatchObject({ code: 2, stdout: "" });
-    expect(rejected.stderr).toMatch(/^Call this tool again with `agent`: "ann"\./);
+    expect(rejected.stderr).toMatch(/^Call this tool again with `agent`: "ann", /);
     expect(await call("ann", "somebody")).toMatchObject({ code: 2 });
     expect(await call("ann", "ann")).toMatchObject(allowed);
   });
@@ -244,7 +246,7 @@ describe("an agent that uses both the hook and the MCP tools", () => {
     expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(allowed);
     const rejected = await edit("ben", clone, join(clone, "src/a.ts"));
     expect(rejected).toMatchObject({ code: 2 });
-    expect(rejected.stderr).toMatch(/^- "ann" of "claude .+" has "src", for \d+s: "tidy up"$/m);
+    expect(rejected.stderr).toMatch(/^- "ann" of "claude .+" has held "src" for \d+s: "tidy up"$/m);
     for (const folder of [shop, clone]) {
       mkdirSync(join(folder, "src"), { recursive: true });
       writeFileSync(join(folder, "src/a.ts"), "");
@@ -292,14 +294,14 @@ describe("an agent that uses both the hook and the MCP tools", () => {
 
     for (const tool of ["take_lock", "wait_for_lock"]) {
       expect((await callTool(tool, "src/a.ts", "ann")).text).toMatch(
-        /^src\/a\.ts is yours already, because you have edited/,
+        /^You already hold the lock on src\/a\.ts, because you edited/,
       );
       expect((await callTool(tool, "src", "ann")).text).toMatch(
-        /^src is NOT yours as a whole, .*: src\/a\.ts\. /,
+        /^You do NOT hold the lock on all of src, .*: src\/a\.ts\. /,
       );
     }
     expect((await callTool("take_lock", "src/a.ts", "ben")).text).toMatch(
-      /^- "agent ann of .+" has "src\/a\.ts"/m,
+      /^- "agent ann of .+" has held "src\/a\.ts"/m,
     );
     await tools.close();
   });
@@ -327,8 +329,8 @@ describe("the pre-commit hook", () => {
 
     const rejected = await commit(clone);
     expect(rejected.code).toBe(1);
-    expect(rejected.stderr).toMatch(/^holdfast: others have files of this commit:$/m);
-    for (const name of names) expect(rejected.stderr).toContain(`" has ${JSON.stringify(name)}, for `);
+    expect(rejected.stderr).toMatch(/^holdfast: this commit includes files locked by others:$/m);
+    for (const name of names) expect(rejected.stderr).toContain(`" has held ${JSON.stringify(name)} for `);
     expect(await commit(clone, { session: "ben" })).toMatchObject({ code: 1 });
 
     await finish("ann");
@@ -402,7 +404,7 @@ describe("the pre-commit hook", () => {
     const { code, stderr } = await commit(clone, { endpoints: [stub.origin] });
 
     expect(code).toBe(1);
-    expect(stderr).toMatch(/could not be checked: No permission\.[^]*--no-verify/);
+    expect(stderr).toMatch(/could not check the locks on the staged files: No permission\.[^]*--no-verify/);
   });
 
   it("allows the commit with a warning if the cluster is unreachable", async () => {
@@ -411,9 +413,7 @@ describe("the pre-commit hook", () => {
     const { code, stderr } = await commit(clone, { endpoints: ["http://127.0.0.1:1"] });
 
     expect(code).toBe(0);
-    expect(stderr).toMatch(
-      /^holdfast: nobody knows whether others have files of this commit: no node answers/m,
-    );
+    expect(stderr).toMatch(/^holdfast: committing without checking for locked files: no node is responding/m);
   });
 });
 
@@ -426,7 +426,7 @@ describe("the edit hook rejects an edit", () => {
     const { code, stderr } = await edit("ann", shop, "src/a.ts", { words: args });
 
     expect(code).toBe(2);
-    expect(stderr).toMatch(/^src\/a\.ts could not be locked.*\n.*The folder is available in \d/);
+    expect(stderr).toMatch(/^src\/a\.ts could not be locked.*\n.*The directory becomes available in \d/);
   });
 
   it("of a folder in which another agent holds a file, but not if it holds only the agent's own", async () => {
@@ -477,7 +477,7 @@ describe("with the cluster unreachable", () => {
 
     expect(code).toBe(0);
     const { systemMessage } = JSON.parse(stdout) as { readonly systemMessage: string };
-    expect(systemMessage).toMatch(/^holdfast: nobody keeps others from "\/.+\/a\.ts": no node answers/);
+    expect(systemMessage).toMatch(/^holdfast: editing "\/.+\/a\.ts" without a lock: no node is responding/);
     expect(stderr).toContain(systemMessage);
   });
 });
@@ -514,7 +514,7 @@ describe("an agent's edit locks", () => {
 
     const notified = await edit("ann", shop, first);
     expect(notified).toMatchObject({ code: 2, stdout: "" });
-    expect(notified.stderr).toMatch(/^An operator has ended your locks: "hotfix first"\. /);
+    expect(notified.stderr).toMatch(/^An operator revoked your locks: "hotfix first"\. /);
     // Once the agent knows about the revocation, others need not wait for its lease to expire.
     expect(await edit("ben", clone, second)).toMatchObject(allowed);
     await finish("ben");
@@ -527,9 +527,7 @@ describe("an agent's edit locks", () => {
     const { holders } = JSON.parse(stdout) as LockView;
     await holdfast(["session", "kill", holders[0]?.sessionRef ?? "", "--reason", "it hangs"], cluster.urls);
 
-    expect((await edit("ann", shop, first)).stderr).toMatch(
-      /^An operator has ended your locks: "it hangs"\. /,
-    );
+    expect((await edit("ann", shop, first)).stderr).toMatch(/^An operator revoked your locks: "it hangs"\. /);
     expect(await edit("ann", shop, first)).toMatchObject(allowed);
   });
 
@@ -561,7 +559,7 @@ describe("the edit hook with a three-node cluster", () => {
 
     const next = await edit("ben", clone, join(clone, "src/a.ts"), options);
     // An election may take longer than the hook's timeout.
-    if (next.code === 0) expect(next.stdout).toContain("nobody keeps others from");
+    if (next.code === 0) expect(next.stdout).toContain("without a lock");
     await three.leader();
     expect(await edit("ben", clone, join(clone, "src/a.ts"), options)).toMatchObject({ code: 2 });
     expect(await edit("ann", shop, join(shop, "src/a.ts"), options)).toMatchObject(allowed);
@@ -569,7 +567,7 @@ describe("the edit hook with a three-node cluster", () => {
     await three.node("n2").stop();
     const { code, stdout } = await edit("ben", clone, join(clone, "src/a.ts"), options);
     expect(code).toBe(0);
-    expect(stdout).toContain("nobody keeps others from");
+    expect(stdout).toContain("without a lock");
     await three.destroy();
   });
 });

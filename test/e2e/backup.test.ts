@@ -89,7 +89,7 @@ it("a restored cluster keeps the backup's state, with a new cluster ID and highe
       ];
       const result = await holdfast(args, []);
       expect(result.code, result.stderr).toBe(0);
-      expect(result.stdout).toContain("fences go on far above the old ones");
+      expect(result.stdout).toContain("fencing tokens resume far above the old ones");
     }
     for (const node of fresh.nodes) node.start();
     const first = await fresh.leader();

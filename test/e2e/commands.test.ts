@@ -94,14 +94,16 @@ describe("semaphore", () => {
     const done = await holdfast("semaphore", "delete", name);
 
     expect(rejected).toMatchObject({ code: 1, stdout: "" });
-    expect(rejected.stderr).toContain("1 holders");
-    expect(done).toMatchObject({ code: 0, stdout: `${name} is deleted\n` });
+    expect(rejected.stderr).toContain("(holders: 1,");
+    expect(done).toMatchObject({ code: 0, stdout: `deleted ${name}\n` });
     expect(await holdfast("semaphore", "show", name)).toMatchObject({ code: 1, stdout: "" });
   });
 
   test("commands reject a missing or invalid capacity and an invalid name", async () => {
     expect((await holdfast("semaphore", "set", "x")).code).toBe(64);
-    expect((await holdfast("semaphore", "set", "x", "--capacity", "many")).stderr).toContain("whole number");
+    expect((await holdfast("semaphore", "set", "x", "--capacity", "many")).stderr).toContain(
+      "Expected an integer",
+    );
     expect((await holdfast("semaphore", "show", "_x")).code).toBe(64);
   });
 });
@@ -162,7 +164,7 @@ describe("cluster settings", () => {
     expect((await holdfast("cluster", "settings")).stdout).toMatch(/^lockDelayMs\t1000\t[A-Z]/m);
 
     expect((await holdfast("cluster", "settings", "set", "disconnectGraceMs", "9s")).stdout).toBe(
-      "disconnectGraceMs is 9000\n",
+      "disconnectGraceMs set to 9000\n",
     );
     expect(await json("cluster", "settings", "set", "disconnectGraceMs", "10000")).toMatchObject({
       settings: { disconnectGraceMs: 10_000 },
@@ -178,7 +180,7 @@ describe("cluster settings", () => {
     expect(unknown).toMatchObject({ code: 64, stdout: "" });
     expect(unknown.stderr).toContain("did you mean lockDelayMs?");
     expect(tooMuch.code).toBe(64);
-    expect(tooMuch.stderr).toContain("from 0 to 60000");
+    expect(tooMuch.stderr).toContain("between 0 and 60000");
     expect(noNumber.stderr).toContain("whole number");
   });
 });
@@ -194,7 +196,9 @@ describe("session kill", () => {
 
     expect(killed.code).toBe(0);
     // Without this hint, an operator who sees the lock still unavailable would think that the kill failed.
-    expect(killed.stdout).toMatch(new RegExp(`^session ${ref} is killed\nWhat it held opens in \\d+s: `));
+    expect(killed.stdout).toMatch(
+      new RegExp(`^session ${ref} killed\nIts locks become available in \\d+s; `),
+    );
     const found = await tools.request("POST", `/v1/sessions/${sessionId}:keepalive`);
     expect(found).toMatchObject({
       status: 410,
@@ -203,7 +207,7 @@ describe("session kill", () => {
     expect((await tools.lock(name))["state"]).toBe("delayed");
     expect((await tools.lock(name))["availableInMs"]).toBeGreaterThan(5_000);
     const gone = await holdfast("session", "kill", ref, "--reason", "burnt down", "--holder-is-gone");
-    expect(gone.stdout).toBe(`session ${ref} is killed\nWhat it held opens after its lock-delay.\n`);
+    expect(gone.stdout).toBe(`session ${ref} killed\nIts locks become available after their lock-delay.\n`);
     // At most the default lock-delay.
     expect((await tools.lock(name))["availableInMs"] ?? 0).toBeLessThanOrEqual(5_000);
     expect((await holdfast("session", "kill", ref)).code).toBe(64);

@@ -75,7 +75,7 @@ describe("`holdfast elect`", () => {
     await node?.stop();
     await waiting.waitForOutput("stderr", /"event":"again"/);
     // The message is printed even without -v.
-    await plain.waitForOutput("stderr", /campaigns again: ./);
+    await plain.waitForOutput("stderr", /campaigning again: ./);
     node?.start();
     await cluster.leader();
     await release();

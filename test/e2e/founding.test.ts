@@ -171,7 +171,7 @@ it("a node started from a stale copy of its directory is rejected by peers that 
   c.start({ data: copy });
 
   expect(await c.exit).toMatchObject({ code: 70 });
-  expect(c.stderr).toMatch(/older|rolled/i);
+  expect(c.stderr).toMatch(/outdated|rolled/i);
   await cluster.leader();
 });
 
@@ -195,7 +195,7 @@ it("a second node running on a copy of a live node's directory is rejected", asy
 
   const exit = await twin.exit;
   expect([70, 78]).toContain(exit.code);
-  expect(twin.stderr).toMatch(/duplicate|another process|older|same/i);
+  expect(twin.stderr).toMatch(/duplicate|another process|outdated|same/i);
   await cluster.ready(victim);
 });
 

@@ -94,7 +94,7 @@ async function change(...args: readonly string[]): Promise<CliResult> {
       running().map(({ url }) => url),
     );
     if (result.code === 0) return result;
-    if (!result.stderr.includes("waits to join"))
+    if (!/sees no node named \S+ waiting to join/.test(result.stderr))
       throw new Error(`cluster ${args.join(" ")}: ${result.stderr}`);
     await pause(200);
   }
@@ -196,14 +196,16 @@ it(`membership changes under load lose no acknowledged write (seed ${seed})`, as
   const again = await startNode(victim, { directory: `${victim}-again` });
   const replaced = await change("replace", victim);
   const quorum = Math.floor(names.length / 2) + 1;
-  const counts = `of which ${quorum} must run: ${names.length - quorum} may be down`;
+  const counts = `quorum ${quorum}, tolerates ${names.length - quorum} failure`;
   expect(replaced.stdout).toContain(`${names.length} members (${names.join(", ")}), ${counts}`);
   await untilMembersAre(names);
   // The old directory turns up again. That node does not know it was replaced until its peers reject it.
   const old = nodes.get(victim) as ClusterNode;
   old.start({ config: join(workDirectory, "elsewhere.yaml") });
   expect(await old.exit).toStrictEqual({ code: 72, signal: null });
-  expect(old.stderr).toContain(`is no member of this cluster any more: another node is ${victim} now`);
+  expect(old.stderr).toContain(
+    `is no longer a member of this cluster: another node has replaced it as ${victim}`,
+  );
   await letClientsRun();
 
   // Shrink to three members, removing the leader each time.

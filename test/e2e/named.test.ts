@@ -103,7 +103,7 @@ test("a named holder's jobs exit with 90 after a lost lock, until `release --as`
     "ran\n",
   ]);
   expect(eventOf(rejected, "failed")?.["text"]).toMatch(
-    /has lost what it held \(session killed\), and others may have worked meanwhile\n.*release --as/,
+    /lost its locks \(session killed\); other clients may have acquired them since\n.*release --as/,
   );
 });
 
@@ -238,7 +238,7 @@ describe("library clients with the same named holder", () => {
     const next = namedClient(as);
 
     await expect(next.lock(name())).rejects.toMatchObject({
-      lock: `what ${as} had`,
+      lock: `everything held by ${as}`,
       reason: "session-killed",
     });
     await expect(next.releaseAll()).rejects.toMatchObject({ reason: "session-killed" });
@@ -250,15 +250,15 @@ describe("library clients with the same named holder", () => {
     clients.push(without);
 
     await expect(namedClient("x").elect("x", () => 1)).rejects.toThrow(/client without `as`/);
-    await expect(without.releaseAll()).rejects.toThrow(/the option `as`/);
+    await expect(without.releaseAll()).rejects.toThrow(/the `as` option/);
   });
 });
 
 test.each([
   [["acquire", "x", "--as", ""], "--as is empty"],
-  [["acquire", "x", "--as", "a\nb"], "without line breaks"],
-  [["acquire", "x", "--as", "a", "--claim-file", "f"], "--as needs no file"],
-  [["release", "x", "--as", "a"], "leave out the claim"],
+  [["acquire", "x", "--as", "a\nb"], "must not contain line breaks"],
+  [["acquire", "x", "--as", "a", "--claim-file", "f"], "--as cannot be combined with --claim-file"],
+  [["release", "x", "--as", "a"], "cannot be combined with a claim ID"],
 ])("invalid use of --as in %j exits with 64", async (args, message) => {
   const result = await command(...args);
 

@@ -110,12 +110,12 @@ it("damage far before the newest snapshot blocks neither startup, `doctor` nor `
   expect(doctor.code).toBe(0);
   expect(JSON.parse(doctor.stdout) as DoctorReport).toMatchObject({
     verdict: { kind: "sound" },
-    warnings: [expect.stringContaining("only when the newest snapshot cannot be used")],
+    warnings: [expect.stringContaining("only if the latest snapshot is unusable")],
     store: { faults: ["entries 100 to 100 are missing"] },
   });
   expect(recover).toMatchObject({
     code: 0,
-    stdout: expect.stringContaining("A majority of the voters is here"),
+    stdout: expect.stringContaining("These directories cover a quorum of the voters"),
   });
 });
 
@@ -147,9 +147,9 @@ it("`recover` salvages the log up to damage after the newest snapshot, even over
     report.snapshots.map(() => [true, undefined]),
   );
   expect(JSON.parse(recover.stdout)).toMatchObject({ from: data, revision: lost - 1, isWhole: true });
-  expect(text.stdout).toContain(`all up to entry ${lost - 1}`);
-  expect(text.stdout).toContain("is damaged: what it held behind that entry is lost");
-  expect(text.stdout).toContain("No majority of the voters is here");
+  expect(text.stdout).toContain(`(log index ${lost - 1},`);
+  expect(text.stdout).toContain("is corrupt: its entries after that index are lost");
+  expect(text.stdout).toContain("These directories do not cover a quorum of the voters");
   expect(loaded.last.index).toBe(lost - 1);
   expect(loaded.state.heldCount).toBeGreaterThanOrEqual(15);
 });
@@ -188,7 +188,7 @@ it("startup reads only the tail of a long log, unless the newest snapshot is dam
     states.push(await (await fetch(`${url}/v1/locks/${lock}`)).json());
   await again.close();
 
-  expect(reasons).toStrictEqual([expect.stringContaining("is of no use")]);
+  expect(reasons).toStrictEqual([expect.stringContaining("is unusable")]);
   expect(states).toMatchObject(states.map(() => ({ state: "held" })));
 });
 

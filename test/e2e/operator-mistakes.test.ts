@@ -36,8 +36,8 @@ afterAll(async () => {
 });
 
 describe("the error message checker", () => {
-  const row = { code: 64, wrong: "is no number", where: "--wait", remedy: "write one" };
-  const right = { code: 64, signal: null, stdout: "", stderr: "--wait is no number: write one\n" };
+  const row = { code: 64, wrong: "is not a number", where: "--wait", remedy: "pass one" };
+  const right = { code: 64, signal: null, stdout: "", stderr: "--wait is not a number: pass one\n" };
 
   it("accepts a correct result", () => {
     expect(mismatchesOf(right, row)).toEqual([]);
@@ -46,9 +46,9 @@ describe("the error message checker", () => {
   it.each([
     ["a different exit code", { ...right, code: 1 }, row],
     ["termination by a signal", { ...right, code: null, signal: "SIGABRT" }, row],
-    ["a message that omits what is wrong", { ...right, stderr: "--wait: write one" }, row],
-    ["a message that omits the location", { ...right, stderr: "is no number: write one" }, row],
-    ["a message that omits the remedy", { ...right, stderr: "--wait is no number" }, row],
+    ["a message that omits what is wrong", { ...right, stderr: "--wait: pass one" }, row],
+    ["a message that omits the location", { ...right, stderr: "is not a number: pass one" }, row],
+    ["a message that omits the remedy", { ...right, stderr: "--wait is not a number" }, row],
     ["a row with an empty expectation", right, { ...row, remedy: "" }],
     ["a stack trace", { ...right, stderr: `${right.stderr}    at main (file:///main.js:3:9)\n` }, row],
     ["output that contains `undefined`", { ...right, stdout: "name undefined" }, row],

@@ -134,15 +134,15 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
 
       const { page, complaints } = await open(`${follower.url}/`);
       await page.getByRole("searchbox").fill("a/");
-      await page.getByRole("heading", { name: "Found" }).waitFor();
+      await page.getByRole("heading", { name: "Search results" }).waitFor();
       await page.getByRole("link", { name: "a/1" }).click();
 
-      const last = page.getByRole("table", { name: "What happened last" });
-      await last.getByRole("row", { name: /first [0-9a-f]{16} got it/ }).waitFor();
-      const chain = page.getByRole("region", { name: "Who waits for whom" });
+      const last = page.getByRole("table", { name: "Recent events" });
+      await last.getByRole("row", { name: /first [0-9a-f]{16} acquired/ }).waitFor();
+      const chain = page.getByRole("region", { name: "Wait chain" });
       const links = chain.getByRole("link");
       await expect.poll(() => links.allTextContents()).toEqual(["first", "a/2", "second", "a/3", "worker"]);
-      await chain.getByText("waits for nothing: ask here").waitFor();
+      await chain.getByText("is not blocked: check this holder").waitFor();
       expect(page.url()).toBe(`${follower.url}/#lock=a%2F1`);
       await fetch(`${leader.url}/v1/sessions/${worker}`, { method: "DELETE" });
       await expect.poll(() => links.allTextContents()).toEqual(["first", "a/2", "second"]);
@@ -155,11 +155,11 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
         const holder = await claim(leader.url, "stuck", `taken/${name}`);
         const { page, complaints } = await open(`${url}/#lock=taken%2F${name}`);
 
-        await page.getByLabel(/Take it back from stuck.* in five minutes/).fill("hotfix first");
-        await page.getByRole("button", { name: "Take it back" }).click();
-        await page.getByText("Its holder is told, and has five minutes to stop.").waitFor();
-        await page.getByText(/taken back in (5|4) min.*: hotfix first/).waitFor();
-        await page.getByText(/is to give it back in 5 min/).waitFor();
+        await page.getByLabel(/Revoke from stuck.* in five minutes/).fill("hotfix first");
+        await page.getByRole("button", { name: "Revoke" }).click();
+        await page.getByText("Revocation scheduled. The holder has five minutes to stop.").waitFor();
+        await page.getByText(/will be revoked in (5|4) min.*: hotfix first/).waitFor();
+        await page.getByText(/must release within 5 min/).waitFor();
 
         const { revokes } = await post(leader.url, `/v1/sessions/${holder}:keepalive`, {});
         expect(revokes).toMatchObject([{ reason: "hotfix first" }]);
@@ -183,7 +183,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await page.getByRole("searchbox").pressSequentially("none/");
       const waits = page.waitForRequest(/v1\/changes/);
       await page.clock.runFor(250);
-      await page.getByRole("heading", { name: "Found" }).waitFor();
+      await page.getByRole("heading", { name: "Search results" }).waitFor();
       await waits;
       const changed = page.waitForResponse(/v1\/changes/);
       await claim(leader.url, "news", "another/name");
@@ -245,7 +245,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
 
     it("sends no requests while the tab is hidden", async () => {
       const { page } = await open(`${follower.url}/`);
-      await page.getByText("All 3 members are there").waitFor();
+      await page.getByText("Healthy: 3 of 3 members reachable").waitFor();
       await page.clock.install();
       // A request that is in flight when the page is hidden must not be shown as an error.
       await page.route(/v1\/oldest/, () => undefined);
@@ -274,8 +274,8 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
     it("keeps working on a follower when the leader is killed, and reports quorum loss", async () => {
       const atFollower = await open(`${follower.url}/`);
       const atLeader = await open(`${leader.url}/`);
-      await atFollower.page.getByText(`All 3 members are there, and ${leader.id} leads.`).waitFor();
-      await atLeader.page.getByText("All 3 members are there").waitFor();
+      await atFollower.page.getByText(`Healthy: 3 of 3 members reachable. Leader: ${leader.id}.`).waitFor();
+      await atLeader.page.getByText("Healthy: 3 of 3 members reachable").waitFor();
       await claim(leader.url, "holder of all", "orders/42");
       await claim(leader.url, "waiter", "orders/42");
       const row = atFollower.page.getByRole("row", { name: /orders\/42 held by holder of all/ });
@@ -286,12 +286,12 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
 
       await leader.kill();
 
-      await atLeader.page.getByText(`${leader.id} does not answer since`).waitFor();
+      await atLeader.page.getByText(`${leader.id} has not responded since`).waitFor();
       expect(await atLeader.page.getByText("orders/42").count()).toBeGreaterThan(0);
       const next = await cluster.leader();
       await atFollower.page
         .getByText(
-          `${leader.id} cannot be reached from ${follower.id}. The others go on, and ${next.id} leads.`,
+          `Degraded: ${leader.id} unreachable from ${follower.id}. The cluster is still available. Leader: ${next.id}.`,
         )
         .waitFor();
       await row.first().waitFor();
@@ -301,7 +301,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await last.kill();
 
       await atFollower.page
-        .getByText("No majority: nobody can take, keep or give back a lock here.")
+        .getByText("Quorum lost: this node cannot grant, renew or release locks.")
         .waitFor();
       expect(await atFollower.page.title()).toMatch(/^⚠/);
       await row.first().waitFor();
@@ -344,7 +344,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
 
     it("prompts for a token, shows what the token may read, and never persists it", async () => {
       const { page, complaints } = await open(`${cluster.urls[0]}/`);
-      const field = page.getByLabel("To see the locks, present a token that may read them.");
+      const field = page.getByLabel("Enter a token with the read role to view locks.");
       await field.waitFor();
       expect(await page.content()).not.toContain("secret/name");
 
@@ -352,8 +352,8 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await page.keyboard.press("Enter");
 
       await page.getByRole("link", { name: "secret/name" }).click();
-      await page.getByText("If the holder does not let go").waitFor();
-      expect(await page.getByRole("button", { name: "Take it back" }).count()).toBe(0);
+      await page.getByText("If the holder is stuck").waitFor();
+      expect(await page.getByRole("button", { name: "Revoke" }).count()).toBe(0);
       await page.getByRole("link", { name: "Holdfast" }).click();
       expect(await page.locator("#token").count()).toBe(0);
       expect(page.url()).toBe(`${cluster.urls[0]}/#`);
@@ -380,9 +380,9 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       const { page } = await open(`${cluster.urls[0]}/`);
 
       await page.locator("#secret").fill("hft_wrong");
-      await page.getByRole("button", { name: "Look" }).click();
+      await page.getByRole("button", { name: "View locks" }).click();
 
-      await page.getByText("This is no whole token").waitFor();
+      await page.getByText("The token is malformed").waitFor();
       await page.close();
     });
   });

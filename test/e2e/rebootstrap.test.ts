@@ -50,5 +50,5 @@ it("a re-bootstrapped cluster grants no lock until the previous cluster's leases
 
   expect(granted).toBe(ttlMs);
   expect(heldMs).toBeGreaterThan(ttlMs);
-  expect(node.stderr).toContain("its clients may believe in their locks");
+  expect(node.stderr).toContain("its clients may consider their locks valid");
 });

@@ -131,7 +131,7 @@ describe("a Redis key and an HTTP lock of the same name", () => {
     const { code, stderr } = await tools.runInProcess([key, "-n", "--", "true"]);
 
     expect(code).toBe(75);
-    expect(stderr).toMatch(/held by a client of Redis \(value=worker-7\) for /);
+    expect(stderr).toMatch(/held by a Redis client \(value=worker-7\) for /);
   });
 
   test("show the key's value over HTTP as UTF-8, or as Latin-1 if it is not valid UTF-8", async () => {
@@ -303,7 +303,7 @@ describe("a Redis connection", () => {
 
     expect(await client.send("SET", name(), "x".repeat(5_000))).toMatch(/^-ERR value is too long: .*4096/);
     expect(await client.send("SET", "k".repeat(600), "x")).toMatch(
-      /^-ERR the name of a key must have at most 512 bytes/,
+      /^-ERR key name must be at most 512 bytes/,
     );
   });
 });

@@ -364,11 +364,11 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
   });
 
   test.each([
-    ["/etc/passwd", 126, /may not be executed/],
-    ["/etc", 126, /may not be executed/],
-    ["/no/such/command", 127, /no such command/],
-    ["no-such-command", 127, /no such command/],
-    ["", 127, /no such command/],
+    ["/etc/passwd", 126, /permission denied/],
+    ["/etc", 126, /permission denied/],
+    ["/no/such/command", 127, /command not found/],
+    ["no-such-command", 127, /command not found/],
+    ["", 127, /command not found/],
   ])("exits like a shell if the command %j is missing or not executable", async (file, code, text) => {
     const lockName = name();
 

@@ -63,7 +63,7 @@ describe("`holdfast run` on a lock held by another client", () => {
     const running = start(["run", "-v", lockName, "--endpoint", endpoints, "--", "echo", "ran"]);
     await running.waitForOutput(
       "stderr",
-      /^holdfast: waiting for t\S+ at place 1, held by the test \(session \w+\) for /m,
+      /^holdfast: waiting for t\S+ at position 1, held by the test \(session \w+\) for /m,
     );
 
     await holder.release();
@@ -372,7 +372,7 @@ describe("`holdfast revoke` on a run's lock", () => {
     const [ran, after] = await Promise.all([running.ended, next.ended]);
 
     expect([revoked.code, ran.code, after.stdout]).toEqual([0, 90, "next\n"]);
-    expect(revoked.stdout).toMatch(/is taken back from .* in [56](\.\d)?s\n.*told/);
+    expect(revoked.stdout).toMatch(/^revoking \S+ from .* in [56](\.\d)?s\n.*notified/);
     expect(ran.stdout).toBe("began\nstopped\n");
     expect(eventOf(ran, "revoked")).toMatchObject({ note: "hotfix first" });
     // Reported only once, although every keepalive response repeats the revocation.
@@ -396,7 +396,7 @@ describe("`holdfast revoke` on a run's lock", () => {
 
     expect([rejected, revoked, notHeld].map(({ code }) => code)).toEqual([64, 0, 1]);
     expect(rejected.stderr).toContain(`--claim ${claim}`);
-    expect([first?.code, notHeld.stderr]).toEqual([90, expect.stringContaining("nobody has")]);
+    expect([first?.code, notHeld.stderr]).toEqual([90, expect.stringContaining("is not held")]);
   });
 });
 
@@ -433,7 +433,7 @@ describe("a run with several resources (--also)", () => {
 
     expect(tried).toMatchObject({
       code: 75,
-      stdout: expect.stringContaining("is kept for the first in the queue"),
+      stdout: expect.stringContaining("is reserved for the first waiter"),
     });
     expect((await waiting.ended).stdout).toBe("ran\n");
   });
@@ -451,14 +451,16 @@ describe("a run with several resources (--also)", () => {
       `${inner(two, "--also", one)}; ${inner(one, "--also", three)}`,
     ]).ended;
 
-    expect(ran.stdout).toMatch(/^ran\n.*the same owner has \S+, \S+ already, but not the rest: leave out/s);
+    expect(ran.stdout).toMatch(
+      /^ran\n.*the same owner already holds \S+, \S+, but not the other resources: request only those/s,
+    );
     expect(ran.code).toBe(75);
   });
 
   test.each([
     [["--also", ""], "the name is empty"],
-    [["--also-permits", "pool"], "write COUNT:NAME, as 2:pool"],
-    [["--also-permits", "0:pool"], "write COUNT:NAME, as 2:pool"],
+    [["--also-permits", "pool"], "expected COUNT:NAME, such as 2:pool"],
+    [["--also-permits", "0:pool"], "expected COUNT:NAME, such as 2:pool"],
   ])("rejects %j as a usage error", async (flags, message) => {
     const ran = await runInProcess([name(), ...flags, "--", "true"]);
 

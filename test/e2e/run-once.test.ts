@@ -66,10 +66,10 @@ test("a skipped run explains why even without a terminal, unless its --once key 
 
   expect(stderrs).toEqual([
     "",
-    "holdfast: skipped: monday is done (the note is now tuesday)\n",
-    "holdfast: skipped: 1091 is done\n",
-    expect.stringMatching(/skipped: 1091 is done already.*holdfast note ''/),
-    expect.stringContaining("no shell has expanded"),
+    "holdfast: skipped: monday is already done (the note is now tuesday)\n",
+    "holdfast: skipped: 1091 is already done\n",
+    expect.stringMatching(/skipped: 1 was not run, because 1091 has already succeeded.*holdfast note ''/),
+    expect.stringContaining("looks like an unexpanded command substitution"),
   ]);
 });
 
@@ -240,6 +240,6 @@ test.each([
   const ran = await tools.run([lockName, ...flags, "-c", commandLine(["note", "x"])]).ended;
 
   expect(ran.code).toBe(64);
-  expect(ran.stderr).toContain(`${lockName} is not held so: leave out`);
+  expect(ran.stderr).toContain(`${lockName} is not held exclusively: acquire it without`);
   expect(ran.stderr).toContain(flag);
 });

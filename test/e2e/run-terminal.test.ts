@@ -95,12 +95,12 @@ describe.skipIf(!hasScript)("`holdfast run` on a terminal", () => {
     const lockName = name();
     const running = onTerminal(lockName, "-c", 'sleep 1000 & echo "pids $!"; exit 3');
     const [background = 0] = await numbersAfter(running, "pids");
-    await running.waitForOutput("stdout", /one process of its group still runs/);
+    await running.waitForOutput("stdout", /one process in its group is still running/);
     expect(await lock(lockName)).toMatchObject({ state: "held" });
 
     // The shell starts background processes with SIGINT ignored, so Ctrl-C has no effect.
     running.child.stdin?.write("\x03");
-    await running.waitForOutput("stdout", new RegExp(`To end it: kill ${background}\\b`));
+    await running.waitForOutput("stdout", new RegExp(`To release it, run: kill ${background}\\b`));
     process.kill(background, "SIGKILL");
 
     expect((await running.ended).code).toBe(3);

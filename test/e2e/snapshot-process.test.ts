@@ -87,7 +87,9 @@ it("the snapshot process does not create its directory if its node is killed dur
 it("killing the snapshot process reports an interrupted snapshot to the node", async () => {
   process.kill(await waitForSnapshotPid(), "SIGKILL");
 
-  await until(() => output.includes('{"kind":"interrupted","why":"its process ended early (SIGKILL)"}'));
+  await until(() =>
+    output.includes('{"kind":"interrupted","why":"the snapshot process exited unexpectedly (SIGKILL)"}'),
+  );
 });
 
 it("the snapshot process ignores SIGINT and SIGTERM, and exits when the node closes it", async () => {

@@ -175,13 +175,13 @@ it("a node falls back from a damaged snapshot to the previous one, and fails to 
   victim.start();
   await cluster.ready(victim);
   await untilCaughtUp();
-  expect(victim.stderr).toContain(`the snapshot at ${Number.parseInt(newest as string, 10)} is of no use`);
+  expect(victim.stderr).toContain(`the snapshot at ${Number.parseInt(newest as string, 10)} is unusable`);
 
   await victim.stop();
   for (const name of filesOf(victim)) damage(victim, name);
   victim.start({ inProcess: false });
   expect(await victim.exit).toEqual({ code: 70, signal: null });
-  expect(victim.stderr).toMatch(/is damaged: the snapshot at \d+ is of no use: .*sum/);
+  expect(victim.stderr).toMatch(/is damaged: the snapshot at \d+ is unusable: .*sum/);
   await expectHeld(["lock-0", "lock-99"]);
 });
 

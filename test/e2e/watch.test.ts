@@ -105,7 +105,7 @@ describe("watched lock changes", () => {
     expect(linesOf(command)).toEqual(expected);
     expect(command.stderr()).toBe("");
     const alone = watch([lagging.url], "away/", "--since", "0");
-    expect(await alone.waitForOutput("stderr", /missing/)).toContain("no node remembers them");
+    expect(await alone.waitForOutput("stderr", /missed/)).toContain("no node retains them");
   });
 });
 
@@ -132,7 +132,7 @@ describe("holdfast watch", () => {
         .map((line) => line.replace(time, "").replace(/[\d.]+m?s/, "T")),
     ).toEqual([
       "held by ann",
-      "bob waits",
+      "bob is waiting",
       "no longer held by ann after T (released)",
       "held by bob after T",
       "no longer held by bob after T (released)",
@@ -147,8 +147,8 @@ describe("holdfast watch", () => {
     const lock = await client.lock("back/a");
     await holdfast(["revoke", "back/a", "--in", "5m", "--reason", "hotfix first"], cluster.urls);
     const command = watch(cluster.urls, "back/", "--since", String(since));
-    expect(await command.waitForOutput("stdout", /taken/)).toMatch(
-      /back\/a: taken back from ann in 5m.*: hotfix first/,
+    expect(await command.waitForOutput("stdout", /revoking/)).toMatch(
+      /back\/a: revoking from ann in 5m.*: hotfix first/,
     );
     await lock.release();
   });

@@ -87,7 +87,7 @@ for (const name of ["tofu", "terraform"] as const) {
       go();
 
       // Older versions of Terraform show the details of the rejected run, not those of the holder.
-      const who = `Who: +${userInfo().username}@${hostname()}\n[^]*Info: .*${idOf(rejected)} is in the way`;
+      const who = `Who: +${userInfo().username}@${hostname()}\n[^]*Info: .*blocked by .*${idOf(rejected)}`;
       expect(rejected.stderr).toMatch(name === "tofu" ? new RegExp(who) : /already locked/);
       expect(await first.ended).toMatchObject({ code: 0 });
       expect(await waiting.ended).toMatchObject({ code: 0 });

@@ -47,7 +47,7 @@ it("the official MCP client lists the tools and acquires a lock", async () => {
   });
 
   expect(tools.map(({ name }) => name)).toContain("take_lock");
-  expect(JSON.stringify(taken)).toContain("yours");
+  expect(JSON.stringify(taken)).toContain("You now hold the lock");
   await client.close();
 });
 
