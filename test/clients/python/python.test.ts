@@ -156,7 +156,7 @@ print("end")`);
       "of b!",
       "invalid",
       "3",
-      "py/late is lost: The claim is not held any more (released), so the note was not written. True",
+      "py/late is lost: The note was not written, because the claim is no longer held (released). True",
       "end",
       "",
     ]);

@@ -40,15 +40,15 @@ it.each(["", "hft_a\nhft_b\n", "h\0f\0t\0_\0", "-----BEGIN CERTIFICATE-----\nMII
   (text) => {
     tokenFile(text);
 
-    expect(() => createHoldfast()).toThrow(/^HOLDFAST_TOKEN_FILE names \S+\/token, which has no token: /);
+    expect(() => createHoldfast()).toThrow(/^HOLDFAST_TOKEN_FILE points to \S+\/token, which does not contain a token: /);
   },
 );
 
 it("a token containing whitespace is rejected without being printed", () => {
   vi.stubEnv("HOLDFAST_TOKEN", "hft_secret\nx");
 
-  expect(() => tokenFor(undefined)).toThrow(/^HOLDFAST_TOKEN has no token/);
-  expect(() => tokenFor("hft_secret x")).toThrow(/^the option `token` has no token(?!.*secret)/);
+  expect(() => tokenFor(undefined)).toThrow(/^HOLDFAST_TOKEN does not contain a token/);
+  expect(() => tokenFor("hft_secret x")).toThrow(/^the `token` option does not contain a token(?!.*secret)/);
 });
 
 it("the last token stays in use until its file contains a new one, even during a rewrite", () => {
@@ -65,8 +65,8 @@ it("the last token stays in use until its file contains a new one, even during a
 
 it("a missing or invalid CA file is reported immediately", () => {
   vi.stubEnv("HOLDFAST_CA", join(directory, "ca.crt"));
-  expect(() => caFor(undefined)).toThrow(/^HOLDFAST_CA names \S+ca.crt, which cannot be read: ENOENT/);
+  expect(() => caFor(undefined)).toThrow(/^HOLDFAST_CA points to \S+ca.crt, which cannot be read: ENOENT/);
 
   writeFileSync(join(directory, "ca.crt"), "no certificate");
-  expect(() => createHoldfast()).toThrow("it should be the cluster's ca.crt");
+  expect(() => createHoldfast()).toThrow("use the cluster's ca.crt");
 });

@@ -145,7 +145,7 @@ describe("a lease", () => {
   });
 
   test("that lapsed reports the last renewal failure, ignoring failures before a successful renewal", () => {
-    const rejected = { kind: "no-response", nowMs: 400, why: "No token like this is known here." } as const;
+    const rejected = { kind: "no-response", nowMs: 400, why: "The token is not recognized." } as const;
     const silent = { kind: "no-response", nowMs: 500 } as const;
     const lapsed = after(newLease(), sent(300), rejected, sent(450), silent, checked(900));
     const renewed = after(newLease(), sent(300), rejected, sent(450), responded(500), checked(9_000));

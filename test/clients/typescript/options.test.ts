@@ -39,9 +39,9 @@ describe("an unknown option causes one warning that lists the valid options, in"
     await Promise.allSettled([used(), used()]);
 
     const warnings = warning.mock.calls.map(([text]) => String(text));
-    const ofCall = warnings.filter((text) => text.startsWith(`${call} has no option`));
+    const ofCall = warnings.filter((text) => text.startsWith(`${call}: unknown option`));
     expect(ofCall).toHaveLength(new Set(ofCall).size);
-    expect(ofCall[0]).toMatch(/ has no option \w+; it has \w+/);
+    expect(ofCall[0]).toMatch(/: unknown option \w+; valid options: \w+/);
     await holdfast.close();
   });
 });
@@ -81,14 +81,14 @@ it("passing a number instead of options causes a warning, since other libraries 
 
   await holdfast.lock("x", 5_000 as never).catch(() => undefined);
 
-  expect(warning.mock.calls[0]?.[0]).toContain("lock: 5000 stands where an object with mode");
+  expect(warning.mock.calls[0]?.[0]).toMatch(/^lock: expected an options object \(mode.*\), but got 5000$/);
   await holdfast.close();
 });
 
 it.each<[string, object]>([
-  ['timeoutMs is "5000", and should be of the type number', { timeoutMs: "5000" }],
-  ["timeoutMs is NaN, and should be of the type number", { timeoutMs: Number("5s") }],
-  ["onState is false, and should be of the type function", { onState: false }],
+  ['timeoutMs must be of type number, but got "5000"', { timeoutMs: "5000" }],
+  ["timeoutMs must be of type number, but got NaN", { timeoutMs: Number("5s") }],
+  ["onState must be of type function, but got false", { onState: false }],
 ])("an option of the wrong type causes a warning: %s", async (message, options) => {
   const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
 
@@ -109,7 +109,7 @@ it.each([{}, new AbortController(), "stop"])(
     await expect(holdfast.elect("x", untyped({ signal }), work)).rejects.toThrow(
       /signal must be an AbortSignal/,
     );
-    await expect(holdfast.lock("x", untyped({ signal: null }))).rejects.toThrow(/no node answers/);
+    await expect(holdfast.lock("x", untyped({ signal: null }))).rejects.toThrow(/no node is responding/);
     await holdfast.close();
   },
 );
@@ -148,9 +148,9 @@ it.each<Required<HoldfastOptions>["endpoints"]>([
 });
 
 it("createHoldfast rejects invalid endpoints and names them in the error", () => {
-  expect(() => createHoldfast({ endpoints: "http://" })).toThrow("http:// is no address of a node");
-  expect(() => createHoldfast({ endpoints: "" })).toThrow("name at least one node");
+  expect(() => createHoldfast({ endpoints: "http://" })).toThrow("http:// is not a valid node address");
+  expect(() => createHoldfast({ endpoints: "" })).toThrow("at least one node address is required");
   // The URL parser treats a bare number as an IPv4 address.
   for (const endpoints of ["redis://127.0.0.1:7400", "7400", "http://7400", "7400:7401"])
-    expect(() => createHoldfast({ endpoints }), endpoints).toThrow("no address of a node");
+    expect(() => createHoldfast({ endpoints }), endpoints).toThrow("not a valid node address");
 });

@@ -26,7 +26,7 @@ async function phaseWith(responseTimesMs: readonly number[]): Promise<string> {
       const timer = setTimeout(() => resolve(granted), responseTimesMs[node]);
       ending.end = () => {
         clearTimeout(timer);
-        reject(new Error("called off"));
+        reject(new Error("aborted"));
       };
     });
   const host = { ...machineHost, readClocks, exchange };

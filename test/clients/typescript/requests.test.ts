@@ -22,7 +22,7 @@ it("a request that hits its deadline reports the previous attempt's error", asyn
 it("a request to a node that never responds fails with a timeout message", async () => {
   const error = await failureOf(() => undefined);
 
-  expect(error.message).toBe("http://127.0.0.1:1 did not answer in time");
+  expect(error.message).toBe("http://127.0.0.1:1 did not respond in time");
 });
 
 it("an endpoint that does not speak HTTP is tried only once, and the outcome is not in doubt", async () => {
@@ -38,7 +38,7 @@ it("an endpoint that does not speak HTTP is tried only once, and the outcome is 
 });
 
 it("http:// endpoints of a TLS-only cluster fail fast with a hint to use https://", async () => {
-  const detail = "This port speaks TLS: write https://";
+  const detail = "This port requires TLS. Use https:// instead of http://.";
   let tried = 0;
   const exchange = async (): Promise<ClientHttpResponse> => {
     tried++;
@@ -71,7 +71,7 @@ describe("when every endpoint refuses connections", () => {
     );
     await vi.advanceTimersByTimeAsync(10_000);
 
-    for (const error of await failed) expect(error).toMatchObject({ asked: three, isInDoubt: false });
+    for (const error of await failed) expect(error).toMatchObject({ tried: three, isInDoubt: false });
   });
 
   it("a request with refusedRounds: 1 fails after one attempt per endpoint", async () => {
@@ -106,7 +106,7 @@ describe("when every endpoint refuses connections", () => {
 
 it.each([
   ["the first endpoint refuses the connection", 4_000, refuseConnection],
-  ["attempts time out during the stall", 60_000, () => Promise.reject(new Error("called off"))],
+  ["attempts time out during the stall", 60_000, () => Promise.reject(new Error("aborted"))],
 ])("a stalled process does not conclude that the cluster is down when %s", async (_what, forMs, first) => {
   let busyMs = 0;
   const readClocks = () => {
@@ -187,7 +187,7 @@ it("a request abandons a hung leader after an election, but keeps waiting for a 
 function hung(ms: number, ending: ClientHttpRequest["ending"]): Promise<void> {
   return new Promise((resolve, reject) => {
     setTimeout(resolve, ms);
-    if (ending !== undefined) ending.end = () => reject(new Error("given up"));
+    if (ending !== undefined) ending.end = () => reject(new Error("aborted"));
   });
 }
 
@@ -203,10 +203,10 @@ it("an unconfigured client tries the three local nodes of `npm start`", async ()
   const failed = holdfast.lock("a").catch((error: Error) => error.message);
   await vi.advanceTimersByTimeAsync(10_000);
 
-  const remedy = "Start a cluster with `holdfast dev`, or name its nodes in HOLDFAST_ENDPOINTS";
+  const remedy = "Start a cluster with `holdfast dev`, or set HOLDFAST_ENDPOINTS to the addresses of its nodes";
   const local = [7400, 7401, 7402].map((port) => `http://127.0.0.1:${port}`);
   expect([...tried].sort()).toEqual(local);
-  expect(await failed).toBe(`no node answers (connection refused); asked: ${local.join(", ")}. ${remedy}`);
+  expect(await failed).toBe(`no node is responding (connection refused); tried: ${local.join(", ")}. ${remedy}`);
   expect(connect({ timeout: 1_000 }).endpoints).toEqual(local);
   vi.unstubAllEnvs();
 });
@@ -217,7 +217,7 @@ it("the error for a leaderless cluster reports that a node responded", () => {
 
   const { message } = failureOfRequest(error);
 
-  expect(message).toBe("the cluster does not serve this now: No leader. Asked: http://127.0.0.1:1");
+  expect(message).toBe("the cluster is currently unavailable: No leader. Tried: http://127.0.0.1:1");
 });
 
 /**
@@ -300,8 +300,8 @@ describe("the endpoints of a client", () => {
   it("must all belong to one cluster, ignoring unreachable ones", async () => {
     await expect(check("prod-1", undefined, "prod-1")).resolves.toBeUndefined();
     await expect(check("prod-1", undefined, "test-2")).rejects.toThrow(
-      "belong to two clusters, http://127.0.0.1:1 of prod and http://127.0.0.1:3 of test: name the nodes of one",
+      "belong to two clusters, http://127.0.0.1:1 in prod and http://127.0.0.1:3 in test: list the nodes of only one",
     );
-    await expect(check("prod-1", "prod-2")).rejects.toThrow("of prod-1 and http://127.0.0.1:2 of prod-2");
+    await expect(check("prod-1", "prod-2")).rejects.toThrow("in prod-1 and http://127.0.0.1:2 in prod-2");
   });
 });

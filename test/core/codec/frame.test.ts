@@ -48,9 +48,9 @@ describe("frames", () => {
 
   it.each([
     ["a length of 0", header(0, 0), "length 0"],
-    ["a length one byte over the limit", header(101, 0), "101 bytes, allowed are 100"],
+    ["a length one byte over the limit", header(101, 0), "101 bytes exceeds the limit of 100"],
     ["a length of 4 GiB", header(0xffffffff, 0), "4294967295 bytes"],
-    ["a wrong CRC", join([header(1, 0), Uint8Array.of(5)]), "wrong CRC"],
+    ["a wrong CRC", join([header(1, 0), Uint8Array.of(5)]), "CRC mismatch"],
   ])("with %s are rejected, along with the rest of the stream", (_name, bytes, message) => {
     const decoder = createFrameDecoder(100);
 

@@ -178,7 +178,7 @@ describe("a state image", () => {
       record.kind === "claim" ? { ...record, enqueuedRevision: 3 } : record,
     );
 
-    expect(() => restore(records)).toThrow(/the claim c1 is not younger/);
+    expect(() => restore(records)).toThrow(/claim c1 is not newer/);
   });
 
   it("is rejected if a fencing token appears twice, however far apart the tokens are", () => {
@@ -201,7 +201,7 @@ describe("a state image", () => {
       [7, 8, 7],
       [7, 900_000, 7],
     ])
-      expect(() => restore(withFences(fences))).toThrow(/a fence was given twice/);
+      expect(() => restore(withFences(fences))).toThrow(/duplicate fencing token/);
   });
 
   it("accepts unusual ended claims, but rejects a live state or a duplicate fencing token among them", () => {
@@ -229,9 +229,9 @@ describe("a state image", () => {
       expect(copyOf(imageOf(restore(odd)))).toEqual(odd);
     for (const state of ["held", "waiting"] as const)
       expect(() => restore(withEnded(() => ({ state })))).toThrow(
-        /the place of the claim c contradict each other/,
+        /claim c has an inconsistent state, end and place/,
       );
-    expect(() => restore(withFence(b.claim("held").grant?.fence ?? 0))).toThrow(/a fence was given twice/);
+    expect(() => restore(withFence(b.claim("held").grant?.fence ?? 0))).toThrow(/duplicate fencing token/);
   });
 
   it("is rejected if a claim's revision precedes its enqueue or exceeds the latest entry", () => {

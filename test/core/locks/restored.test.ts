@@ -80,5 +80,5 @@ it("two restores of one backup never issue the same fencing token (Guarantees §
 });
 
 it("a restore rejects the state of a cluster that was never bootstrapped", () => {
-  expect(() => prepareRestore(new Bench({}, false).state)).toThrow("founded");
+  expect(() => prepareRestore(new Bench({}, false).state)).toThrow("bootstrapped");
 });

@@ -263,7 +263,7 @@ describe("cluster time", () => {
 
     expect(() =>
       apply(bench.state, { index: bench.state.revision + 1, time: 9, command: undefined }),
-    ).toThrow(/never runs back/);
+    ).toThrow(/cluster time must not decrease/);
     expect(() =>
       apply(bench.state, { index: bench.state.revision + 2, time: 10, command: undefined }),
     ).toThrow(/in order/);

@@ -628,10 +628,10 @@ describe("log compaction", () => {
     const group = farBehind();
     const { raft } = group.at("n1");
     const at = raft.boundaryAt(6);
-    expect(() => raft.snapshotTaken({ ...at, index: 7 }, true)).toThrow("applied entries only");
+    expect(() => raft.snapshotTaken({ ...at, index: 7 }, true)).toThrow("only applied entries");
     group.propose("n1", "d");
     group.settle();
-    expect(() => raft.snapshotTaken({ ...at, index: 7 }, true)).toThrow("not of this log");
+    expect(() => raft.snapshotTaken({ ...at, index: 7 }, true)).toThrow("does not match the log");
   });
 });
 

@@ -19,8 +19,8 @@ function program(work: string, options: string): RunningProcess {
 
 it.each([
   ["with the renewal thread", "{}"],
-  ["without it", "without the renewal thread"],
-  ["under a name", "as a named holder"],
+  ["without the renewal thread", "{ maxStallMs: 0 }"],
+  ["as a named holder", '{ as: "release 42" }'],
 ])("the process exits once all locks are released, %s", async (_, options) => {
   const ran = await program('await holdfast.withLock("a", () => undefined);', options).ended;
   expect(ran).toMatchObject({ code: 0, stdout: "done\n" });

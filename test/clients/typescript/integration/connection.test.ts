@@ -172,7 +172,10 @@ it.each([404, 426, 400])(
 describe("the client falls back to HTTP behind a proxy that", () => {
   it.each<[string, (socket: Socket) => void]>([
     ["closes the connection on a WebSocket upgrade", (socket) => socket.destroy()],
-    ["fails at it", (socket) => socket.end("responds to a WebSocket upgrade with 502")],
+    [
+      "responds to a WebSocket upgrade with 502",
+      (socket) => socket.end("HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\n\r\n"),
+    ],
     ["never responds to a WebSocket upgrade", () => undefined],
   ])("%s", async (_what, handleUpgrade) => {
     const sockets: Socket[] = [];
@@ -227,7 +230,7 @@ describe("a request rejected because the connection's token is no longer valid",
   afterEach(() => void vi.unstubAllEnvs());
 
   it.each([
-    ["the variable", (token: string) => void vi.stubEnv("HOLDFAST_TOKEN", token)],
+    ["HOLDFAST_TOKEN", (token: string) => void vi.stubEnv("HOLDFAST_TOKEN", token)],
     [
       "the token file",
       (token: string) => {
@@ -272,7 +275,7 @@ it("a request canceled before the connection opens is never sent", async () => {
 
   ending.end?.();
 
-  expect(await canceled).toBe("called off");
+  expect(await canceled).toBe("aborted");
   await other;
   expect(node.frames.map(({ path }) => path)).toEqual(["/v1/b"]);
 });

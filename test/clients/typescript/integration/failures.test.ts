@@ -254,7 +254,7 @@ it.each([
     const failure = await failureOf(client().lock("job", { waitMs }));
 
     expect(failure).toMatchObject({ code, blockedBy: [], delayedBy: { label: "ann" } });
-    const pattern = `^job was not acquired${late}: it opens in \\d+ s, because its holder ann vanished$`;
+    const pattern = `^job was not acquired${late}: available in \\d+ s, because the session of ann expired$`;
     expect((failure as Error).message).toMatch(new RegExp(pattern));
   },
 );
@@ -365,7 +365,7 @@ describe("the client finds the cluster", () => {
     const alone = await failureOf(client({ endpoints: [foreign] }).tryLock("z"));
     expect(alone).toMatchObject({
       name: "UnavailableError",
-      message: expect.stringContaining("not as a node"),
+      message: expect.stringContaining("is not a Holdfast node"),
     });
   });
 
@@ -373,8 +373,8 @@ describe("the client finds the cluster", () => {
     const { port } = new URL(setup.server.url);
 
     expect((await client({ endpoints: [`127.0.0.1:${port}`] }).tryLock("e"))?.state).toBe("healthy");
-    expect(() => createHoldfast({ endpoints: [] })).toThrow("name at least one node");
-    expect(() => createHoldfast({ endpoints: ["http://a b"] })).toThrow("http://a b is no address of a node");
+    expect(() => createHoldfast({ endpoints: [] })).toThrow("at least one node address is required");
+    expect(() => createHoldfast({ endpoints: ["http://a b"] })).toThrow("http://a b is not a valid node address");
   });
 
   it("after a membership change, and drops removed members", async () => {
@@ -431,7 +431,7 @@ it("the error for an endpoint that closes the connection suggests that it may be
   const result = await attempt(createConnectedHost(), `http://127.0.0.1:${port}`, request, timing);
 
   expect(result).toMatchObject({
-    trouble: { text: expect.stringContaining("as the `peer` port of a node does") },
+    failure: { text: expect.stringContaining("check that this is not the node's `peer` port") },
   });
 });
 
@@ -461,6 +461,6 @@ it("a lock kept unavailable by minHoldMs is not reported as a crashed holder", a
   await client({ label: "ann" }).withLock("nightly", { minHoldMs: 60_000 }, () => undefined);
 
   await expect(client({}).lock("nightly", { waitMs: 0 })).rejects.toThrow(
-    /^nightly was not acquired: it opens in \d+ s, as ann asked \(minHoldMs\)$/,
+    /^nightly was not acquired: available in \d+ s, because ann set minHoldMs$/,
   );
 });

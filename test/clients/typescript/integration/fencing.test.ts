@@ -67,7 +67,7 @@ describe("a fence guard", () => {
     const bare = 7 as unknown as Presented;
 
     await expect(createFenceGuard().use("ledger", bare, () => undefined)).rejects.toThrow(
-      "ledger: present lock.sequencer, or { fence: lock.fence }; 7 is neither",
+      "ledger: expected lock.sequencer or { fence: lock.fence }, but got 7",
     );
   });
 
@@ -91,7 +91,7 @@ describe("a fence guard", () => {
     ])
       expect([other, await act(other)]).toEqual([other, "malformed"]);
     expect(await act(undefined)).toBe("missing");
-    expect(() => createFenceGuard({ keys: "sequencer.pub" })).toThrow("no public key");
+    expect(() => createFenceGuard({ keys: "sequencer.pub" })).toThrow("no PEM public key");
   });
 
   it("serializes uses of one lock, so a newer holder cannot act between the check and the work", async () => {

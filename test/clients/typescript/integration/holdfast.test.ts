@@ -51,8 +51,8 @@ describe("a lock", () => {
     ];
 
     expect([waited, tried].map(String)).toEqual([
-      "NotAcquiredError: twice was not acquired in time: another call of this client is in the way",
-      "NotAcquiredError: twice was not acquired: another call of this client is in the way",
+      "NotAcquiredError: twice was not acquired in time: blocked by another call on this client",
+      "NotAcquiredError: twice was not acquired: blocked by another call on this client",
     ]);
   });
 
@@ -66,7 +66,7 @@ describe("a lock", () => {
     expect(waited).toBeInstanceOf(NotAcquiredError);
     const blockedBy = [{ label: "billing@host7" }];
     expect(waited).toMatchObject({ code: "wait-timeout", retryable: true, reason: "held", blockedBy });
-    expect(String(waited)).toMatch(/billing@host7 is in the way$/);
+    expect(String(waited)).toMatch(/blocked by billing@host7$/);
     await holder.release();
     expect((await client().tryLock("taken"))?.state).toBe("healthy");
   });

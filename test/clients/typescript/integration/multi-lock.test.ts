@@ -30,7 +30,7 @@ it("a newer acquire supersedes a waiting one with the same `latest` key", async 
 
   expect(error).toBeInstanceOf(NotAcquiredError);
   expect(error).toMatchObject({ reason: "superseded", blockedBy: [{ label: "v3" }] });
-  expect((error as Error).message).toBe("deploy was not acquired: a newer call of v3 waits in its place");
+  expect((error as Error).message).toBe("deploy was not acquired: superseded by a newer request from v3");
   await (await waiting).release();
 });
 
@@ -53,8 +53,8 @@ it("the acquire that would complete a deadlock is rejected with a message descri
 
   expect(error).toMatchObject({ reason: "deadlock", blockedBy: [{ label: "ann" }, { label: "bob" }] });
   expect((error as Error).message).toBe(
-    "x was not acquired: This wait would never end: ann has x and waits for y, which you have. " +
-      "Take them in the same order everywhere, or together in one claim.",
+    "x was not acquired: Deadlock: ann holds x and waits for y, which you hold. " +
+      "Acquire locks in the same order everywhere, or together in one claim.",
   );
 });
 
@@ -110,7 +110,7 @@ it("a blocked multi-lock acquire names the blocked lock in its error and its wai
   const waiting = client({ onLock: (event) => void events.push(event) });
 
   await expect(waiting.lock(["a", "b"], { waitMs: 1_000 })).rejects.toThrow(
-    "a, b was not acquired in time: billing@host7 is in the way of b",
+    "a, b was not acquired in time: blocked by billing@host7 on b",
   );
 
   expect(events).toMatchObject([{ kind: "waiting", name: "a, b", blockedBy: [{ name: "b" }] }]);
@@ -123,7 +123,7 @@ it("a multi-lock acquire is rejected immediately if the enclosing withLock holds
   const inner = holdfast.withLock("a", () => holdfast.withLock(["b", "a"], () => "never"));
 
   await expect(inner).rejects.toThrow(AlreadyHeldError);
-  await expect(inner).rejects.toThrow("has a already");
+  await expect(inner).rejects.toThrow("already holds or is waiting for a:");
 });
 
 it("an acquire with `beside` bypasses waiters that are blocked by the client's existing hold", async () => {
@@ -144,5 +144,5 @@ it("an acquire with `beside` bypasses waiters that are blocked by the client's e
 it("a multi-lock acquire rejects an empty list, an empty name and a duplicate name", async () => {
   await expect(client().lock([])).rejects.toMatchObject({ code: "invalid" });
   await expect(client().lock(["a", ""])).rejects.toMatchObject({ code: "invalid" });
-  await expect(client().lock(["a", { lock: "a", mode: "shared" }])).rejects.toThrow("names a a second time");
+  await expect(client().lock(["a", { lock: "a", mode: "shared" }])).rejects.toThrow('duplicates "a"');
 });

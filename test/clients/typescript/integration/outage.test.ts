@@ -32,5 +32,5 @@ it("closing a client that holds nothing does not wait for an unavailable cluster
   await cluster.until(holdfast.close());
 
   expect(cluster.nowMs - closedMs).toBeLessThan(1_500);
-  expect(await cluster.until(waiting)).toBe("ClosedError: this client was closed");
+  expect(await cluster.until(waiting)).toBe("ClosedError: the client is closed");
 });

@@ -47,9 +47,9 @@ it.each([
   [
     "while the command runs",
     "6s",
-    /^holdfast: killed is lost: its session was killed: stuck, ask Ann; the command gets TERM/,
+    /^holdfast: killed was lost: its session was killed: stuck, ask Ann; sending TERM to the command/,
   ],
-  ["just before the command exits", "60s", /ran on unprotected: its session was killed: stuck, ask Ann$/m],
+  ["just before the command exits", "60s", /ran unprotected: its session was killed: stuck, ask Ann$/m],
 ])(
   "`holdfast run` prints the operator's reason when its session is killed %s",
   async (_when, ttl, pattern) => {
