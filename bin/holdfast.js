@@ -10,7 +10,7 @@ const { node } = process.versions;
 const [major, minor] = node.split(".").map(Number);
 
 if (major < 20 || (major === 20 && minor < 19)) {
-  const text = `Node 20.19 or newer is needed, and this is ${node} (${process.execPath})`;
+  const text = `Node.js 20.19 or newer is required, but this is ${node} (${process.execPath})`;
   process.stderr.write(`holdfast: ${text}\n`);
   process.exitCode = 78;
 } else if (existsSync(program)) {

@@ -319,6 +319,6 @@ test.each([
   });
   temporary.remove();
 
-  const rejection = `holdfast: Node 20.19 or newer is needed, and this is ${node} (${process.execPath})\n`;
+  const rejection = `holdfast: Node.js 20.19 or newer is required, but this is ${node} (${process.execPath})\n`;
   expect([result.status, result.stderr]).toEqual(isSupported ? [0, ""] : [78, rejection]);
 });

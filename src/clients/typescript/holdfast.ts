@@ -629,7 +629,10 @@ function lossUntilRelease(hold: Lock): Promise<LockLostError | undefined> {
 function namedHolderLoss(name: string | undefined, error: Error): Error {
   const { ended } = parseProblem(error instanceof RefusedError ? error.problem : undefined);
   if (name === undefined || ended?.lostHolds !== true) return error;
-  return new LockLostError(`everything held by ${name}`, { reason: `session-${ended.reason}`, certain: true });
+  return new LockLostError(`everything held by ${name}`, {
+    reason: `session-${ended.reason}`,
+    certain: true,
+  });
 }
 
 function isAbort(error: unknown, loss: LockLostError): boolean {

@@ -122,15 +122,15 @@ it("every cited section, rule, invariant and fault code is defined in the docs",
 });
 
 it.each([
-  ["a section", "an unknown section", "§99"],
+  ["an unknown section", "/** Guarantees §99. */", "§99"],
   ["a range with an unknown end", "// Guarantees §3–99", "§3–99"],
   ["a section without a source", "// It waits (§3).", "§3"],
-  ["a section of a paper", "an unknown paper section", "§3.99"],
-  ["a heading", "an unknown heading", 'Guarantees, "Faith"'],
-  ["one of two rules", "an unknown rule in a list", "rules 4 and 99"],
-  ["an invariant", "an unknown invariant", "I99"],
-  ["a fault code", "an unknown fault code", "E99"],
-  ["a rule of a checker", "an unknown checker rule", "L9-never-at-all"],
+  ["an unknown paper section", "// Elections (Raft §3.4, §3.99).", "§3.99"],
+  ["an unknown heading", '// Guarantees, "Faith"', 'Guarantees, "Faith"'],
+  ["an unknown rule in a list", "// Guarantees rules 4 and 99", "rules 4 and 99"],
+  ["an unknown invariant", 'assert(isFree, "a lock is free (I99)");', "I99"],
+  ["an unknown fault code", 'it("the vote survives (E99)", () => {', "E99"],
+  ["an unknown checker rule", 'killedBy: ["L9-never-at-all"]', "L9-never-at-all"],
 ])("the citation check flags %s", (_, text, cited) => {
   const unresolved = citationsIn("src/core/locks/example.ts", text).filter(({ isFound }) => !isFound);
 
@@ -163,7 +163,7 @@ it("every link in the docs resolves to an existing page and heading", () => {
   expect(broken).toEqual([]);
 });
 
-it("every page that a message, comment or deployment file names exists, with its heading", () => {
+it("every docs link in a message, comment or deployment file resolves to a page and heading", () => {
   const files = [...allFiles("src"), ...allFiles("docs"), "cluster.example.yaml"].filter((path) =>
     /\.(ts|mjs|py|go|yaml|json|service)$/.test(path),
   );
