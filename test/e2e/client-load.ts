@@ -63,7 +63,7 @@ export class ClientLoad {
     const parameters = { capacities: new Map(semaphores), drift: 0.01, lockDelayMs, keys: new Map() };
     const history = this.#history.finish(parameters);
     const { operations, beliefs } = history;
-    const unknown = operations.filter(({ answeredAt }) => answeredAt === undefined).length;
+    const unknown = operations.filter(({ respondedAt }) => respondedAt === undefined).length;
     process.stdout.write(`${operations.length} operations, ${unknown} unknown, ${beliefs.length} grants\n`);
     expect(this.#complaints).toEqual([]);
     expect(checkHistory(history)).toEqual([]);
@@ -74,7 +74,7 @@ export class ClientLoad {
 
 /** Returns the sessions that ended while their clients were still alive. */
 export function sessionsLost({ operations }: History): readonly string[] {
-  return operations.flatMap(({ client, answer }) =>
-    answer?.kind === "gone" && answer.reason !== "closed" ? `${client}: ${answer.reason}` : [],
+  return operations.flatMap(({ client, response }) =>
+    response?.kind === "gone" && response.reason !== "closed" ? `${client}: ${response.reason}` : [],
   );
 }

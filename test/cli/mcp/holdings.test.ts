@@ -49,7 +49,7 @@ async function run(cluster: TestCluster, { holdfast, holdings }: Agent, one: Ste
   if (one.does === "expire") return cluster.expire(holdfast).catch(() => {});
   const cancel = new AbortController();
   const waits = one.does !== "take";
-  const request = { resource: resource, why: "", waits, limitMs: waits ? 1 : 10_000, signal: cancel.signal };
+  const request = { resource, why: "", waits, limitMs: waits ? 1 : 10_000, signal: cancel.signal };
   const taking = holdings.take(request).catch(() => {});
   if (one.does === "cancel") {
     for (let turn = 0; turn < one.afterTurns; turn++) await new Promise(setImmediate);
@@ -65,12 +65,12 @@ function overlap(one: AgentResource, other: AgentResource): boolean {
 function conflicts(agents: readonly Agent[]): readonly string[] {
   const held = agents.flatMap(({ holdings }, agent) => {
     holdings.detectLosses();
-    return holdings.held.map(({ resource: thing }) => ({ agent, thing }));
+    return holdings.held.map(({ resource }) => ({ agent, resource }));
   });
   return held.flatMap((one) =>
     held
-      .filter((other) => other.agent > one.agent && overlap(one.thing, other.thing))
-      .map((other) => `${one.agent} has ${one.thing.shown}, and ${other.agent} ${other.thing.shown}`),
+      .filter((other) => other.agent > one.agent && overlap(one.resource, other.resource))
+      .map((other) => `${one.agent} has ${one.resource.shown}, and ${other.agent} ${other.resource.shown}`),
   );
 }
 
@@ -79,10 +79,10 @@ it("a lost lock is reported once, even if the agent's own check detects the loss
   const holdfast = cluster.connect();
   const reported: string[] = [];
   const lost = (losses: readonly LostHolding[]) =>
-    reported.push(...losses.map(({ resource: thing }) => thing.shown));
+    reported.push(...losses.map(({ resource }) => resource.shown));
   const holdings = new Holdings(holdfast, { agent: "", lost });
   for (const path of ["a", "b"]) {
-    const request = { resource: resources.atPath(`/shop/${path}`), why: "", waits: false, limitMs: 10_000 };
+    const request = { resources.atPath(`/shop/${path}`), why: "", waits: false, limitMs: 10_000 };
     await cluster.until(holdings.take({ ...request, signal: new AbortController().signal }));
   }
 
@@ -106,7 +106,7 @@ it.each([
   const lost = (losses: readonly LostHolding[]) => reported.push(...losses.map(({ reason }) => reason));
   const limit = cause === "max-hold" ? { maxHoldMs: 20_000 } : {};
   const holdings = new Holdings(holdfast, { agent: "", lost, ...limit });
-  const request = { resource: resources.atPath("/shop/a"), why: "", waits: false, limitMs: 10_000 };
+  const request = { resources.atPath("/shop/a"), why: "", waits: false, limitMs: 10_000 };
   await cluster.until(holdings.take({ ...request, signal: new AbortController().signal }));
 
   if (cause === "partition") cluster.partition(holdfast);
@@ -128,12 +128,12 @@ it("no two agents hold overlapping paths, and nothing stays locked after all are
           expect(conflicts(agents)).toEqual([]);
         }
         for (const { holdings } of agents) {
-          const all = [...holdings.held.map(({ resource: thing }) => thing), ...holdings.awaited];
-          await cluster.until(Promise.all(all.map((thing) => holdings.release(thing).catch(() => {}))));
+          const all = [...holdings.held.map(({ resource }) => resource), ...holdings.awaited];
+          await cluster.until(Promise.all(all.map((resource) => holdings.release(resource).catch(() => {}))));
         }
         // Longer than the lease plus the lock-delay of any lost lock.
         await cluster.advance(60_000);
-        const request = { resource: resources.atPath("/shop"), why: "", waits: false, limitMs: 10_000 };
+        const request = { resources.atPath("/shop"), why: "", waits: false, limitMs: 10_000 };
         const { holdings } = createAgent(cluster);
         const outcome = await cluster.until(
           holdings.take({ ...request, signal: new AbortController().signal }),

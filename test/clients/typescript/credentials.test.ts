@@ -40,7 +40,9 @@ it.each(["", "hft_a\nhft_b\n", "h\0f\0t\0_\0", "-----BEGIN CERTIFICATE-----\nMII
   (text) => {
     tokenFile(text);
 
-    expect(() => createHoldfast()).toThrow(/^HOLDFAST_TOKEN_FILE points to \S+\/token, which does not contain a token: /);
+    expect(() => createHoldfast()).toThrow(
+      /^HOLDFAST_TOKEN_FILE points to \S+\/token, which does not contain a token: /,
+    );
   },
 );
 

@@ -203,10 +203,13 @@ it("an unconfigured client tries the three local nodes of `npm start`", async ()
   const failed = holdfast.lock("a").catch((error: Error) => error.message);
   await vi.advanceTimersByTimeAsync(10_000);
 
-  const remedy = "Start a cluster with `holdfast dev`, or set HOLDFAST_ENDPOINTS to the addresses of its nodes";
+  const remedy =
+    "Start a cluster with `holdfast dev`, or set HOLDFAST_ENDPOINTS to the addresses of its nodes";
   const local = [7400, 7401, 7402].map((port) => `http://127.0.0.1:${port}`);
   expect([...tried].sort()).toEqual(local);
-  expect(await failed).toBe(`no node is responding (connection refused); tried: ${local.join(", ")}. ${remedy}`);
+  expect(await failed).toBe(
+    `no node is responding (connection refused); tried: ${local.join(", ")}. ${remedy}`,
+  );
   expect(connect({ timeout: 1_000 }).endpoints).toEqual(local);
   vi.unstubAllEnvs();
 });

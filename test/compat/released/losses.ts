@@ -36,7 +36,11 @@ export function lossesOf(old: Offer, now: Offer): Losses {
     ),
     ...each(old.metrics, now.metrics, (before, after, name) => [
       // A gauge with a `quantile` label has the same series as a summary.
-      ...changed(`the kind of ${name}`, before.labels.includes("quantile") ? "summary" : before.kind, after.kind),
+      ...changed(
+        `the kind of ${name}`,
+        before.labels.includes("quantile") ? "summary" : before.kind,
+        after.kind,
+      ),
       ...removed(before.labels, after.labels, `${name}: the label`),
     ]),
     ...schemaLosses(old.clusterFile, now.clusterFile, "cluster file", taken),

@@ -119,7 +119,7 @@ describe("a leader", () => {
 
   /** Returns a serving leader that has applied all but the last entry of the first span. */
   function leaderBeforeSpanEnd(): DriverFixture {
-    const fixture = new DriverFixture({ founders: initialMembers, queuedProposals: 1_000 }).winElection();
+    const fixture = new DriverFixture({ initialMembers, queuedProposals: 1_000 }).winElection();
     while (fixture.node.status().appliedIndex < spanEntries - 1) {
       fixture.open(`s${fixture.node.status().appliedIndex}`);
       fixture.commit();

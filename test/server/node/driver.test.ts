@@ -14,7 +14,7 @@ import type { PeerStatus } from "../../../src/server/transport/contract.ts";
 import { MemoryFolder } from "../../tools/sim/memory-snapshots.ts";
 import { DriverFixture, tickMs } from "./harness.ts";
 
-const three = { founders: ["n1@1", "n2@1", "n3@1"] };
+const three = { initialMembers: ["n1@1", "n2@1", "n3@1"] };
 
 describe("cluster bootstrap", () => {
   it("the first leader proposes the settings once, after its term's no-op entry", () => {
@@ -702,7 +702,7 @@ describe("a long log", () => {
     const log = logOf(4_100);
     const { term, time, chain } = log[4_099] as Entry;
     const last = { index: 4_100, term, time, chain };
-    const configuration = { index: 0, configuration: createConfiguration(three.founders) };
+    const configuration = { index: 0, configuration: createConfiguration(three.initialMembers) };
     const now = (step: () => void): void => step();
     const folder = new MemoryFolder();
     const source = (from: number, deliver: (some: readonly Entry[]) => void): void =>
@@ -822,7 +822,7 @@ describe("a joining member", () => {
   it("takes no snapshot until its log has a configuration, which the snapshot must contain", () => {
     const log = logOf(60);
     const [first, last] = [log[0] as Entry, log[59] as Entry];
-    const joiner = new DriverFixture({ founders: [], snapshotEveryBytes: 500 });
+    const joiner = new DriverFixture({ initialMembers: [], snapshotEveryBytes: 500 });
     const configuration = createConfiguration(["n1@1", "n4@1"]);
     const body = {
       ...last,
@@ -1090,7 +1090,7 @@ describe("driver limits", () => {
       const steps: (() => void)[] = [];
       const initialMembers = ["n1@1", "n2@1", "n3@1"];
       const fixture = new DriverFixture({
-        founders: initialMembers,
+        initialMembers,
         snapshotFiles: files,
         snapshotEveryBytes: 800,
         logBytes: 100_000,

@@ -22,7 +22,7 @@ interface ReplyBox<T> {
 
 interface DriverFixtureOptions extends Partial<NodeLimits> {
   readonly settings?: Partial<Settings>;
-  readonly founders?: readonly string[];
+  readonly initialMembers?: readonly string[];
   /** The log on disk at startup. All entries are from one term. */
   readonly entries?: readonly Entry[];
   readonly snapshotFiles?: SnapshotFiles;
@@ -60,7 +60,7 @@ export class DriverFixture {
     start,
     raft,
     snapshotFiles,
-    founders = [self],
+    initialMembers = [self],
     settings = {},
     knownVersion = 1,
     ...limits
@@ -68,7 +68,7 @@ export class DriverFixture {
     const bytes = (): number => this.logBytes;
     this.node = createTestNode({
       raft: { ...raft, self },
-      initialMembers: founders,
+      initialMembers,
       storage: {
         restored: {
           hardState: {

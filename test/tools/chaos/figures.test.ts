@@ -2,15 +2,15 @@ import { expect, it } from "vitest";
 import type { Operation } from "../check/history.ts";
 import { figuresOf } from "./figures.ts";
 
-const operation = (id: number, answeredAt: number | undefined): Operation => ({
+const operation = (id: number, respondedAt: number | undefined): Operation => ({
   id,
   client: "c",
   kind: "close",
   sessionId: "s",
   sentAt: 0,
-  answeredAt,
+  respondedAt,
   revision: undefined,
-  answer: undefined,
+  response: undefined,
 });
 
 function figures(responseTimes: readonly (number | undefined)[]) {

@@ -41,7 +41,7 @@ export function figuresOf(
   },
 ): Figures {
   const { leaderHits, quiet, windows, recoveryMs, tookMs } = known;
-  const responseTimes = operations.flatMap(({ answeredAt }) => answeredAt ?? []).sort((a, b) => a - b);
+  const responseTimes = operations.flatMap(({ respondedAt }) => respondedAt ?? []).sort((a, b) => a - b);
   const within = ({ from, to }: FaultWindow) => responseTimes.filter((at) => at >= from && at < to).length;
   const lengthOf = (of: readonly FaultWindow[]) =>
     of.reduce((sum, { from, to }) => sum + to - from, 0) / 1_000;

@@ -101,15 +101,15 @@ export function formatEvents(moments: readonly TimelineEvent[]): string {
 }
 
 function eventsOf(operation: Operation): readonly TimelineEvent[] {
-  const { id, client, sentAt, answeredAt, revision, answer, ...rest } = operation;
+  const { id, client, sentAt, respondedAt, revision, response, ...rest } = operation;
   const sent: TimelineEvent = { at: sentAt, who: client, text: `#${id} ${JSON.stringify(rest)}` };
-  if (answeredAt === undefined) return [{ ...sent, text: `${sent.text} (no response)` }];
+  if (respondedAt === undefined) return [{ ...sent, text: `${sent.text} (no response)` }];
   return [
     sent,
     {
-      at: answeredAt,
+      at: respondedAt,
       who: client,
-      text: `#${id} response at revision ${revision}: ${JSON.stringify(answer)}`,
+      text: `#${id} response at revision ${revision}: ${JSON.stringify(response)}`,
     },
   ];
 }

@@ -393,7 +393,7 @@ class Run {
     );
     const released = new Set(
       operations.flatMap((one) =>
-        one.kind === "release" && one.answeredAt !== undefined ? one.claimId : [],
+        one.kind === "release" && one.respondedAt !== undefined ? one.claimId : [],
       ),
     );
     const ends = new Map(abandoned.map(({ sessionId, at }) => [sessionId, at]));
@@ -406,7 +406,7 @@ class Run {
     // release.
     const open = sent.filter(
       (one) =>
-        one.answeredAt === undefined &&
+        one.respondedAt === undefined &&
         !(one.kind === "acquire" && released.has(one.claimId)) &&
         !killed.some(
           ({ client, from, to }) => one.client === client && one.sentAt >= from && one.sentAt <= to,

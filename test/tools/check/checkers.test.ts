@@ -35,13 +35,13 @@ function commonFields(
   id: number,
   client: string,
   revision: number,
-): { readonly [K in "id" | "sentAt" | "answeredAt" | "revision"]: number } & { readonly client: string } {
-  return { id, client, sentAt: id * 10, answeredAt: id * 10 + 5, revision };
+): { readonly [K in "id" | "sentAt" | "respondedAt" | "revision"]: number } & { readonly client: string } {
+  return { id, client, sentAt: id * 10, respondedAt: id * 10 + 5, revision };
 }
 
 function open(id: number, client: string, revision: number): Open {
-  const answer = { kind: "live", sessionRef: `ref-${client}`, ttlMs: 6_000, leaseMs: 5_400 } as const;
-  return { ...commonFields(id, client, revision), kind: "open", sessionId: client, ttlMs: 6_000, answer };
+  const response = { kind: "live", sessionRef: `ref-${client}`, ttlMs: 6_000, leaseMs: 5_400 } as const;
+  return { ...commonFields(id, client, revision), kind: "open", sessionId: client, ttlMs: 6_000, response };
 }
 
 function acquire(id: number, client: string, revision: number, overrides: Partial<Acquire> = {}): Acquire {
@@ -57,27 +57,27 @@ function acquire(id: number, client: string, revision: number, overrides: Partia
     owner: undefined,
     queuedAt: undefined,
     leftAt: undefined,
-    answer: { kind: "held", fence: revision, claimRevision: revision, permits: 1 },
+    response: { kind: "held", fence: revision, claimRevision: revision, permits: 1 },
     ...overrides,
   };
 }
 
 function release(id: number, client: string, revision: number): Release {
-  const answer = { kind: "ended", reason: "released", claimRevision: revision } as const;
+  const response = { kind: "ended", reason: "released", claimRevision: revision } as const;
   return {
     ...commonFields(id, client, revision),
     kind: "release",
     sessionId: client,
     claimId: `${client}-1`,
-    answer,
+    response,
   };
 }
 
 function getLock(id: number, revision: number, holders: readonly string[]): GetResourceOperation {
   const shown = holders.map((claimId) => ({ claimId, fence: 2, permits: 1 }));
   const state = holders.length === 0 ? "free" : "held";
-  const answer = { kind: "shown", state, holders: shown, queue: [], capacity: undefined } as const;
-  return { ...commonFields(id, "observer", revision), kind: "look-name", name: "lock", answer };
+  const response = { kind: "shown", state, holders: shown, queue: [], capacity: undefined } as const;
+  return { ...commonFields(id, "observer", revision), kind: "look-name", name: "lock", response };
 }
 
 function rulesOf(history: History): readonly string[] {
@@ -98,7 +98,7 @@ describe("history checkers", () => {
   });
 
   it("accept a second grant if the first holder's session may have expired", () => {
-    const late = { sentAt: 5_420, answeredAt: 5_425 };
+    const late = { sentAt: 5_420, respondedAt: 5_425 };
 
     const history = historyOf([open(1, "a", 1), acquire(2, "a", 2), acquire(4, "b", 4, late)]);
 
@@ -106,13 +106,13 @@ describe("history checkers", () => {
   });
 
   it("report a second grant if the first holder's session was renewed in time", () => {
-    const late = { sentAt: 5_420, answeredAt: 5_425 };
+    const late = { sentAt: 5_420, respondedAt: 5_425 };
     const keepAlive: KeepAlive = {
       ...commonFields(3, "a", 3),
       kind: "keepalive",
       sessionId: "a",
       seen: undefined,
-      answer: { kind: "renewed", ttlMs: 6_000, leaseMs: 5_400, ended: [] },
+      response: { kind: "renewed", ttlMs: 6_000, leaseMs: 5_400, ended: [] },
     };
 
     const history = historyOf([open(1, "a", 1), acquire(2, "a", 2), keepAlive, acquire(4, "b", 4, late)]);
@@ -121,7 +121,7 @@ describe("history checkers", () => {
   });
 
   it("allow either outcome for a release that got no response", () => {
-    const lost = { ...release(3, "a", 3), answeredAt: undefined, revision: undefined, answer: undefined };
+    const lost = { ...release(3, "a", 3), respondedAt: undefined, revision: undefined, response: undefined };
     const rejected = { kind: "refused", code: "locked", reason: "held", blockedBy: ["a-1"] } as const;
 
     const happened = historyOf([open(1, "a", 1), acquire(2, "a", 2), lost, acquire(4, "b", 4)]);
@@ -129,7 +129,7 @@ describe("history checkers", () => {
       open(1, "a", 1),
       acquire(2, "a", 2),
       lost,
-      acquire(4, "b", 4, { answer: rejected }),
+      acquire(4, "b", 4, { response: rejected }),
     ]);
 
     expect(checkHistory(happened)).toStrictEqual([]);
@@ -208,7 +208,7 @@ describe("history checkers", () => {
     const shownAt = (sentAt: number): Operation => ({
       ...getLock(4, 2, ["a-1"]),
       sentAt,
-      answeredAt: sentAt + 5,
+      respondedAt: sentAt + 5,
     });
     const operations = [open(1, "a", 1), acquire(2, "a", 2)];
 
@@ -225,11 +225,11 @@ describe("history checkers", () => {
       ...getLock(4, 3, ["a-1"]),
       kind: "look-claim",
       claimId: "b-1",
-      answer: { kind: "waiting" },
+      response: { kind: "waiting" },
     } as const;
     const unattended = [{ claimId: "b-1", at: 45, graceMs: 1_000 }];
     const bound = 45 + latestCancelMs(1_000, 0.1);
-    const shownAt = (sentAt: number): Operation => ({ ...waiting, sentAt, answeredAt: sentAt + 5 });
+    const shownAt = (sentAt: number): Operation => ({ ...waiting, sentAt, respondedAt: sentAt + 5 });
     const operations = [open(1, "a", 1), acquire(2, "a", 2), open(3, "b", 3)];
 
     expect(rulesOf(historyOf([...operations, shownAt(bound)], { unattended }))).toStrictEqual([]);
@@ -266,12 +266,12 @@ describe("history checkers on multi-lock claims", () => {
     ];
     // The second resource of `a` is granted to `b` while `a` still holds it.
     const [first, second, third, , fifth] = valid as [Open, Open, Acquire, Release, Acquire];
-    const { answer } = third;
+    const { response } = third;
     const seen = {
       ...commonFields(6, "observer", 6),
       kind: "look-claim",
       claimId: "a-1",
-      answer,
+      response,
     } as Operation;
     const broken = [first, second, third, fifth, seen];
 
@@ -291,7 +291,7 @@ describe("history checkers on multi-lock claims", () => {
       open(1, "a", 1),
       open(2, "b", 2),
       acquire(3, "a", 3, { asked: { name, mode: "exclusive", permits: 1 } }),
-      acquire(4, "b", 4, { also, answer: rejected }),
+      acquire(4, "b", 4, { also, response: rejected }),
     ];
 
     expect(checkHistory(historyOf(of("other")))).toEqual([]);

@@ -71,7 +71,7 @@ function heldButRejected(claim: ClaimHistory, ended: readonly ClaimObservation[]
 function canceledAfterReported(claim: ClaimHistory, ended: readonly ClaimObservation[]): readonly Finding[] {
   const cancelled = ended.find(({ reason }) => reason === "cancelled");
   const held = claim.observations.find(
-    ({ as, operation }) => as === "held" && operation.answer?.kind !== "refused",
+    ({ as, operation }) => as === "held" && operation.response?.kind !== "refused",
   );
   if (cancelled === undefined || held === undefined) return [];
   return [finding(claim, canceledHoldRule, "was reported as held and then canceled", [held, cancelled])];
@@ -84,11 +84,11 @@ function canceledAfterReported(claim: ClaimHistory, ended: readonly ClaimObserva
 function stateRegressions(claim: ClaimHistory): readonly Finding[] {
   const stage = { waiting: 0, held: 1, ended: 2 };
   for (const before of claim.observations) {
-    const { answeredAt = Infinity } = before.operation;
+    const { respondedAt = Infinity } = before.operation;
     const after = claim.observations.find(
       ({ as, operation, exactRevision }) =>
         stage[as] < stage[before.as] &&
-        (operation.sentAt > answeredAt ||
+        (operation.sentAt > respondedAt ||
           (before.exactRevision !== undefined && (exactRevision ?? -1) >= before.exactRevision)),
     );
     if (after === undefined) continue;
@@ -103,7 +103,7 @@ function stateRegressions(claim: ClaimHistory): readonly Finding[] {
 function reusedIds(claim: ClaimHistory): readonly Finding[] {
   const shown = claim.acquires.filter(
     (operation) =>
-      isDecided(operation) && (operation.answer?.kind === "held" || operation.answer?.kind === "waiting"),
+      isDecided(operation) && (operation.response?.kind === "held" || operation.response?.kind === "waiting"),
   );
   const [first, ...rest] = shown;
   const other = rest.find(

@@ -188,7 +188,7 @@ export class ExchangeHistory {
     return pending;
   }
 
-  #call<T extends NonNullable<Operation["answer"]>>(
+  #call<T extends NonNullable<Operation["response"]>>(
     key: string,
     fields: OperationFields,
     read: (response: HistoryResponse) => T,

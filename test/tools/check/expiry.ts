@@ -34,8 +34,8 @@ export function latestExpiryMs(ttlMs: number, drift: number): number {
 function sessionEndedEarly({ drift }: History, session: SessionHistory): readonly Finding[] {
   const earliest = earliestExpiry(session, drift);
   return session.ends
-    .filter(({ reason, answeredAt }) => reason === "expired" && answeredAt < earliest)
-    .map(({ operation, answeredAt }) => earlyFinding(session, earliest, { operation, answeredAt }));
+    .filter(({ reason, respondedAt }) => reason === "expired" && respondedAt < earliest)
+    .map(({ operation, respondedAt }) => earlyFinding(session, earliest, { operation, respondedAt }));
 }
 
 /** The end reason of a claim may reveal the expiry before any response about the session does. */
@@ -47,9 +47,9 @@ function claimsEndedEarly(history: History): readonly Finding[] {
     if (session === undefined) return [];
     const earliest = earliestExpiry(session, drift);
     return observations.flatMap(({ reason, operation }): readonly Finding[] => {
-      const { answeredAt = Infinity } = operation;
-      if (reason !== "session-expired" || answeredAt >= earliest) return [];
-      return [earlyFinding(session, earliest, { operation, answeredAt })];
+      const { respondedAt = Infinity } = operation;
+      if (reason !== "session-expired" || respondedAt >= earliest) return [];
+      return [earlyFinding(session, earliest, { operation, respondedAt })];
     });
   });
 }
@@ -57,12 +57,12 @@ function claimsEndedEarly(history: History): readonly Finding[] {
 function earlyFinding(
   { sessionId, renewals }: SessionHistory,
   earliest: number,
-  { operation, answeredAt }: { readonly operation: Operation; readonly answeredAt: number },
+  { operation, respondedAt }: { readonly operation: Operation; readonly respondedAt: number },
 ): Finding {
   const last = renewals.toSorted((a, b) => b.sentAt - a.sentAt)[0];
   return {
     rule: earlyRule,
-    detail: `${sessionId} was reported expired at ${answeredAt}, but its lease lasts until at least ${earliest}`,
+    detail: `${sessionId} was reported expired at ${respondedAt}, but its lease lasts until at least ${earliest}`,
     operations: [...(last === undefined ? [] : [last.operation.id]), operation.id],
   };
 }
@@ -108,21 +108,21 @@ function latestEnd(
 
 /** Returns the claims that a response lists as held, waiting or blocking. */
 function claimsShownLive(history: History, operation: Operation): readonly string[] {
-  const { answer } = operation;
-  if (answer === undefined) return [];
-  switch (answer.kind) {
+  const { response } = operation;
+  if (response === undefined) return [];
+  switch (response.kind) {
     case "shown":
-      return [...answer.holders.map(({ claimId }) => claimId), ...answer.queue];
+      return [...response.holders.map(({ claimId }) => claimId), ...response.queue];
     case "refused":
       // A retried acquire replays the original rejection, so only the first one is current.
-      return operation.kind === "acquire" && answer.code === "locked" && isFirstAcquire(history, operation)
-        ? answer.blockedBy
+      return operation.kind === "acquire" && response.code === "locked" && isFirstAcquire(history, operation)
+        ? response.blockedBy
         : [];
     case "held":
     case "waiting":
       return operation.kind === "look-claim" ? [operation.claimId] : [];
     case "checked":
-      return operation.kind === "check" && answer.status === "current" ? [operation.claimId] : [];
+      return operation.kind === "check" && response.status === "current" ? [operation.claimId] : [];
     default:
       return [];
   }

@@ -99,8 +99,8 @@ function heldBy(claim: ClaimHistory): number {
   const known = heldTimes.get(claim);
   if (known !== undefined) return known;
   const time = claim.observations.reduce(
-    (first, { wasHeld, operation: { answeredAt = Infinity } }) =>
-      wasHeld ? Math.min(first, answeredAt) : first,
+    (first, { wasHeld, operation: { respondedAt = Infinity } }) =>
+      wasHeld ? Math.min(first, respondedAt) : first,
     Infinity,
   );
   heldTimes.set(claim, time);

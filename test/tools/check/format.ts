@@ -35,9 +35,9 @@ export function excerpt({ operations }: History, finding: Finding): string {
 
 /** Example: `#7 anna 12.000…15.250 acquire {"claimId":"c-1"} -> r40 {"kind":"held"}`. */
 export function formatOperation(operation: Operation): string {
-  const { id, client, sentAt, answeredAt, revision, kind, answer, ...request } = operation;
-  const until = answeredAt === undefined ? "?" : answeredAt.toFixed(3);
-  const response = answer === undefined ? "no response" : `r${revision ?? "?"} ${JSON.stringify(answer)}`;
+  const { id, client, sentAt, respondedAt, revision, kind, response: received, ...request } = operation;
+  const until = respondedAt === undefined ? "?" : respondedAt.toFixed(3);
+  const response = received === undefined ? "no response" : `r${revision ?? "?"} ${JSON.stringify(received)}`;
   return `#${id} ${client} ${sentAt.toFixed(3)}…${until} ${kind} ${JSON.stringify(request)} -> ${response}`;
 }
 

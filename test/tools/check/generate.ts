@@ -36,7 +36,10 @@ const drift = 0.1;
 
 /** `Omit`, distributed over a union. */
 type Without<T, K extends string> = T extends unknown ? Omit<T, K> : never;
-type OperationInput = Without<Operation, "id" | "client" | "sentAt" | "answeredAt" | "revision" | "answer">;
+type OperationInput = Without<
+  Operation,
+  "id" | "client" | "sentAt" | "respondedAt" | "revision" | "response"
+>;
 
 interface Request {
   operation: Operation;
@@ -190,10 +193,10 @@ class World {
       id: ++this.#lastId,
       client,
       sentAt: this.#now,
-      answeredAt: undefined,
+      respondedAt: undefined,
       revision: undefined,
     };
-    const operation = { ...input, ...common, answer: undefined } as Operation;
+    const operation = { ...input, ...common, response: undefined } as Operation;
     const request: Request = { operation, isOver: false, done };
     this.#operations.set(operation.id, operation);
     this.#try(request, 0);
@@ -260,9 +263,9 @@ class World {
     request.isOver = true;
     this.#operations.set(operation.id, {
       ...request.operation,
-      answeredAt: this.#now,
+      respondedAt: this.#now,
       revision,
-      answer: response,
+      response,
     } as Operation);
     request.done(response);
   }
@@ -512,16 +515,16 @@ class World {
   /** Resends a completed acquire, which must return the same claim. */
   #resendAcquire(): void {
     const completed = [...this.#operations.values()].filter(
-      (one): one is Acquire => one.kind === "acquire" && one.answer !== undefined,
+      (one): one is Acquire => one.kind === "acquire" && one.response !== undefined,
     );
     const again = this.#pick(completed);
     if (again === undefined) return;
     const {
       id: _id,
       sentAt: _sentAt,
-      answeredAt: _answeredAt,
+      respondedAt: _answeredAt,
       revision: _revision,
-      answer: _answer,
+      response: _answer,
       ...input
     } = again;
     this.#send(again.client, { ...input, queuedAt: undefined, leftAt: undefined });

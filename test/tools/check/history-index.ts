@@ -56,13 +56,13 @@ export interface ClaimHistory {
 export interface Renewal {
   readonly operation: Open | KeepAlive;
   readonly sentAt: number;
-  readonly answeredAt: number;
+  readonly respondedAt: number;
   readonly ttlMs: number;
 }
 
 export interface ObservedSessionEnd {
   readonly operation: Operation;
-  readonly answeredAt: number;
+  readonly respondedAt: number;
   readonly reason: SessionEndedResult["reason"];
   readonly endRevision: number | undefined;
 }
@@ -118,9 +118,9 @@ const decided: ReadonlySet<string> = new Set([
 ]);
 
 /** Returns true if the response's revision is meaningful. Any node may return a 503 with any revision. */
-export function isDecided({ answer, revision }: Operation): boolean {
-  if (answer === undefined || revision === undefined) return false;
-  return answer.kind !== "denied" || decided.has(answer.code);
+export function isDecided({ response, revision }: Operation): boolean {
+  if (response === undefined || revision === undefined) return false;
+  return response.kind !== "denied" || decided.has(response.code);
 }
 
 /**
@@ -193,9 +193,9 @@ function ownDeadline(
 }
 
 /** Returns the claims that a rejection lists as blocking holders. */
-export function blockingHolders({ answer }: Acquire): readonly string[] {
-  if (answer?.kind !== "refused" || answer.code !== "locked") return [];
-  return answer.reason === "held" || answer.reason === "capacity" ? answer.blockedBy : [];
+export function blockingHolders({ response }: Acquire): readonly string[] {
+  if (response?.kind !== "refused" || response.code !== "locked") return [];
+  return response.reason === "held" || response.reason === "capacity" ? response.blockedBy : [];
 }
 
 export function firstSent(operations: readonly Operation[]): number {
@@ -290,14 +290,14 @@ const emptyObservation = {
 
 /** Returns all claim observations in an operation's response. */
 function observationsIn(operation: Operation): readonly Seen[] {
-  const { answer, revision } = operation;
-  if (answer === undefined) return [];
+  const { response, revision } = operation;
+  if (response === undefined) return [];
   switch (operation.kind) {
     case "acquire":
       return acquireObservations(operation);
     case "shrink":
     case "look-claim": {
-      const shown = operation.answer;
+      const shown = operation.response;
       if (shown === undefined || shown.kind === "gone") return [];
       const { claimId } = operation;
       if (shown.kind === "denied") return deniedObservation(operation, claimId, shown.code);
@@ -305,7 +305,7 @@ function observationsIn(operation: Operation): readonly Seen[] {
       return [[claimId, { ...toObservation(operation, shown), exactRevision }]];
     }
     case "release": {
-      const result = operation.answer;
+      const result = operation.response;
       if (result === undefined || result.kind === "gone" || result.kind === "denied") return [];
       const { reason, claimRevision } = result;
       const wasHeld = result.kind === "lost" || reason === "released";
@@ -314,27 +314,27 @@ function observationsIn(operation: Operation): readonly Seen[] {
       ];
     }
     case "keepalive":
-      if (operation.answer?.kind !== "renewed") return [];
-      return operation.answer.ended.map(({ claimId, reason, revision: claimRevision }): Seen => {
+      if (operation.response?.kind !== "renewed") return [];
+      return operation.response.ended.map(({ claimId, reason, revision: claimRevision }): Seen => {
         return [
           claimId,
           { ...emptyObservation, operation, as: "ended", reason, claimRevision, wasHeld: true },
         ];
       });
     case "look-name":
-      if (operation.answer?.kind !== "shown") return [];
+      if (operation.response?.kind !== "shown") return [];
       return [
-        ...operation.answer.holders.map(({ claimId, fence, permits }): Seen => {
+        ...operation.response.holders.map(({ claimId, fence, permits }): Seen => {
           const as = "held";
           const held = { operation, as, fence, permits, wasHeld: true, exactRevision: revision } as const;
           return [claimId, { ...emptyObservation, ...held }];
         }),
-        ...operation.answer.queue.map((claimId): Seen => {
+        ...operation.response.queue.map((claimId): Seen => {
           return [claimId, { ...emptyObservation, operation, as: "waiting", exactRevision: revision }];
         }),
       ];
     case "check": {
-      if (operation.answer?.kind !== "checked" || operation.answer.status !== "current") return [];
+      if (operation.response?.kind !== "checked" || operation.response.status !== "current") return [];
       const { fence, claimId } = operation;
       const held = { operation, as: "held", fence, wasHeld: true, exactRevision: revision } as const;
       return [[claimId, { ...emptyObservation, ...held }]];
@@ -345,14 +345,14 @@ function observationsIn(operation: Operation): readonly Seen[] {
 }
 
 function acquireObservations(operation: Acquire): readonly Seen[] {
-  const { answer, claimId } = operation;
-  if (answer === undefined || answer.kind === "gone") return [];
-  if (answer.kind === "denied") return deniedObservation(operation, claimId, answer.code);
-  if (answer.kind === "refused") {
-    const reason = answer.code === "locked" ? "refused" : "wait-timeout";
+  const { response, claimId } = operation;
+  if (response === undefined || response.kind === "gone") return [];
+  if (response.kind === "denied") return deniedObservation(operation, claimId, response.code);
+  if (response.kind === "refused") {
+    const reason = response.code === "locked" ? "refused" : "wait-timeout";
     return [[claimId, { ...emptyObservation, operation, as: "ended", reason }], ...blockers(operation)];
   }
-  return [[claimId, toObservation(operation, answer)]];
+  return [[claimId, toObservation(operation, response)]];
 }
 
 /**
@@ -399,8 +399,8 @@ function collectSessions(operations: readonly Operation[]): Map<string, SessionH
   const sessions = new Map<string, Operation[]>();
   for (const operation of operations) {
     if ("sessionId" in operation) listIn(sessions, operation.sessionId).push(operation);
-    if (operation.kind !== "open" || operation.answer?.kind !== "live") continue;
-    owners.set(operation.answer.sessionRef, operation.sessionId);
+    if (operation.kind !== "open" || operation.response?.kind !== "live") continue;
+    owners.set(operation.response.sessionRef, operation.sessionId);
   }
   const kills = operations.filter((operation) => operation.kind === "kill");
   const bySessionId = new Map<string, SessionHistory>();
@@ -423,7 +423,7 @@ function sessionHistory(
 ): SessionHistory {
   const opens = own.filter((operation) => operation.kind === "open");
   const keepAlives = own.filter((operation) => operation.kind === "keepalive");
-  const refs = opens.flatMap(({ answer }) => (answer?.kind === "live" ? [answer.sessionRef] : []));
+  const refs = opens.flatMap(({ response }) => (response?.kind === "live" ? [response.sessionRef] : []));
   return {
     sessionId,
     refs: new Set(refs),
@@ -437,20 +437,20 @@ function sessionHistory(
 }
 
 function renewalIn(operation: Open | KeepAlive): readonly Renewal[] {
-  const { answer, sentAt, answeredAt } = operation;
-  if (answeredAt === undefined || (answer?.kind !== "live" && answer?.kind !== "renewed")) return [];
-  return [{ operation, sentAt, answeredAt, ttlMs: answer.ttlMs }];
+  const { response, sentAt, respondedAt } = operation;
+  if (respondedAt === undefined || (response?.kind !== "live" && response?.kind !== "renewed")) return [];
+  return [{ operation, sentAt, respondedAt, ttlMs: response.ttlMs }];
 }
 
 function sessionEndsIn(operation: Operation): readonly ObservedSessionEnd[] {
-  const { answer, answeredAt } = operation;
-  if (answer === undefined || answeredAt === undefined) return [];
-  switch (answer.kind) {
+  const { response, respondedAt } = operation;
+  if (response === undefined || respondedAt === undefined) return [];
+  switch (response.kind) {
     case "gone":
-      return [{ operation, answeredAt, reason: answer.reason, endRevision: answer.endRevision }];
+      return [{ operation, respondedAt, reason: response.reason, endRevision: response.endRevision }];
     case "closed":
     case "killed":
-      return [{ operation, answeredAt, reason: answer.kind, endRevision: answer.endRevision }];
+      return [{ operation, respondedAt, reason: response.kind, endRevision: response.endRevision }];
     default:
       return [];
   }
@@ -459,8 +459,8 @@ function sessionEndsIn(operation: Operation): readonly ObservedSessionEnd[] {
 function floors(operations: readonly Operation[]): (time: number) => number {
   const completed = operations
     .filter(isDecided)
-    .map(({ answeredAt = Infinity, revision = 0 }) => ({ answeredAt, revision }))
-    .sort((a, b) => a.answeredAt - b.answeredAt);
+    .map(({ respondedAt = Infinity, revision = 0 }) => ({ respondedAt, revision }))
+    .sort((a, b) => a.respondedAt - b.respondedAt);
   const highest: number[] = [];
   for (const { revision } of completed) highest.push(Math.max(revision, highest[highest.length - 1] ?? 0));
   return (time) => {
@@ -468,7 +468,7 @@ function floors(operations: readonly Operation[]): (time: number) => number {
     let high = completed.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((completed[middle]?.answeredAt ?? Infinity) < time) low = middle + 1;
+      if ((completed[middle]?.respondedAt ?? Infinity) < time) low = middle + 1;
       else high = middle;
     }
     return highest[low - 1] ?? 0;

@@ -27,7 +27,7 @@ interface OperationBase {
    * When the final response arrived. If undefined, none did and the operation may or may not have taken
    * effect.
    */
-  readonly answeredAt: number | undefined;
+  readonly respondedAt: number | undefined;
   /**
    * The response's `Holdfast-Revision`, a log index. A write took effect at or before this entry, and a read
    * shows the state right after it. Undefined without a response.
@@ -55,7 +55,7 @@ export interface Open extends OperationBase {
   readonly sessionId: string;
   /** The requested TTL. The server may raise it. */
   readonly ttlMs: number;
-  readonly answer:
+  readonly response:
     | { readonly kind: "live"; readonly sessionRef: string; readonly ttlMs: number; readonly leaseMs: number }
     | SessionEndedResult
     | Denied
@@ -66,7 +66,7 @@ export interface KeepAlive extends OperationBase {
   readonly kind: "keepalive";
   readonly sessionId: string;
   readonly seen: number | undefined;
-  readonly answer:
+  readonly response:
     | {
         readonly kind: "renewed";
         readonly ttlMs: number;
@@ -87,7 +87,7 @@ export interface KeepAlive extends OperationBase {
 export interface Close extends OperationBase {
   readonly kind: "close";
   readonly sessionId: string;
-  readonly answer:
+  readonly response:
     | { readonly kind: "closed"; readonly endRevision: number }
     | SessionEndedResult
     | Denied
@@ -98,7 +98,7 @@ export interface Close extends OperationBase {
 export interface Kill extends OperationBase {
   readonly kind: "kill";
   readonly sessionRef: string;
-  readonly answer:
+  readonly response:
     | { readonly kind: "killed"; readonly endRevision: number }
     | SessionEndedResult
     | Denied
@@ -146,7 +146,7 @@ export interface Acquire extends OperationBase {
    * the claim. Undefined if that never happened or the client asked to keep the claim queued.
    */
   readonly leftAt: number | undefined;
-  readonly answer:
+  readonly response:
     | ObservedClaim
     /**
      * A 423, either immediate (`locked`) or after waiting (`wait-timeout`). `blockedBy` lists the blocking
@@ -170,7 +170,7 @@ export interface Release extends OperationBase {
   readonly sessionId: string;
   readonly claimId: string;
   /** `ended` includes the end reason, such as `released` or `cancelled`. `lost` is a 409 `claim-lost`. */
-  readonly answer:
+  readonly response:
     | { readonly kind: "ended"; readonly reason: string; readonly claimRevision: number }
     | { readonly kind: "lost"; readonly reason: string; readonly claimRevision: number }
     | SessionEndedResult
@@ -184,21 +184,21 @@ export interface Shrink extends OperationBase {
   readonly claimId: string;
   /** The number of permits to keep. */
   readonly permits: number;
-  readonly answer: ObservedClaim | SessionEndedResult | Denied | undefined;
+  readonly response: ObservedClaim | SessionEndedResult | Denied | undefined;
 }
 
 /** A GET request for a claim. */
 export interface GetClaimOperation extends OperationBase {
   readonly kind: "look-claim";
   readonly claimId: string;
-  readonly answer: ObservedClaim | Denied | undefined;
+  readonly response: ObservedClaim | Denied | undefined;
 }
 
 /** A linearizable GET of a lock or semaphore. `holders` is complete; `queue` lists only the first waiters. */
 export interface GetResourceOperation extends OperationBase {
   readonly kind: "look-name";
   readonly name: string;
-  readonly answer:
+  readonly response:
     | {
         readonly kind: "shown";
         readonly state: string;
@@ -220,7 +220,7 @@ export interface Check extends OperationBase {
   readonly claimId: string;
   readonly name: string;
   readonly fence: number;
-  readonly answer: { readonly kind: "checked"; readonly status: string } | Denied | undefined;
+  readonly response: { readonly kind: "checked"; readonly status: string } | Denied | undefined;
 }
 
 export type Operation =

@@ -105,8 +105,8 @@ export function keptAt(
  * The revision is unknown without a response, and also after an error, because an earlier attempt may have
  * succeeded.
  */
-function shrinkRevision({ answer }: Shrink): number | undefined {
-  return answer?.kind === "held" ? answer.claimRevision : undefined;
+function shrinkRevision({ response }: Shrink): number | undefined {
+  return response?.kind === "held" ? response.claimRevision : undefined;
 }
 
 function intervalOf(history: History, claim: ClaimHistory): Interval {
@@ -173,15 +173,15 @@ function provenByRenewals(
   const index = historyIndexOf(history);
   const heldAt = Math.min(
     ...claim.observations.map(({ as, operation }) =>
-      as === "held" ? (operation.answeredAt ?? Infinity) : Infinity,
+      as === "held" ? (operation.respondedAt ?? Infinity) : Infinity,
     ),
   );
   const releasedAt = Math.min(...[...claim.releases, ...closes].map(({ sentAt }) => sentAt), Infinity);
   let proven = -1;
   for (const keepAlive of keepAlives) {
-    const { sentAt, answeredAt = Infinity, answer } = keepAlive;
-    if (sentAt <= heldAt || answeredAt >= releasedAt || answer?.kind !== "renewed") continue;
-    if (answer.ended.some(({ claimId }) => claimId === claim.claimId)) break;
+    const { sentAt, respondedAt = Infinity, response } = keepAlive;
+    if (sentAt <= heldAt || respondedAt >= releasedAt || response?.kind !== "renewed") continue;
+    if (response.ended.some(({ claimId }) => claimId === claim.claimId)) break;
     if (isSeenBacked(keepAlive, claim, keepAlives)) proven = Math.max(proven, index.floorBefore(sentAt) + 1);
   }
   return proven;
@@ -197,10 +197,10 @@ function isSeenBacked({ sentAt }: KeepAlive, { claimId }: ClaimHistory, all: rea
     .flatMap(({ seen }) => (seen === undefined ? [] : [seen]));
   return seen.every((revision) =>
     all.some(
-      ({ answer, revision: responseRevision }) =>
+      ({ response, revision: responseRevision }) =>
         responseRevision === revision &&
-        answer?.kind === "renewed" &&
-        answer.ended.every((ended) => ended.claimId !== claimId),
+        response?.kind === "renewed" &&
+        response.ended.every((ended) => ended.claimId !== claimId),
     ),
   );
 }

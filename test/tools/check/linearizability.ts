@@ -101,8 +101,8 @@ function claimSteps(history: History, claim: ClaimHistory): readonly Derived[] {
   const ends: Derived = [end, observedEnd === undefined ? acquires.slice(0, 1) : [observedEnd.operation]];
   const held = observations.filter(({ wasHeld }) => wasHeld);
   if (held.length > 0) {
-    const to = Math.min(...held.map(({ operation }) => operation.answeredAt ?? Infinity));
-    const shown = held.find(({ operation }) => operation.answeredAt === to)?.operation;
+    const to = Math.min(...held.map(({ operation }) => operation.respondedAt ?? Infinity));
+    const shown = held.find(({ operation }) => operation.respondedAt === to)?.operation;
     const operations =
       shown === undefined ? acquires.slice(0, 1) : [...new Set([...acquires.slice(0, 1), shown])];
     return [[{ kind: "grant", claimId, from, to, want, fence, isCertain: true }, operations], ends];
@@ -127,12 +127,12 @@ const definite = new Set([
 
 /** Returns true unless every acquire of the claim was definitely rejected. */
 function mayHaveHappened({ acquires }: ClaimHistory): boolean {
-  return acquires.some(({ answer }) => answer?.kind !== "denied" || !definite.has(answer.code));
+  return acquires.some(({ response }) => response?.kind !== "denied" || !definite.has(response.code));
 }
 
 function endedBy({ observations }: ClaimHistory): readonly number[] {
   return observations.flatMap(({ as, operation }) =>
-    as === "ended" ? [operation.answeredAt ?? Infinity] : [],
+    as === "ended" ? [operation.respondedAt ?? Infinity] : [],
   );
 }
 
@@ -141,25 +141,25 @@ function sessionEndedBy(history: History, { sessionId }: ClaimHistory): number {
   const session = historyIndexOf(history).sessions.get(sessionId ?? "");
   // An `unknown` response may predate the opening of the session.
   const ends = session?.ends.filter(({ reason }) => reason !== "unknown") ?? [];
-  return Math.min(Infinity, ...ends.map(({ answeredAt }) => answeredAt));
+  return Math.min(Infinity, ...ends.map(({ respondedAt }) => respondedAt));
 }
 
 /** Returns the step for a read or a rejection, neither of which changes state. */
 function readStep(history: History, name: string, operation: Operation): Step | undefined {
-  const { sentAt: from, answeredAt: to = Infinity } = operation;
+  const { sentAt: from, respondedAt: to = Infinity } = operation;
   switch (operation.kind) {
     case "look-name":
-      if (operation.name !== name || operation.answer?.kind !== "shown") return undefined;
-      return { kind: "look", from, to, holders: operation.answer.holders.map(({ claimId }) => claimId) };
+      if (operation.name !== name || operation.response?.kind !== "shown") return undefined;
+      return { kind: "look", from, to, holders: operation.response.holders.map(({ claimId }) => claimId) };
     case "look-claim": {
-      const { claimId, answer } = operation;
-      if (answer?.kind !== "held" && answer?.kind !== "waiting") return undefined;
+      const { claimId, response } = operation;
+      if (response?.kind !== "held" && response?.kind !== "waiting") return undefined;
       if (!isClaimOn(history, claimId, name)) return undefined;
-      return { kind: "see", claimId, from, to, isHeld: answer.kind === "held" };
+      return { kind: "see", claimId, from, to, isHeld: response.kind === "held" };
     }
     case "check": {
-      const { claimId, answer } = operation;
-      if (answer?.kind !== "checked" || answer.status !== "current" || operation.name !== name)
+      const { claimId, response } = operation;
+      if (response?.kind !== "checked" || response.status !== "current" || operation.name !== name)
         return undefined;
       return { kind: "see", claimId, from, to, isHeld: true };
     }
@@ -179,16 +179,16 @@ function isClaimOn(history: History, claimId: string, name: string): boolean {
  * rejection describes the state at the first attempt.
  */
 function rejectionStep(history: History, operation: Acquire): Step | undefined {
-  const { claimId, asked, answer, answeredAt = Infinity } = operation;
+  const { claimId, asked, response, respondedAt = Infinity } = operation;
   const holders = blockingHolders(operation);
-  if (answer?.kind !== "refused" || answer.code !== "locked") return undefined;
-  if (answer.reason !== "held" && answer.reason !== "capacity") return undefined;
+  if (response?.kind !== "refused" || response.code !== "locked") return undefined;
+  if (response.reason !== "held" && response.reason !== "capacity") return undefined;
   const acquires = historyIndexOf(history).claims.get(claimId)?.acquires ?? [];
   return {
     kind: "refused",
     claimId,
     from: firstSent(acquires),
-    to: answeredAt,
+    to: respondedAt,
     want: demandOf(asked),
     holders,
   };

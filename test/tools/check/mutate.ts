@@ -140,7 +140,7 @@ function added(history: History, operation: Bare<Operation>): History {
 /** Appends a read that reports the hold as ended for the given reason. */
 function shownEnded(
   history: History,
-  { claimId, answer }: ReturnType<typeof heldAcquires>[number],
+  { claimId, response }: ReturnType<typeof heldAcquires>[number],
   reason: string,
 ): History {
   const { time, revision } = highest(history);
@@ -149,9 +149,9 @@ function shownEnded(
     client: "observer",
     claimId,
     sentAt: time + 1,
-    answeredAt: time + 2,
+    respondedAt: time + 2,
     revision,
-    answer: { kind: "ended", reason, fence: answer.fence, claimRevision: revision },
+    response: { kind: "ended", reason, fence: response.fence, claimRevision: revision },
   });
 }
 
@@ -161,13 +161,13 @@ function claimsIn(history: History): readonly ClaimHistory[] {
 
 function isHeld(
   operation: Operation,
-): operation is Acquire & { readonly answer: Extract<ObservedClaim, { kind: "held" }> } {
-  return operation.kind === "acquire" && operation.answer?.kind === "held";
+): operation is Acquire & { readonly response: Extract<ObservedClaim, { kind: "held" }> } {
+  return operation.kind === "acquire" && operation.response?.kind === "held";
 }
 
 function heldAcquires(
   history: History,
-): readonly (Acquire & { readonly answer: Extract<ObservedClaim, { kind: "held" }> })[] {
+): readonly (Acquire & { readonly response: Extract<ObservedClaim, { kind: "held" }> })[] {
   const seen = new Set<string>();
   return history.operations.filter(isHeld).filter(({ claimId }) => seen.size < seen.add(claimId).size);
 }
@@ -181,7 +181,7 @@ function highest(history: History): {
   return {
     revision: Math.max(0, ...operations.map(({ revision = 0 }) => revision)),
     fence: Math.max(0, ...claimsIn(history).map(({ fence = 0 }) => fence)),
-    time: Math.max(...operations.map(({ sentAt, answeredAt = 0 }) => Math.max(sentAt, answeredAt))),
+    time: Math.max(...operations.map(({ sentAt, respondedAt = 0 }) => Math.max(sentAt, respondedAt))),
   };
 }
 
@@ -197,8 +197,8 @@ function prefix(history: History, time: number): History {
   const operations = history.operations
     .filter(({ sentAt }) => sentAt <= time)
     .map((operation): Operation => {
-      if ((operation.answeredAt ?? Infinity) <= time) return operation;
-      return { ...operation, answeredAt: undefined, revision: undefined, answer: undefined };
+      if ((operation.respondedAt ?? Infinity) <= time) return operation;
+      return { ...operation, respondedAt: undefined, revision: undefined, response: undefined };
     });
   return { ...history, operations, beliefs: [], uses: [], abandoned: [], unattended: [] };
 }
@@ -217,9 +217,9 @@ function acquireOf(asked: ClaimTarget, overrides: Partial<Acquire>): Bare<Acquir
     queuedAt: undefined,
     leftAt: undefined,
     sentAt: 0,
-    answeredAt: undefined,
+    respondedAt: undefined,
     revision: undefined,
-    answer: undefined,
+    response: undefined,
     ...overrides,
   };
 }
@@ -229,16 +229,16 @@ function acquireOf(asked: ClaimTarget, overrides: Partial<Acquire>): Bare<Acquir
 function duplicateFence(history: History, random: () => number): History | undefined {
   const [a, b] = [pick(heldAcquires(history), random), pick(heldAcquires(history), random)];
   if (a === undefined || b === undefined || a.claimId === b.claimId) return undefined;
-  return withFences(history, (fence) => (fence === a.answer.fence ? b.answer.fence : fence));
+  return withFences(history, (fence) => (fence === a.response.fence ? b.response.fence : fence));
 }
 
 function swapFences(history: History, random: () => number): History | undefined {
   const [a, b] = [pick(heldAcquires(history), random), pick(heldAcquires(history), random)];
-  if (a === undefined || b === undefined || a.answer.claimRevision === b.answer.claimRevision)
+  if (a === undefined || b === undefined || a.response.claimRevision === b.response.claimRevision)
     return undefined;
   const swap = new Map([
-    [a.answer.fence, b.answer.fence],
-    [b.answer.fence, a.answer.fence],
+    [a.response.fence, b.response.fence],
+    [b.response.fence, a.response.fence],
   ]);
   return withFences(history, (fence) => swap.get(fence) ?? fence);
 }
@@ -247,30 +247,30 @@ function swapFences(history: History, random: () => number): History | undefined
 function intrude(history: History, random: () => number, prefixed: string): History | undefined {
   const held = heldAcquires(history).flatMap((acquire) => {
     const release = history.operations.find(
-      (one) => one.kind === "release" && one.claimId === acquire.claimId && one.answer?.kind === "ended",
+      (one) => one.kind === "release" && one.claimId === acquire.claimId && one.response?.kind === "ended",
     );
-    const { answeredAt = Infinity, asked, answer, claimId } = acquire;
+    const { respondedAt = Infinity, asked, response, claimId } = acquire;
     const isShrunk = (historyIndexOf(history).claims.get(claimId)?.shrinks.length ?? 0) > 0;
-    if (release?.kind !== "release" || release.answer?.kind !== "ended" || isShrunk) return [];
+    if (release?.kind !== "release" || release.response?.kind !== "ended" || isShrunk) return [];
     const hasGap =
-      release.sentAt - answeredAt > 10 && release.answer.claimRevision > answer.claimRevision + 1;
+      release.sentAt - respondedAt > 10 && release.response.claimRevision > response.claimRevision + 1;
     return hasGap && asked.name.startsWith(prefixed) ? [acquire] : [];
   });
   const victim = pick(held, random);
   if (victim === undefined) return undefined;
-  const { answeredAt = 0, answer, asked } = victim;
+  const { respondedAt = 0, response, asked } = victim;
   const permits = history.capacities.get(asked.name) ?? 1;
   const mode = asked.mode === "permits" ? "permits" : "exclusive";
-  const claimRevision = answer.claimRevision + 0.5;
+  const claimRevision = response.claimRevision + 0.5;
   return added(
     history,
     acquireOf(
       { ...asked, mode, permits },
       {
-        sentAt: answeredAt + 2,
-        answeredAt: answeredAt + 4,
+        sentAt: respondedAt + 2,
+        respondedAt: respondedAt + 4,
         revision: claimRevision,
-        answer: { kind: "held", fence: answer.fence + 0.5, claimRevision, permits },
+        response: { kind: "held", fence: response.fence + 0.5, claimRevision, permits },
       },
     ),
   );
@@ -280,7 +280,7 @@ function intrude(history: History, random: () => number, prefixed: string): Hist
 function takeOver(history: History, random: () => number): History | undefined {
   const victim = pick(heldAcquires(history), random);
   if (victim?.asked.mode !== "exclusive") return undefined;
-  const time = victim.answeredAt ?? 0;
+  const time = victim.respondedAt ?? 0;
   const until = prefix(history, time);
   const claim = historyIndexOf(until).claims.get(victim.claimId);
   if (claim === undefined || endOf(claim) !== undefined || earliestEnd(until, claim) <= time + 20)
@@ -291,51 +291,51 @@ function takeOver(history: History, random: () => number): History | undefined {
     until,
     acquireOf(victim.asked, {
       sentAt: time + 5,
-      answeredAt: time + 15,
+      respondedAt: time + 15,
       revision: claimRevision,
-      answer: { kind: "held", fence: fence + 1, claimRevision, permits: 1 },
+      response: { kind: "held", fence: fence + 1, claimRevision, permits: 1 },
     }),
   );
 }
 
 function resourceReads(
   history: History,
-): readonly (GetResourceOperation & { readonly answer: { readonly kind: "shown" } })[] {
+): readonly (GetResourceOperation & { readonly response: { readonly kind: "shown" } })[] {
   return history.operations.filter(
     (
       one,
     ): one is GetResourceOperation & {
-      readonly answer: Extract<GetResourceOperation["answer"], { kind: "shown" }>;
-    } => one.kind === "look-name" && one.answer?.kind === "shown",
+      readonly response: Extract<GetResourceOperation["response"], { kind: "shown" }>;
+    } => one.kind === "look-name" && one.response?.kind === "shown",
   );
 }
 
 function showReleased(history: History, random: () => number): History | undefined {
   const read = pick(resourceReads(history), random);
-  if (read?.answer?.kind !== "shown") return undefined;
+  if (read?.response?.kind !== "shown") return undefined;
   const claim = historyIndexOf(history)
     .claimsOf(read.name)
     .find(({ claimId, fence, observations }) => {
       const hasEnded = observations.some(({ reason, operation }) => {
-        return reason === "released" && (operation.answeredAt ?? Infinity) < read.sentAt;
+        return reason === "released" && (operation.respondedAt ?? Infinity) < read.sentAt;
       });
       return (
         fence !== undefined &&
         hasEnded &&
-        read.answer?.kind === "shown" &&
-        !read.answer.queue.includes(claimId)
+        read.response?.kind === "shown" &&
+        !read.response.queue.includes(claimId)
       );
     });
   if (claim?.fence === undefined) return undefined;
   const holder = { claimId: claim.claimId, fence: claim.fence, permits: 1 };
-  return replaced(history, { ...read, answer: { ...read.answer, state: "held", holders: [holder] } });
+  return replaced(history, { ...read, response: { ...read.response, state: "held", holders: [holder] } });
 }
 
 function hideHolder(history: History, random: () => number): History | undefined {
   const read = pick(resourceReads(history), random);
-  if (read?.answer?.kind !== "shown") return undefined;
-  const { answer, revision = 0 } = read;
-  const hidden = answer.holders.find(({ claimId }) => {
+  if (read?.response?.kind !== "shown") return undefined;
+  const { response, revision = 0 } = read;
+  const hidden = response.holders.find(({ claimId }) => {
     const { observations = [] } = historyIndexOf(history).claims.get(claimId) ?? {};
     const isGranted = observations.some(
       ({ as, claimRevision }) => as === "held" && (claimRevision ?? Infinity) <= revision,
@@ -346,20 +346,20 @@ function hideHolder(history: History, random: () => number): History | undefined
     );
   });
   if (hidden === undefined) return undefined;
-  const holders = answer.holders.filter((holder) => holder !== hidden);
-  const state = holders.length === 0 ? "free" : answer.state;
-  return replaced(history, { ...read, answer: { ...answer, holders, state } });
+  const holders = response.holders.filter((holder) => holder !== hidden);
+  const state = holders.length === 0 ? "free" : response.state;
+  return replaced(history, { ...read, response: { ...response, holders, state } });
 }
 
 /** Gives a response a lower revision than one returned before its request was sent. */
 function stale(history: History, random: () => number): History | undefined {
   const reads = history.operations.filter(
-    ({ kind, answer }) => kind === "keepalive" && answer?.kind === "renewed",
+    ({ kind, response }) => kind === "keepalive" && response?.kind === "renewed",
   );
   const read = pick(reads, random);
   const floor = read === undefined ? 0 : historyIndexOf(history).floorBefore(read.sentAt);
-  if (read?.kind !== "keepalive" || read.answer?.kind !== "renewed" || floor < 12) return undefined;
-  if (read.answer.ended.length > 0) return undefined;
+  if (read?.kind !== "keepalive" || read.response?.kind !== "renewed" || floor < 12) return undefined;
+  if (read.response.ended.length > 0) return undefined;
   return replaced(history, { ...read, revision: floor - 1 });
 }
 
@@ -371,9 +371,9 @@ function rejectFreeLock(history: History): History | undefined {
       { name: "lock/nobody", mode: "exclusive", permits: 1 },
       {
         sentAt: time + 1,
-        answeredAt: time + 2,
+        respondedAt: time + 2,
         revision: revision + 1,
-        answer: { kind: "refused", code: "locked", reason: "held", blockedBy: [] },
+        response: { kind: "refused", code: "locked", reason: "held", blockedBy: [] },
       },
     ),
   );
@@ -387,14 +387,20 @@ function addPermit(history: History, random: () => number): History | undefined 
     random,
   );
   if (acquire === undefined) return undefined;
-  return replaced(history, { ...acquire, answer: { ...acquire.answer, permits: acquire.asked.permits + 1 } });
+  return replaced(history, {
+    ...acquire,
+    response: { ...acquire.response, permits: acquire.asked.permits + 1 },
+  });
 }
 
 function growByShrink(history: History, random: () => number): History | undefined {
-  const shrinks = history.operations.filter((one) => one.kind === "shrink" && one.answer?.kind === "held");
+  const shrinks = history.operations.filter((one) => one.kind === "shrink" && one.response?.kind === "held");
   const shrink = pick(shrinks, random);
-  if (shrink?.kind !== "shrink" || shrink.answer?.kind !== "held") return undefined;
-  return replaced(history, { ...shrink, answer: { ...shrink.answer, permits: shrink.answer.permits + 1 } });
+  if (shrink?.kind !== "shrink" || shrink.response?.kind !== "held") return undefined;
+  return replaced(history, {
+    ...shrink,
+    response: { ...shrink.response, permits: shrink.response.permits + 1 },
+  });
 }
 
 // ---- order and identity -----------------------------------------------------------------------------------
@@ -403,13 +409,13 @@ function growByShrink(history: History, random: () => number): History | undefin
 function overtake(history: History, random: () => number): History | undefined {
   const first = pick(heldAcquires(history), random);
   if (first === undefined) return undefined;
-  const later = heldAcquires(history).filter(({ asked, answer, claimId }) => {
+  const later = heldAcquires(history).filter(({ asked, response, claimId }) => {
     const isShared = asked.mode === "shared" && first.asked.mode === "shared";
     const { acquires = [] } = historyIndexOf(history).claims.get(claimId) ?? {};
     return (
       asked.name === first.asked.name &&
       !isShared &&
-      answer.fence > first.answer.fence &&
+      response.fence > first.response.fence &&
       acquires.length === 1
     );
   });
@@ -428,12 +434,12 @@ function overtake(history: History, random: () => number): History | undefined {
 function grantTwice(history: History, random: () => number): History | undefined {
   const acquire = pick(heldAcquires(history), random);
   if (acquire === undefined) return undefined;
-  const { answeredAt = 0, answer } = acquire;
+  const { respondedAt = 0, response } = acquire;
   return added(history, {
     ...acquire,
-    sentAt: answeredAt + 1,
-    answeredAt: answeredAt + 2,
-    answer: { ...answer, fence: answer.fence + 0.5 },
+    sentAt: respondedAt + 1,
+    respondedAt: respondedAt + 2,
+    response: { ...response, fence: response.fence + 0.5 },
   });
 }
 
@@ -452,28 +458,34 @@ function revive(history: History, random: () => number): History | undefined {
     client: "observer",
     claimId: claim.claimId,
     sentAt: time + 1,
-    answeredAt: time + 2,
+    respondedAt: time + 2,
     revision,
-    answer: { kind: "held", fence: claim.fence, claimRevision: revision, permits: 1 },
+    response: { kind: "held", fence: claim.fence, claimRevision: revision, permits: 1 },
   });
 }
 
 function endTwice(history: History, random: () => number): History | undefined {
-  const released = history.operations.filter((one) => one.kind === "release" && one.answer?.kind === "ended");
+  const released = history.operations.filter(
+    (one) => one.kind === "release" && one.response?.kind === "ended",
+  );
   const release = pick(released, random);
-  if (release?.kind !== "release" || release.answer?.kind !== "ended" || release.answer.reason !== "released")
+  if (
+    release?.kind !== "release" ||
+    release.response?.kind !== "ended" ||
+    release.response.reason !== "released"
+  )
     return undefined;
-  const { claimId, answeredAt = 0, revision = 0, answer } = release;
+  const { claimId, respondedAt = 0, revision = 0, response } = release;
   const fence = historyIndexOf(history).claims.get(claimId)?.fence;
   if (fence === undefined) return undefined;
   const read: Bare<GetClaimOperation> = {
     kind: "look-claim",
     client: "observer",
     claimId,
-    sentAt: answeredAt + 1,
-    answeredAt: answeredAt + 2,
-    revision: Math.max(revision, historyIndexOf(history).floorBefore(answeredAt + 1)),
-    answer: { kind: "ended", reason: "cancelled", fence, claimRevision: answer.claimRevision },
+    sentAt: respondedAt + 1,
+    respondedAt: respondedAt + 2,
+    revision: Math.max(revision, historyIndexOf(history).floorBefore(respondedAt + 1)),
+    response: { kind: "ended", reason: "cancelled", fence, claimRevision: response.claimRevision },
   };
   return added(history, read);
 }
@@ -524,7 +536,7 @@ function loseNote(history: History, random: () => number): History | undefined {
   );
   if (hold === undefined) return undefined;
   const { name } = hold.asked;
-  const { fence } = hold.answer;
+  const { fence } = hold.response;
   const next = { name, fence: fence + 1, text: "", how: "seen" } as const;
   return { ...history, notes: [{ name, fence, text: "done", how: "written" }, next] };
 }
@@ -553,7 +565,7 @@ function expireEarly(history: History, random: () => number): History | undefine
   const renewals = [...historyIndexOf(history).sessions.values()].flatMap((session) => session.renewals);
   const renewal = pick(renewals, random);
   if (renewal === undefined) return undefined;
-  const time = renewal.answeredAt;
+  const time = renewal.respondedAt;
   const until = prefix(history, time);
   const { revision } = highest(until);
   return added(until, {
@@ -562,9 +574,9 @@ function expireEarly(history: History, random: () => number): History | undefine
     sessionId: renewal.operation.sessionId,
     seen: undefined,
     sentAt: time + 1,
-    answeredAt: time + 10,
+    respondedAt: time + 10,
     revision: revision + 1,
-    answer: { kind: "gone", reason: "expired", endRevision: revision + 1 },
+    response: { kind: "gone", reason: "expired", endRevision: revision + 1 },
   });
 }
 
@@ -572,9 +584,9 @@ function expireEarly(history: History, random: () => number): History | undefine
 function holdForever(history: History, random: () => number): History | undefined {
   const acquire = pick(heldAcquires(history), random);
   if (acquire === undefined) return undefined;
-  const time = acquire.answeredAt ?? 0;
+  const time = acquire.respondedAt ?? 0;
   const until = prefix(history, time);
-  const { sessionId, claimId, answer } = acquire;
+  const { sessionId, claimId, response } = acquire;
   const session = historyIndexOf(until).sessions.get(sessionId);
   const ttlMs = Math.max(...(session?.renewals.map((renewal) => renewal.ttlMs) ?? []));
   if (ttlMs === -Infinity) return undefined;
@@ -586,9 +598,9 @@ function holdForever(history: History, random: () => number): History | undefine
     client: "observer",
     claimId,
     sentAt: late,
-    answeredAt: late + 1,
+    respondedAt: late + 1,
     revision: highest(until).revision,
-    answer,
+    response,
   };
   const healthy = [{ from: 0, to: Infinity }];
   return added({ ...until, healthy, abandoned: [{ sessionId, at: time }] }, read);
@@ -608,9 +620,9 @@ function waitForever(history: History, random: () => number): History | undefine
     client: "observer",
     claimId: "claim-intruder",
     sentAt: late,
-    answeredAt: late + 1,
+    respondedAt: late + 1,
     revision,
-    answer: { kind: "waiting" },
+    response: { kind: "waiting" },
   };
   const waits = acquireOf(acquire.asked, { sentAt: time, queuedAt: time, waitMs: 1_000_000, leftAt: time });
   const unattended = [{ claimId: "claim-intruder", at: time, graceMs: 1_000 }];
@@ -637,9 +649,9 @@ function liveAgain(history: History, random: () => number): History | undefined 
     sessionId: endedSession.sessionId,
     seen: undefined,
     sentAt: time + 1,
-    answeredAt: time + 2,
+    respondedAt: time + 2,
     revision,
-    answer: { kind: "renewed", ttlMs: 6_000, leaseMs: 5_400, ended: [] },
+    response: { kind: "renewed", ttlMs: 6_000, leaseMs: 5_400, ended: [] },
   });
 }
 
@@ -655,9 +667,9 @@ function forget(history: History, random: () => number): History | undefined {
     client: "forgotten",
     sessionId: session.sessionId,
     sentAt: time + 1,
-    answeredAt: time + 2,
+    respondedAt: time + 2,
     revision,
-    answer: { kind: "gone", reason: "unknown", endRevision: undefined },
+    response: { kind: "gone", reason: "unknown", endRevision: undefined },
   });
 }
 
@@ -677,9 +689,9 @@ function grantToDead(history: History, random: () => number): History | undefine
       {
         sessionId: dead.sessionId,
         sentAt: time + 1,
-        answeredAt: time + 2,
+        respondedAt: time + 2,
         revision: claimRevision,
-        answer: { kind: "held", fence: fence + 1, claimRevision, permits: 1 },
+        response: { kind: "held", fence: fence + 1, claimRevision, permits: 1 },
       },
     ),
   );
@@ -694,8 +706,8 @@ function skipDelay(history: History, random: () => number): History | undefined 
   const claim = pick(lost, random);
   if (claim?.asked === undefined || claim.fence === undefined) return undefined;
   const time = earliestEnd(history, claim, endOf(claim)?.reason);
-  const answer = { kind: "held", fence: claim.fence + 0.5, claimRevision: 0, permits: 1 } as const;
-  return added(history, acquireOf(claim.asked, { sentAt: time, answeredAt: time + 5, answer }));
+  const response = { kind: "held", fence: claim.fence + 0.5, claimRevision: 0, permits: 1 } as const;
+  return added(history, acquireOf(claim.asked, { sentAt: time, respondedAt: time + 5, response }));
 }
 
 // ---- responses --------------------------------------------------------------------------------------------
@@ -707,17 +719,19 @@ function fail(history: History): History | undefined {
     client: "observer",
     name: "lock/a",
     sentAt: time + 1,
-    answeredAt: time + 2,
+    respondedAt: time + 2,
     revision: undefined,
-    answer: { kind: "denied", code: "internal" },
+    response: { kind: "denied", code: "internal" },
   });
 }
 
 function reportLost(history: History, random: () => number): History | undefined {
-  const released = history.operations.filter((one) => one.kind === "release" && one.answer?.kind === "ended");
+  const released = history.operations.filter(
+    (one) => one.kind === "release" && one.response?.kind === "ended",
+  );
   const release = pick(released, random);
-  if (release?.kind !== "release" || release.answer?.kind !== "ended") return undefined;
-  return replaced(history, { ...release, answer: { ...release.answer, kind: "lost" } });
+  if (release?.kind !== "release" || release.response?.kind !== "ended") return undefined;
+  return replaced(history, { ...release, response: { ...release.response, kind: "lost" } });
 }
 
 function endWithoutCause(history: History, random: () => number): History | undefined {

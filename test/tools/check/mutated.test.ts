@@ -31,7 +31,7 @@ function withSwappedResponses(history: History, random: () => number): History {
     const other = others[Math.floor(random() * others.length)];
     return random() < 0.8 || other === undefined
       ? operation
-      : ({ ...operation, answer: other.answer } as Operation);
+      : ({ ...operation, response: other.response } as Operation);
   });
   return { ...history, operations };
 }

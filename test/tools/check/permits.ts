@@ -55,18 +55,18 @@ function idsOf({ acquires }: ClaimHistory): readonly number[] {
 
 function shownSum(
   { capacities }: History,
-  { id, name, answer, revision }: GetResourceOperation,
+  { id, name, response, revision }: GetResourceOperation,
 ): readonly Finding[] {
   const capacity = capacities.get(name);
-  if (capacity === undefined || answer?.kind !== "shown") return [];
+  if (capacity === undefined || response?.kind !== "shown") return [];
   const findings: Finding[] = [];
-  const sum = answer.holders.reduce((total, { permits }) => total + permits, 0);
+  const sum = response.holders.reduce((total, { permits }) => total + permits, 0);
   if (sum > capacity) {
     const detail = `${name} shows ${sum} of ${capacity} permits held at ${revision}`;
     findings.push({ rule: permitsRule, detail, operations: [id] });
   }
-  if (answer.capacity !== undefined && answer.capacity !== capacity) {
-    const detail = `${name} has capacity ${capacity} but reports ${answer.capacity}`;
+  if (response.capacity !== undefined && response.capacity !== capacity) {
+    const detail = `${name} has capacity ${capacity} but reports ${response.capacity}`;
     findings.push({ rule: permitsRule, detail, operations: [id] });
   }
   return findings;
@@ -86,7 +86,7 @@ function growth(claim: ClaimHistory): readonly Finding[] {
     const before = shown.find((other) => isBefore(other, observation) && (other.permits ?? 0) < permits);
     const least = Math.min(asked.permits, ...claim.shrinks.map((shrink) => shrink.permits));
     const isMoreThanKept =
-      operation.kind === "shrink" && operation.answer?.kind === "held" && permits > operation.permits;
+      operation.kind === "shrink" && operation.response?.kind === "held" && permits > operation.permits;
     if (permits <= asked.permits && permits >= least && before === undefined && !isMoreThanKept) continue;
     const detail = `${claimId} requested ${asked.permits} of ${asked.name} but is reported with ${permits}${
       before === undefined ? "" : ` after ${before.permits}`
@@ -98,6 +98,6 @@ function growth(claim: ClaimHistory): readonly Finding[] {
 }
 
 function isBefore(a: ClaimObservation, b: ClaimObservation): boolean {
-  if ((a.operation.answeredAt ?? Infinity) < b.operation.sentAt) return true;
+  if ((a.operation.respondedAt ?? Infinity) < b.operation.sentAt) return true;
   return a.exactRevision !== undefined && b.exactRevision !== undefined && a.exactRevision < b.exactRevision;
 }

@@ -54,27 +54,27 @@ function parseDenied({ body }: HistoryResponse): Denied {
   return { kind: "denied", code: String(body["code"]) };
 }
 
-export function parseOpenResponse(response: HistoryResponse): Exclude<Open["answer"], undefined> {
+export function parseOpenResponse(response: HistoryResponse): Exclude<Open["response"], undefined> {
   const { status, body } = response;
   if (status !== 200 && status !== 201) return parseSessionEnd(response) ?? parseDenied(response);
   const { sessionRef, ttlMs, leaseMs } = body as { sessionRef: string; ttlMs: number; leaseMs: number };
   return { kind: "live", sessionRef, ttlMs, leaseMs };
 }
 
-export function parseKeepAliveResponse(response: HistoryResponse): Exclude<KeepAlive["answer"], undefined> {
+export function parseKeepAliveResponse(response: HistoryResponse): Exclude<KeepAlive["response"], undefined> {
   const { status, body } = response;
   if (status !== 200) return parseSessionEnd(response) ?? parseDenied(response);
-  type Ends = Extract<KeepAlive["answer"], { kind: "renewed" }>["ended"];
+  type Ends = Extract<KeepAlive["response"], { kind: "renewed" }>["ended"];
   const { ttlMs, leaseMs, ended } = body as { ttlMs: number; leaseMs: number; ended: Ends };
   return { kind: "renewed", ttlMs, leaseMs, ended };
 }
 
-export function parseCloseResponse(response: HistoryResponse): Exclude<Close["answer"], undefined> {
+export function parseCloseResponse(response: HistoryResponse): Exclude<Close["response"], undefined> {
   if (response.status !== 200) return parseSessionEnd(response) ?? parseDenied(response);
   return { kind: "closed", endRevision: Number(response.body["revision"]) };
 }
 
-export function parseKillResponse(response: HistoryResponse): Exclude<Kill["answer"], undefined> {
+export function parseKillResponse(response: HistoryResponse): Exclude<Kill["response"], undefined> {
   if (response.status !== 200) return parseSessionEnd(response) ?? parseDenied(response);
   return { kind: "killed", endRevision: Number(response.body["revision"]) };
 }
@@ -90,7 +90,7 @@ export function parseObservedClaim(body: Body): ObservedClaim {
   return { kind: "held", fence: fence ?? Number.NaN, claimRevision, permits: resource?.permits ?? 1 };
 }
 
-export function parseAcquireResponse(response: HistoryResponse): Exclude<Acquire["answer"], undefined> {
+export function parseAcquireResponse(response: HistoryResponse): Exclude<Acquire["response"], undefined> {
   const { status, body } = response;
   const code = body["code"];
   if (status === 200 || status === 202) return parseObservedClaim(body);
@@ -108,7 +108,7 @@ export function parseAcquireResponse(response: HistoryResponse): Exclude<Acquire
   return parseSessionEnd(response) ?? parseDenied(response);
 }
 
-export function parseReleaseResponse(response: HistoryResponse): Exclude<Release["answer"], undefined> {
+export function parseReleaseResponse(response: HistoryResponse): Exclude<Release["response"], undefined> {
   const { status, body } = response;
   const endFields = (claim: Body): { reason: string; claimRevision: number } => ({
     reason: String(claim["reason"]),
@@ -119,7 +119,7 @@ export function parseReleaseResponse(response: HistoryResponse): Exclude<Release
   return parseSessionEnd(response) ?? parseDenied(response);
 }
 
-export function parseShrinkResponse(response: HistoryResponse): Exclude<Shrink["answer"], undefined> {
+export function parseShrinkResponse(response: HistoryResponse): Exclude<Shrink["response"], undefined> {
   const { status, body } = response;
   if (status === 200) return parseObservedClaim(body);
   if (body["code"] === "claim-ended" || body["code"] === "claim-lost")
@@ -129,7 +129,7 @@ export function parseShrinkResponse(response: HistoryResponse): Exclude<Shrink["
 
 export function parseGetClaimResponse(
   response: HistoryResponse,
-): Exclude<GetClaimOperation["answer"], undefined> {
+): Exclude<GetClaimOperation["response"], undefined> {
   return response.status === 200 || response.status === 202
     ? parseObservedClaim(response.body)
     : parseDenied(response);
@@ -137,7 +137,7 @@ export function parseGetClaimResponse(
 
 export function parseGetResourceResponse(
   response: HistoryResponse,
-): Exclude<GetResourceOperation["answer"], undefined> {
+): Exclude<GetResourceOperation["response"], undefined> {
   const { status, body } = response;
   if (status !== 200) return parseDenied(response);
   type Holders = readonly { readonly claimId: string; readonly fence: number; readonly permits?: number }[];
@@ -152,7 +152,7 @@ export function parseGetResourceResponse(
   };
 }
 
-export function parseCheckResponse(response: HistoryResponse): Exclude<Check["answer"], undefined> {
+export function parseCheckResponse(response: HistoryResponse): Exclude<Check["response"], undefined> {
   if (response.status !== 200) return parseDenied(response);
   const [result] = response.body["results"] as readonly { readonly status: string }[];
   return { kind: "checked", status: result?.status ?? "" };

@@ -28,7 +28,7 @@ export type Bug =
   | "ended sessions are granted locks"
   | "every other try-lock is rejected";
 
-export type OperationResponse = NonNullable<Operation["answer"]>;
+export type OperationResponse = NonNullable<Operation["response"]>;
 
 export const ttlMs = 6_000;
 export const lockDelayMs = 800;
@@ -201,7 +201,7 @@ export class Service {
     return { fence: this.#fence(claim) ?? 0, permits: claimed?.mode === "permits" ? claimed.kept : 1 };
   }
 
-  #getResource(name: string): NonNullable<GetResourceOperation["answer"]> {
+  #getResource(name: string): NonNullable<GetResourceOperation["response"]> {
     const { holders = [], queue = [], barriers } = this.#machine.state.resources.get(name) ?? {};
     const held = [...holders];
     return {

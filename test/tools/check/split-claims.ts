@@ -58,15 +58,15 @@ function partsOf(
         ...rest,
         asked,
         claimId: idFor(operation.claimId, asked.name),
-        answer: responseFor(operation, asked, idFor),
+        response: responseFor(operation, asked, idFor),
       }));
     }
     case "look-claim":
       return (multiLockClaims.get(operation.claimId) ?? [undefined]).map((asked) => {
-        const { answer, claimId } = operation;
+        const { response: received, claimId } = operation;
         if (asked === undefined) return operation;
-        const response = answer?.kind === "held" ? { ...answer, permits: asked.permits } : answer;
-        return { ...operation, claimId: idFor(claimId, asked.name), answer: response };
+        const response = received?.kind === "held" ? { ...received, permits: asked.permits } : received;
+        return { ...operation, claimId: idFor(claimId, asked.name), response };
       });
     case "release":
     case "shrink": {
@@ -75,19 +75,19 @@ function partsOf(
       return resources.map(({ name }) => ({ ...operation, claimId: idFor(operation.claimId, name) }));
     }
     case "keepalive": {
-      if (operation.answer?.kind !== "renewed") return [operation];
-      const ended = operation.answer.ended.flatMap((end) => {
+      if (operation.response?.kind !== "renewed") return [operation];
+      const ended = operation.response.ended.flatMap((end) => {
         const resources = multiLockClaims.get(end.claimId);
         return resources?.map(({ name }) => ({ ...end, claimId: idFor(end.claimId, name) })) ?? [end];
       });
-      return [{ ...operation, answer: { ...operation.answer, ended } }];
+      return [{ ...operation, response: { ...operation.response, ended } }];
     }
     case "look-name": {
-      const { answer, name } = operation;
-      if (answer?.kind !== "shown") return [operation];
-      const holders = answer.holders.map((one) => ({ ...one, claimId: idFor(one.claimId, name) }));
-      const queue = answer.queue.map((claimId) => idFor(claimId, name));
-      return [{ ...operation, answer: { ...answer, holders, queue } }];
+      const { response, name } = operation;
+      if (response?.kind !== "shown") return [operation];
+      const holders = response.holders.map((one) => ({ ...one, claimId: idFor(one.claimId, name) }));
+      const queue = response.queue.map((claimId) => idFor(claimId, name));
+      return [{ ...operation, response: { ...response, holders, queue } }];
     }
     case "check":
       return [{ ...operation, claimId: idFor(operation.claimId, operation.name) }];
@@ -97,14 +97,14 @@ function partsOf(
 }
 
 function responseFor(
-  { answer, also, asked: first }: Acquire,
+  { response, also, asked: first }: Acquire,
   asked: ClaimTarget,
   idFor: (claimId: string, name: string) => string,
-): Acquire["answer"] {
-  if (answer?.kind === "held" && also !== undefined) return { ...answer, permits: asked.permits };
-  if (answer?.kind !== "refused") return answer;
-  const blockedName = answer.name ?? (also === undefined ? first.name : undefined);
+): Acquire["response"] {
+  if (response?.kind === "held" && also !== undefined) return { ...response, permits: asked.permits };
+  if (response?.kind !== "refused") return response;
+  const blockedName = response.name ?? (also === undefined ? first.name : undefined);
   return blockedName === asked.name
-    ? { ...answer, blockedBy: answer.blockedBy.map((claimId) => idFor(claimId, blockedName)) }
-    : { ...answer, reason: elsewhere, blockedBy: [] };
+    ? { ...response, blockedBy: response.blockedBy.map((claimId) => idFor(claimId, blockedName)) }
+    : { ...response, reason: elsewhere, blockedBy: [] };
 }

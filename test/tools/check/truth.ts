@@ -45,13 +45,13 @@ const tombstoneMs = 3_600_000;
 function resurrections({ drift }: History, session: SessionHistory): readonly Finding[] {
   const end = session.ends.find(({ reason }) => reason !== "unknown");
   if (end === undefined) return [];
-  const again = session.renewals.find(({ sentAt, answeredAt }) => {
-    return sentAt > end.answeredAt && answeredAt - end.answeredAt < tombstoneMs * (1 - drift);
+  const again = session.renewals.find(({ sentAt, respondedAt }) => {
+    return sentAt > end.respondedAt && respondedAt - end.respondedAt < tombstoneMs * (1 - drift);
   });
   const reasons = new Set(session.ends.map(({ reason }) => reason).filter((reason) => reason !== "unknown"));
   const findings: Finding[] = [];
   if (again !== undefined) {
-    const detail = `${session.sessionId} was reported ${end.reason} at ${end.answeredAt} and later as live`;
+    const detail = `${session.sessionId} was reported ${end.reason} at ${end.respondedAt} and later as live`;
     findings.push({ rule: goneRule, detail, operations: [end.operation.id, again.operation.id] });
   }
   if (reasons.size > 1) {
@@ -63,9 +63,9 @@ function resurrections({ drift }: History, session: SessionHistory): readonly Fi
 
 function endsWithoutCause(session: SessionHistory): readonly Finding[] {
   const causes = { closed: firstSent(session.closes), killed: firstSent(session.kills) };
-  return session.ends.flatMap(({ reason, answeredAt, operation }): readonly Finding[] => {
+  return session.ends.flatMap(({ reason, respondedAt, operation }): readonly Finding[] => {
     if (reason !== "closed" && reason !== "killed") return [];
-    if (causes[reason] <= answeredAt) return [];
+    if (causes[reason] <= respondedAt) return [];
     const detail = `${session.sessionId} was reported ${reason} without a matching request`;
     return [{ rule: causeRule, detail, operations: [operation.id] }];
   });
@@ -73,13 +73,15 @@ function endsWithoutCause(session: SessionHistory): readonly Finding[] {
 
 /** Detects a session reported as unknown while the server must still remember it. */
 function forgotten({ drift }: History, session: SessionHistory): readonly Finding[] {
-  return session.ends.flatMap(({ reason, operation, answeredAt }): readonly Finding[] => {
+  return session.ends.flatMap(({ reason, operation, respondedAt }): readonly Finding[] => {
     if (reason !== "unknown") return [];
     const lived = session.renewals.find((renewal) => {
-      return renewal.answeredAt < operation.sentAt && answeredAt - renewal.sentAt < tombstoneMs * (1 - drift);
+      return (
+        renewal.respondedAt < operation.sentAt && respondedAt - renewal.sentAt < tombstoneMs * (1 - drift)
+      );
     });
     if (lived === undefined) return [];
-    const detail = `${session.sessionId} was live at ${lived.answeredAt} but unknown at ${answeredAt}`;
+    const detail = `${session.sessionId} was live at ${lived.respondedAt} but unknown at ${respondedAt}`;
     return [{ rule: goneRule, detail, operations: [lived.operation.id, operation.id] }];
   });
 }
@@ -103,11 +105,11 @@ function causeless(history: History, claim: ClaimHistory): readonly Finding[] {
   return claim.observations.flatMap(({ as, reason, operation }): readonly Finding[] => {
     if (as !== "ended" || reason === undefined || !checkedReasons.has(reason)) return [];
     const earliest = earliestEnd(history, claim, reason);
-    const { answeredAt = Infinity } = operation;
-    if (earliest <= answeredAt + clusterResolutionMs) return [];
+    const { respondedAt = Infinity } = operation;
+    if (earliest <= respondedAt + clusterResolutionMs) return [];
     const since =
       earliest === Infinity ? "nothing in the history causes that" : `not possible before ${earliest}`;
-    const detail = `${claim.claimId} was reported ${reason} at ${answeredAt}: ${since}`;
+    const detail = `${claim.claimId} was reported ${reason} at ${respondedAt}: ${since}`;
     return [{ rule: causeRule, detail, operations: [operation.id] }];
   });
 }
@@ -121,17 +123,17 @@ const lostReasons = new Set(["session-expired", "session-killed", "max-hold", "r
 function releases(claim: ClaimHistory): readonly Finding[] {
   const wasHeld = claim.observations.some(({ as, fence }) => as === "held" || fence !== undefined);
   return claim.releases.flatMap((release): readonly Finding[] => {
-    const { answer } = release;
-    if (answer?.kind === "lost" && !lostReasons.has(answer.reason))
-      return [wrongReleaseResult(release, answer.reason)];
-    if (answer?.kind === "ended" && wasHeld && lostReasons.has(answer.reason))
-      return [wrongReleaseResult(release, answer.reason)];
+    const { response } = release;
+    if (response?.kind === "lost" && !lostReasons.has(response.reason))
+      return [wrongReleaseResult(release, response.reason)];
+    if (response?.kind === "ended" && wasHeld && lostReasons.has(response.reason))
+      return [wrongReleaseResult(release, response.reason)];
     return [];
   });
 }
 
-function wrongReleaseResult({ id, claimId, answer }: Release, reason: string): Finding {
-  const detail = `the release of ${claimId} returned ${answer?.kind} for a hold that ended as ${reason}`;
+function wrongReleaseResult({ id, claimId, response }: Release, reason: string): Finding {
+  const detail = `the release of ${claimId} returned ${response?.kind} for a hold that ended as ${reason}`;
   return { rule: lostRule, detail, operations: [id] };
 }
 
@@ -170,9 +172,9 @@ const knownCodes = new Set([
 const rememberedClaims = 1_000;
 
 function codes(history: History, operation: Operation): readonly Finding[] {
-  const { answer } = operation;
-  if (answer?.kind !== "denied") return [];
-  const { code } = answer;
+  const { response } = operation;
+  if (response?.kind !== "denied") return [];
+  const { code } = response;
   const why = knownCodes.has(code) ? whyImpossible(history, operation, code) : "this code is never valid";
   if (why === undefined) return [];
   const detail = `${operation.kind} by ${operation.client} was rejected with ${code}: ${why}`;
@@ -189,14 +191,14 @@ function whyImpossible(history: History, operation: Operation, code: string): st
 }
 
 /** Returns true if the same owner sent another acquire before this one's response arrived. */
-function mayHold(history: History, { claimId, sessionId, owner, answeredAt = Infinity }: Acquire): boolean {
+function mayHold(history: History, { claimId, sessionId, owner, respondedAt = Infinity }: Acquire): boolean {
   return history.operations.some(
     (other) =>
       other.kind === "acquire" &&
       other.claimId !== claimId &&
       other.sessionId === sessionId &&
       other.owner === owner &&
-      other.sentAt < answeredAt,
+      other.sentAt < respondedAt,
   );
 }
 
@@ -269,10 +271,10 @@ function delays(history: History, claims: readonly ClaimHistory[]): readonly Fin
       if (!isLater || claim.asked === undefined || next.asked === undefined) return [];
       if (!isConflict(claim.asked, next.asked)) return [];
       const shown = next.observations.find(
-        ({ wasHeld, operation }) => wasHeld && (operation.answeredAt ?? Infinity) < freeAt,
+        ({ wasHeld, operation }) => wasHeld && (operation.respondedAt ?? Infinity) < freeAt,
       );
       if (shown === undefined) return [];
-      const detail = `${next.claimId} was granted ${claim.asked.name} by ${shown.operation.answeredAt}, but the lock-delay of ${claim.claimId} lasts until ${freeAt}`;
+      const detail = `${next.claimId} was granted ${claim.asked.name} by ${shown.operation.respondedAt}, but the lock-delay of ${claim.claimId} lasts until ${freeAt}`;
       return [{ rule: delayRule, detail, operations: [shown.operation.id] }];
     });
   });

@@ -46,9 +46,9 @@ function boundsOf({ unattended, healthy, drift }: History): ReadonlyMap<string, 
   );
 }
 
-function shownWaiting({ kind, answer, ...operation }: Operation): readonly string[] {
-  if (answer?.kind === "shown") return answer.queue;
-  return kind === "look-claim" && answer?.kind === "waiting" && "claimId" in operation
+function shownWaiting({ kind, response, ...operation }: Operation): readonly string[] {
+  if (response?.kind === "shown") return response.queue;
+  return kind === "look-claim" && response?.kind === "waiting" && "claimId" in operation
     ? [operation.claimId]
     : [];
 }

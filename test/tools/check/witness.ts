@@ -47,7 +47,7 @@ function realTime(history: History): readonly Finding[] {
     const floor = floorBefore(sentAt);
     if (revision >= floor) return [];
     const before = history.operations.find(
-      (other) => isDecided(other) && (other.answeredAt ?? Infinity) < sentAt && other.revision === floor,
+      (other) => isDecided(other) && (other.respondedAt ?? Infinity) < sentAt && other.revision === floor,
     );
     const detail = `${kind} by ${client} returned revision ${revision}, but revision ${floor} was returned before it was sent`;
     return [{ rule: orderRule, detail, operations: [...(before === undefined ? [] : [before.id]), id] }];
@@ -199,23 +199,24 @@ function overlaps(history: History, name: string): readonly Finding[] {
 // ---- reads ------------------------------------------------------------------------------------------------
 
 function reads(history: History, operation: Operation): readonly Finding[] {
-  const { revision, answer } = operation;
-  if (revision === undefined || answer === undefined) return [];
+  const { revision, response } = operation;
+  if (revision === undefined || response === undefined) return [];
   if (operation.kind === "look-name") return checkResourceRead(history, operation, revision);
   const interval =
     operation.kind === "check" || operation.kind === "look-claim"
       ? intervalsOf(history).get(operation.claimId)
       : undefined;
   if (interval === undefined || !isHeldAt(interval, revision)) return [];
-  const isDenied = operation.kind === "look-claim" && answer.kind === "denied" && answer.code === "not-found";
+  const isDenied =
+    operation.kind === "look-claim" && response.kind === "denied" && response.code === "not-found";
   const isWrong =
     operation.kind === "check" &&
-    answer.kind === "checked" &&
+    response.kind === "checked" &&
     operation.fence === interval.claim.fence &&
     operation.name === interval.claim.asked?.name &&
-    answer.status !== "current";
+    response.status !== "current";
   if (!isDenied && !isWrong) return [];
-  const status = answer.kind === "checked" ? answer.status : "not-found";
+  const status = response.kind === "checked" ? response.status : "not-found";
   const detail = `${interval.claim.claimId} is held at revision ${revision}, but ${operation.kind} returned ${status}`;
   return [{ rule: readRule, detail, operations: [operation.id] }];
 }
@@ -226,18 +227,18 @@ function checkResourceRead(
   read: GetResourceOperation,
   revision: number,
 ): readonly Finding[] {
-  const { answer, name, id } = read;
-  if (answer?.kind !== "shown") return [];
+  const { response, name, id } = read;
+  if (response?.kind !== "shown") return [];
   const problems: string[] = [];
   const { claims } = historyIndexOf(history);
-  const shown = new Set(answer.holders.map(({ claimId }) => claimId));
+  const shown = new Set(response.holders.map(({ claimId }) => claimId));
   for (const interval of intervalsIn(history, name)) {
     const { claimId } = interval.claim;
     if (isHeldAt(interval, revision) && !shown.has(claimId)) problems.push(`omits ${claimId}`);
     if (shown.has(claimId) && interval.endTo <= revision)
       problems.push(`lists ${claimId}, which ended at ${interval.endTo}`);
   }
-  for (const { claimId, fence, permits } of answer.holders) {
+  for (const { claimId, fence, permits } of response.holders) {
     const claim = claims.get(claimId);
     if (claim?.asked?.name !== name) {
       problems.push(`lists ${claimId}, which was never requested`);
@@ -248,16 +249,16 @@ function checkResourceRead(
     if (permits < least || permits > most)
       problems.push(`lists ${claimId} with ${permits} permits, expected ${least}…${most}`);
   }
-  for (const claimId of answer.queue) {
+  for (const claimId of response.queue) {
     if (claims.get(claimId)?.asked?.name !== name)
       problems.push(`lists the waiter ${claimId}, which was never requested`);
   }
-  const modes = answer.holders.map(({ claimId }) => claims.get(claimId)?.asked?.mode);
+  const modes = response.holders.map(({ claimId }) => claims.get(claimId)?.asked?.mode);
   if (modes.length > 1 && modes.includes("exclusive"))
     problems.push("lists an exclusive holder together with other holders");
-  const isFree = answer.state === "free" || answer.state === "delayed";
-  if (!history.capacities.has(name) && isFree !== (answer.holders.length === 0)) {
-    problems.push(`is ${answer.state} with ${answer.holders.length} holders`);
+  const isFree = response.state === "free" || response.state === "delayed";
+  if (!history.capacities.has(name) && isFree !== (response.holders.length === 0)) {
+    problems.push(`is ${response.state} with ${response.holders.length} holders`);
   }
   return problems.map((problem) => ({
     rule: readRule,
@@ -272,23 +273,23 @@ function checkResourceRead(
  * Checks that a rejected try-lock can have been blocked at some revision at which it can have been applied.
  */
 function rejections(history: History, operation: Operation): readonly Finding[] {
-  if (operation.kind !== "acquire" || operation.answer?.kind !== "refused") return [];
-  const { answer, claimId, asked, revision, id, answeredAt = Infinity } = operation;
+  if (operation.kind !== "acquire" || operation.response?.kind !== "refused") return [];
+  const { response, claimId, asked, revision, id, respondedAt = Infinity } = operation;
   const first = historyIndexOf(history).claims.get(claimId)?.acquires[0];
-  if (answer.code !== "locked" || revision === undefined || first === undefined) return [];
+  if (response.code !== "locked" || revision === undefined || first === undefined) return [];
   const window = { from: historyIndexOf(history).floorBefore(first.sentAt), to: revision };
   // A claim sent after the response arrived cannot have been a blocker.
   const others = intervalsIn(history, asked.name).filter(
-    ({ claim, sentAt }) => claim.claimId !== claimId && sentAt < answeredAt,
+    ({ claim, sentAt }) => claim.claimId !== claimId && sentAt < respondedAt,
   );
-  const problems = answer.blockedBy
+  const problems = response.blockedBy
     .filter((other) => !others.some(({ claim }) => claim.claimId === other))
     .map((other) => `the blocker ${other} never requested the resource`);
-  if (!isJustified(history, operation, { reason: answer.reason, others, window })) {
-    problems.push(`no claim justifies the reason ${answer.reason}`);
+  if (!isJustified(history, operation, { reason: response.reason, others, window })) {
+    problems.push(`no claim justifies the reason ${response.reason}`);
   }
   for (const interval of others) {
-    if (!answer.blockedBy.includes(interval.claim.claimId)) continue;
+    if (!response.blockedBy.includes(interval.claim.claimId)) continue;
     const isPossible = mayBeHeldWithin(interval, window) || mayWaitWithin(interval, window);
     if (!isPossible) problems.push(`${interval.claim.claimId} was neither held nor waiting at that time`);
   }

@@ -12,7 +12,7 @@ import type {
 } from "./history.ts";
 
 type OperationFields<T> = T extends Operation
-  ? Omit<T, "id" | "sentAt" | "answeredAt" | "revision" | "answer">
+  ? Omit<T, "id" | "sentAt" | "respondedAt" | "revision" | "response">
   : never;
 
 /** An abandoned waiting claim, which is polled only incidentally by reads that cover it. */
@@ -25,7 +25,7 @@ export interface UnpolledClaimHandle {
 /** Handle for an in-flight operation. */
 export interface PendingOperation {
   /** Records the final response. Not called if none arrives. */
-  complete(response: Operation["answer"], revision: number | undefined): void;
+  complete(response: Operation["response"], revision: number | undefined): void;
   /** Records that the first "waiting" response has just arrived. */
   queued(): void;
   /** Records the earliest time at which the client disconnected or stopped polling. */
@@ -69,14 +69,14 @@ export class HistoryWriter {
       ...fields,
       id: at + 1,
       sentAt,
-      answeredAt: undefined,
+      respondedAt: undefined,
       revision: undefined,
-      answer: undefined,
+      response: undefined,
     } as Operation);
     return {
       complete: (response, revision) => {
         this.completedCount++;
-        change({ answer: response, revision, answeredAt: this.#now() });
+        change({ response, revision, respondedAt: this.#now() });
       },
       queued: () => {
         const operation = this.#operations[at] as Operation;

@@ -86,7 +86,10 @@ export const seededRaftBugs: readonly SeededRaftBug[] = [
     name: "truncates without a conflict",
     file: "src/core/raft/append.ts",
     changes: [
-      ["if (existingTerm === entry.term)", "if (existingTerm === entry.term && entry.index <= state.commitIndex)"],
+      [
+        "if (existingTerm === entry.term)",
+        "if (existingTerm === entry.term && entry.index <= state.commitIndex)",
+      ],
     ],
     scope: "timeouts=1 proposals=1 heartbeats=1 overtakes=1",
   },

@@ -147,7 +147,9 @@ export const mutants: readonly Mutant[] = [
     changes: [["return first !== undefined && first !== claim;", "return false;"]],
     also: {
       file: "src/core/locks/next-claims.ts",
-      changes: [["return hasNoSkipped ? resource.queue :", "return hasNoSkipped ? [...resource.queue].reverse() :"]],
+      changes: [
+        ["return hasNoSkipped ? resource.queue :", "return hasNoSkipped ? [...resource.queue].reverse() :"],
+      ],
     },
     killedBy: ["I6-fifo"],
   },
@@ -582,7 +584,12 @@ export const mutants: readonly Mutant[] = [
   {
     name: "the anchor runs ahead of the store",
     file: "src/server/storage/durable-steps.ts",
-    changes: [["const [toDelete, stale] = splitRanges(", "this.#head = head;\n    const [toDelete, stale] = splitRanges("]],
+    changes: [
+      [
+        "const [toDelete, stale] = splitRanges(",
+        "this.#head = head;\n    const [toDelete, stale] = splitRanges(",
+      ],
+    ],
     killedBy: ["restart-finds-all"],
     plan: { faults: ["crash", "fuse", "disk-stall"], diskMaxMs: 10, everyMs: 600 },
   },
@@ -1331,7 +1338,9 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a named holder reacquires a lost lock without being notified",
     file: "src/core/locks/claims.ts",
-    changes: [["if (loss !== undefined && isNamedHolderSession(state, session.id)) return lostOutcome(loss);", ""]],
+    changes: [
+      ["if (loss !== undefined && isNamedHolderSession(state, session.id)) return lostOutcome(loss);", ""],
+    ],
     killedBy: ["names-learn"],
     plan: withNamedHolders,
   },

@@ -557,7 +557,7 @@ export class World implements FaultWorld {
       events: this.scheduler.eventCount,
       simulatedMs: this.scheduler.now,
       operations: operations.length,
-      unknown: operations.filter(({ answer }) => answer === undefined).length,
+      unknown: operations.filter(({ response }) => response === undefined).length,
       calm: this.#calm,
       quorumSafe: this.#quorumSafe,
       faults: this.#faults.count,

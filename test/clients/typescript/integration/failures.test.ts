@@ -374,7 +374,9 @@ describe("the client finds the cluster", () => {
 
     expect((await client({ endpoints: [`127.0.0.1:${port}`] }).tryLock("e"))?.state).toBe("healthy");
     expect(() => createHoldfast({ endpoints: [] })).toThrow("at least one node address is required");
-    expect(() => createHoldfast({ endpoints: ["http://a b"] })).toThrow("http://a b is not a valid node address");
+    expect(() => createHoldfast({ endpoints: ["http://a b"] })).toThrow(
+      "http://a b is not a valid node address",
+    );
   });
 
   it("after a membership change, and drops removed members", async () => {
