@@ -43,11 +43,17 @@ describe.skipIf(!canRelease)("a release", () => {
   const release = join(temporary.path, "clone/release");
   let files: readonly string[];
   let cluster: Cluster;
+  let warnings: readonly string[];
 
   beforeAll(async () => {
     cluster = await startShortCluster({ inProcess: true, size: 1 });
     copyClone(join(temporary.path, "clone"));
-    execFileSync("npm", ["run", "--silent", "release"], { cwd: join(temporary.path, "clone") });
+    const { status, stderr } = spawnSync("npm", ["run", "--silent", "release"], {
+      cwd: join(temporary.path, "clone"),
+      encoding: "utf8",
+    });
+    expect(status, stderr).toBe(0);
+    warnings = stderr.match(/^warning: .*/gm) ?? [];
     files = readdirSync(release);
   });
 
@@ -55,6 +61,34 @@ describe.skipIf(!canRelease)("a release", () => {
     await endAll();
     await cluster.destroy();
     temporary.remove();
+  });
+
+  it("warns if the archive includes a Node.js that the manual advises against", () => {
+    const isAdvised = /^v(2[2468]|[3-9][02468])\./.test(process.version);
+
+    expect(warnings).toEqual(isAdvised ? [] : [expect.stringContaining(process.version)]);
+  });
+
+  it.each([
+    ["amd64", "x64"],
+    ["arm64", "arm64"],
+  ])("is unpacked by the Dockerfile's command on %s", (architecture, nodeArchitecture) => {
+    const folder = join(temporary.path, `image-${architecture}`);
+    mkdirSync(join(folder, "release"), { recursive: true });
+    mkdirSync(join(folder, "opt"));
+    // Only the archive for the target architecture is valid.
+    for (const name of ["x64", "arm64"]) {
+      const path = join(folder, `release/holdfast-1-linux-${name}.tar.gz`);
+      if (name !== nodeArchitecture) writeFileSync(path, "");
+      else symlinkSync(join(release, files.find((file) => file.endsWith(".tar.gz")) ?? ""), path);
+    }
+    const dockerfile = readFileSync(join(root, "docs/deploy/containers/Dockerfile"), "utf8");
+    const [, unpack = ""] = /^RUN ([^]*?)\n\n/m.exec(dockerfile) ?? [];
+
+    const script = `dpkg() { echo ${architecture}; }\n${unpack.replace(/ \/(?=opt|release)/g, " ")}`;
+    execFileSync("sh", ["-ec", script], { cwd: folder });
+
+    expect(readdirSync(join(folder, "opt/holdfast/bin"))).toContain("holdfast");
   });
 
   it("lists the checksum of every file in SHA256SUMS", () => {

@@ -214,7 +214,7 @@ function latentCorruption({ kind }: DoctorVerdict, survey: Survey | undefined): 
  */
 async function tryStart(path: string, task: StoreTask) {
   const { lines, code, signal, stderr } = await runStoreTask(task);
-  assert(signal !== null || code === 0, "the trial start exits cleanly or by a signal", { talk: stderr });
+  assert(signal !== null || code === 0, "the trial start exits cleanly or by a signal", { stderr });
   const own = restorePaths(path, task);
   const parseLine = <Parsed>(line: string): Parsed =>
     JSON.parse(line, (_, value: unknown) => (typeof value === "string" ? own(value) : value)) as Parsed;

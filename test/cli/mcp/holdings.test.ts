@@ -82,7 +82,7 @@ it("a lost lock is reported once, even if the agent's own check detects the loss
     reported.push(...losses.map(({ resource }) => resource.shown));
   const holdings = new Holdings(holdfast, { agent: "", lost });
   for (const path of ["a", "b"]) {
-    const request = { resources.atPath(`/shop/${path}`), why: "", waits: false, limitMs: 10_000 };
+    const request = { resource: resources.atPath(`/shop/${path}`), why: "", waits: false, limitMs: 10_000 };
     await cluster.until(holdings.take({ ...request, signal: new AbortController().signal }));
   }
 
@@ -106,7 +106,7 @@ it.each([
   const lost = (losses: readonly LostHolding[]) => reported.push(...losses.map(({ reason }) => reason));
   const limit = cause === "max-hold" ? { maxHoldMs: 20_000 } : {};
   const holdings = new Holdings(holdfast, { agent: "", lost, ...limit });
-  const request = { resources.atPath("/shop/a"), why: "", waits: false, limitMs: 10_000 };
+  const request = { resource: resources.atPath("/shop/a"), why: "", waits: false, limitMs: 10_000 };
   await cluster.until(holdings.take({ ...request, signal: new AbortController().signal }));
 
   if (cause === "partition") cluster.partition(holdfast);
@@ -133,7 +133,7 @@ it("no two agents hold overlapping paths, and nothing stays locked after all are
         }
         // Longer than the lease plus the lock-delay of any lost lock.
         await cluster.advance(60_000);
-        const request = { resources.atPath("/shop"), why: "", waits: false, limitMs: 10_000 };
+        const request = { resource: resources.atPath("/shop"), why: "", waits: false, limitMs: 10_000 };
         const { holdings } = createAgent(cluster);
         const outcome = await cluster.until(
           holdings.take({ ...request, signal: new AbortController().signal }),

@@ -12,14 +12,14 @@ function holdUntil(untilMs: number, aheadMs = 0) {
   let nowMs = 0;
   let renewedMs = 0;
   const now = () => ++nowMs;
-  const standingOf = (): ClaimStatus => {
+  const statusOf = (): ClaimStatus => {
     const endMs = untilMs + renewedMs;
     if (now() < endMs) return { kind: "held", phase: "healthy", untilMs: endMs };
     return { kind: "over", over: { kind: "lapsed" }, knownUntilMs: endMs };
   };
   const clock = { now: () => now() + aheadMs };
   const lease = () => ({ nowMs: now() });
-  const session = { add: () => {}, clock, lease, standingOf } as unknown as HoldOptions["session"];
+  const session = { add: () => {}, clock, lease, statusOf } as unknown as HoldOptions["session"];
   const hold = new Hold({ session, names: ["a"], claim, sentAtMs: 0 });
   return { hold, renew: () => (renewedMs += 100) };
 }

@@ -17,7 +17,7 @@ const events = [...table.matchAll(/^\| (`[^|]+) \|/gm)].flatMap(([, cell = ""]) 
 
 it("docs/reference/run.md lists every event that `holdfast run` emits", () => {
   const reported = sources.flatMap((text) =>
-    [...text.matchAll(/\.(?:tell|warn|note)\(\s*"([a-z-]+)"/g)].map(([, name]) => name),
+    [...text.matchAll(/\.(?:info|warn|hint|note)\(\s*"([a-z-]+)"/g)].map(([, name]) => name),
   );
 
   expect(reported.length).toBeGreaterThan(15);

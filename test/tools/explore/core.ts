@@ -142,7 +142,7 @@ export function normalizeMember(member: Member, { budget }: Scope): void {
     majorityIndex: 0,
     // These affect only the time of the next heartbeat.
     heartbeatElapsed: 0,
-    toldIndex: 0,
+    heartbeatCommitIndex: 0,
     transfer: transfer && { ...transfer, startedTick: now },
   });
   for (const id of leading.departing.keys()) leading.departing.set(id, now);

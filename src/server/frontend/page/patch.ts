@@ -32,7 +32,7 @@ function patchChildren(document: DomDocument, parent: DomElement, trees: readonl
     const found =
       key === undefined ? others.find((node) => !kept.has(node) && isLike(node, tree)) : keyed.get(key);
     const isFit = found !== undefined && !kept.has(found) && isLike(found, tree);
-    const node = isFit ? found : createNode(document, tree);
+    const node = isFit ? found : createDomNode(document, tree);
     kept.add(node);
     if (typeof tree === "string") {
       if (node.textContent !== tree) node.textContent = tree;
@@ -57,7 +57,7 @@ function isLike(node: DomNode, tree: Tree): boolean {
   return localName === tree.tag && id === (tree.attributes["id"] ?? "");
 }
 
-function createNode(document: DomDocument, tree: Tree): DomNode {
+function createDomNode(document: DomDocument, tree: Tree): DomNode {
   return typeof tree === "string" ? document.createTextNode(tree) : document.createElement(tree.tag);
 }
 
