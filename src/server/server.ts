@@ -85,7 +85,7 @@ export interface Server {
 const certificateReloadMs = 10_000;
 /** The interval between checks for unreachable members. */
 const reachabilityCheckMs = 1_000;
-/** The maximum number of proposals waiting for the next batch. Further ones are rejected. */
+/** The maximum number of proposals waiting for the next batch. Additional proposals are rejected. */
 const queuedProposals = 20_000;
 /** The fraction of the heap that labels, owners and metadata may use. */
 const stringsShare = 1 / 8;
@@ -95,8 +95,8 @@ const noteBytesMax = Math.floor(getHeapStatistics().heap_size_limit / 16);
 const claimsShare = 1 / 4;
 
 /**
- * The client-facing servers and the metrics. These modules are imported while the data directory is opening,
- * which is slow.
+ * The modules for the client-facing servers and the metrics. Opening the data directory is slow, so they are
+ * imported in the meantime.
  */
 interface FrontendModules {
   readonly RedisServer: typeof RedisServer;
@@ -226,7 +226,7 @@ class RunningServer implements Server {
   }
 
   #audit({ caller, status, ...fields }: AuditEntry): void {
-    // Rate-limit rejections, which can arrive by the thousand.
+    // Rejections can arrive by the thousand, so their log lines are rate-limited.
     const isRejected = status === 401 || status === 403;
     const suppression = isRejected ? this.#rejectionLogLimit.take(performance.now()) : {};
     if (suppression === undefined) return;
@@ -266,8 +266,8 @@ class RunningServer implements Server {
 
   async start(directory: Awaited<ReturnType<typeof openDataDirectory>>): Promise<void> {
     const { config, id, log } = this.#options;
-    // Report the durable step to peers even before the state is loaded. Otherwise, a peer that has seen a
-    // higher step would mistake this directory for an outdated copy.
+    // Report the durable step number to peers even before the state is loaded. Otherwise, a peer that has
+    // seen a higher step number would mistake this directory for an outdated copy.
     const founded = directory.kind === "founded" ? directory : undefined;
     this.#transport = await createTcpTransport({
       clusterName: config.clusterName,
@@ -346,8 +346,8 @@ class RunningServer implements Server {
   }
 
   /**
-   * Loads the state and starts the driver. While a large state is loading, peers and clients are only
-   * notified that the node is starting.
+   * Loads the state and starts the driver. While a large state is loading, the node responds to peers and
+   * clients only to report that it is starting.
    */
   async #openThenDrive(directory: NewDirectory | FoundedDirectory): Promise<void> {
     const { dataPath } = this.#options;
@@ -487,7 +487,8 @@ class RunningServer implements Server {
   }
 
   /**
-   * Passes the members and their addresses to the transport, which tries the cluster file's address first.
+   * Passes the members and their addresses to the transport. For each member, the transport tries the address
+   * from the cluster file first.
    */
   #reconfigured(committed: ConfigurationAt | undefined, newest: ConfigurationAt): void {
     this.#addresses.configuration = newest.configuration;
@@ -518,9 +519,10 @@ class RunningServer implements Server {
   }
 
   /**
-   * Shuts this node down after a committed configuration has removed it. Records the removal first, so that a
-   * restart cannot rejoin the cluster. Then allows time for Raft's last messages to be sent, because one may
-   * transfer leadership. Finally, redirects all clients to another member for `redirectMs`.
+   * Shuts this node down after a committed configuration has removed it. Records the removal first, so that
+   * the node cannot rejoin the cluster after a restart. Then allows time for Raft's last messages to be sent,
+   * because one of them may transfer leadership. Finally, redirects all clients to another member for
+   * `redirectMs`.
    */
   async #leave(text: string, redirectMs = 0): Promise<void> {
     this.#driver?.stop();
@@ -543,8 +545,8 @@ class RunningServer implements Server {
   }
 
   /**
-   * Returns how long to keep redirecting clients: long enough for every session to renew once, because its
-   * client may know no other node.
+   * Returns how long to keep redirecting clients. The period must be long enough for every session to be
+   * renewed once, because a client may not know any other node.
    */
   #redirectMs(): number {
     const ttls = this.#driver?.staleView().state.ttlCounts.keys() ?? [];
@@ -557,8 +559,8 @@ class RunningServer implements Server {
     const driver = this.#driver;
     if (driver === undefined) return undefined;
     const { state, clusterTimeMs } = driver.leaderView() ?? driver.staleView();
-    // Cache the result: the scan is slow with very many locks, and a second scraper may follow right after
-    // the first.
+    // Cache the result: the scan is slow with a very large number of locks, and a second scraper may follow
+    // right after the first.
     if (performance.now() - this.#oldest.atMs > oldestCacheMs)
       this.#oldest = {
         atMs: performance.now(),
@@ -585,7 +587,7 @@ class RunningServer implements Server {
     };
   }
 
-  /** Runs a driver input. An invariant violation stops the process. */
+  /** Passes one input to the driver. An invariant violation stops the process. */
   #guard(input: () => void): void {
     if (this.#isFailed) return;
     try {

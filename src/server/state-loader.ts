@@ -41,7 +41,7 @@ export class StateLoader {
   readonly #log: Logger;
   #files: SnapshotFiles | undefined;
   #maker: SnapshotMaker | undefined;
-  /** Set while the directory is being reopened, which `close` must wait for. */
+  /** Set while the directory is being reopened. `close` must wait for this promise. */
   #reopening: Promise<FoundedDirectory> | undefined;
   #isClosed = false;
 
@@ -134,7 +134,7 @@ export class StateLoader {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    // `#loadAll` reports a failure to reopen.
+    // Ignore the error here, because `#loadAll` reports it.
     await this.#reopening?.catch(() => undefined);
     await this.#closeFiles();
   }

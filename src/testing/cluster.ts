@@ -43,7 +43,8 @@ export interface TestCluster {
   heal(client: Holdfast): void;
   /**
    * Pauses the client's process, like a long garbage collection or a suspended machine. Time keeps advancing,
-   * but the client's timers do not fire and no responses arrive. They are all delivered on `resume`.
+   * but the client's timers do not fire and no responses arrive. The pending timers and responses are
+   * delivered on `resume`.
    */
   pause(client: Holdfast): void;
   resume(client: Holdfast): void;
@@ -71,7 +72,10 @@ export async function createTestCluster(options: TestClusterOptions = {}): Promi
 const beginMsMax = 30_000;
 const untilMsMax = 3_600_000;
 const stepMs = 50;
-/** Real time after which a test that forgot `until` gets a warning, before the test runner times out. */
+/**
+ * A test that forgot to call `until` gets a warning after this much real time, before the test runner times
+ * out.
+ */
 const stallWarningMs = 2_000;
 const stallWarning =
   "a call is waiting for time to pass, but the test cluster's clock is not advancing: wrap the call in await cluster.until(…), or call cluster.advance(ms)";
@@ -292,8 +296,8 @@ class Client implements ClientHost {
 
   #handleResponse({ status, headers, text }: TestResponse): ClientHttpResponse {
     if (status === 201) this.sessionRef = (JSON.parse(text) as { readonly sessionRef?: string }).sessionRef;
-    // `expire` uses a kill, the only way to end a session early. Rewrite the response so that the client sees
-    // an expiry instead.
+    // `expire` kills the session, because that is the only way to end it early. Rewrite the response so that
+    // the client sees an expiry instead.
     return { status, headers, text: text.replace(`"killed","note":"${expiry}"`, '"expired"') };
   }
 }

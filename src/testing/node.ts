@@ -29,7 +29,7 @@ const boundless: NodeLimits = {
   claimBytes: Infinity,
 };
 
-/** Default host for a node without peers. Events that should never happen throw. */
+/** The default host for a node without peers. Its handlers throw on events that should never happen. */
 const alone = {
   send: () => undefined,
   probe: () => undefined,

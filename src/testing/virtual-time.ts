@@ -72,7 +72,7 @@ export class VirtualTime {
     return isAny;
   }
 
-  /** Waits until neither the clients nor the cluster can progress without virtual time advancing. */
+  /** Waits until neither the clients nor the cluster can make progress unless virtual time advances. */
   async #settle(): Promise<void> {
     for (let quiet = 0; quiet < quietTurns; quiet++) {
       await new Promise((resolve) => setImmediate(resolve));

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { errorCatalog, errorCodes, errorEntry, errorType, reservedErrorCodes } from "../../src/api/errors.ts";
 
 describe("the error catalog", () => {
-  it("marks exactly 503, 429, 408 and not-leader as retryable", () => {
+  it("marks only 503, 429, 408 and not-leader errors as retryable", () => {
     for (const code of errorCodes) {
       const { status, retryable } = errorEntry(code);
 
@@ -10,7 +10,7 @@ describe("the error catalog", () => {
     }
   });
 
-  it("sets retryAfterMs only on retryable errors, and on every 503", () => {
+  it("sets retryAfterMs on every 503 and never on a non-retryable error", () => {
     for (const code of errorCodes) {
       const { status, retryable, retryAfterMs } = errorEntry(code);
 

@@ -51,7 +51,7 @@ describe("the OpenAPI document", () => {
     expect(JSON.stringify(document)).not.toContain("null");
   });
 
-  it.each(routeIds)("describes %s as the route and response tables do", (id) => {
+  it.each(routeIds)("describes %s consistently with the route and response tables", (id) => {
     const { summary, query, body, path } = routeOf(id);
     const { parameters, requestBody, responses, ...operation } = operationFor(id);
 

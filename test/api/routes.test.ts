@@ -123,7 +123,7 @@ describe("the route table", () => {
     }
   });
 
-  it("rejects unknown fields in every body, and in every query except those of health checks", () => {
+  it("rejects unknown fields in all bodies and query strings, except in health check queries", () => {
     for (const id of routeIds) {
       const { body, query } = routeOf(id);
 

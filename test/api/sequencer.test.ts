@@ -28,7 +28,7 @@ const anyGrant: fc.Arbitrary<Sequencer> = fc.record({
 });
 
 describe("a sequencer", () => {
-  it("round-trips for any valid lock name and uses only printable characters, without quotes", () => {
+  it("round-trips for any valid lock name and contains only printable characters other than quotes", () => {
     check(
       fc.property(anyGrant, (original) => {
         const text = encodeSequencer(original);

@@ -1,6 +1,6 @@
 /**
- * Tests docs/bridges/opentofu.mjs against a secured cluster, with the requests that OpenTofu sends and with
- * invalid ones. `npm run clients` tests it with OpenTofu itself.
+ * Tests docs/bridges/opentofu.mjs against a secured cluster, using both the requests that OpenTofu sends and
+ * invalid requests. `npm run clients` tests the bridge with OpenTofu itself.
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
@@ -16,7 +16,7 @@ import { root } from "../support/root.ts";
 const bridge = join(root, "docs/bridges/opentofu.mjs");
 let cluster: Cluster;
 let port: number;
-/** Environment variables that connect with the admin token. */
+/** Environment variables for connecting with the admin token. */
 let access: Readonly<Record<string, string>>;
 const states = (): string => join(cluster.directory, "states");
 
@@ -97,7 +97,7 @@ const unlock = (path: string, ID: string): Promise<BridgeResponse> =>
 const write = (path: string, ID: string, state: string): Promise<BridgeResponse> =>
   send("POST", `${path}?ID=${ID}`, state);
 
-it("the OpenTofu bridge accepts a state only from the run that holds the lock", async () => {
+it("the OpenTofu bridge accepts a state upload only from the run that holds the lock", async () => {
   const state = JSON.stringify({ serial: 1, name: "Größe ".repeat(100_000) });
 
   expect((await lock("/shop/prod", "ann")).status).toBe(200);
@@ -140,7 +140,7 @@ it("the OpenTofu bridge handles pipelined requests in order", async () => {
   expect((await send("GET", "/turns")).body).toBe('{"ID":"bob"}');
 });
 
-it("the OpenTofu bridge rejects a state from a run whose lock was revoked", async () => {
+it("the OpenTofu bridge rejects a state upload from a run whose lock was revoked", async () => {
   await lock("/taken", "ann");
   expect(await run(["revoke", "tofu/taken", "--reason", "hotfix"], { environment: access })).toMatchObject({
     code: 0,
@@ -148,7 +148,7 @@ it("the OpenTofu bridge rejects a state from a run whose lock was revoked", asyn
 
   expect((await write("/taken", "ann", "{}")).status).toBe(500);
   expect((await write("/taken", "ann", "{}")).status).toBe(409);
-  // The revoked run is still working, so no other run may start until it unlocks.
+  // The run whose lock was revoked is still working, so no other run may start until that run unlocks.
   expect((await lock("/taken", "bob")).status).toBe(409);
   await unlock("/taken", "ann");
   await until(async () => (await lock("/taken", "bob")).status === 200);

@@ -1,4 +1,7 @@
-/** The CLI derives its advice from the fields of an error, and released CLIs still recognize the text. */
+/**
+ * Checks that the CLI derives its advice from an error's structured fields, and that previously released CLIs
+ * still recognize the error message.
+ */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { apiFailure } from "../../src/cli/api-failure.ts";
 import { type ServerFixture, startServer } from "../server/frontend/http/harness.ts";
@@ -15,7 +18,7 @@ afterAll(() => server.close());
 
 const acquire = (fields: object) => server.request("POST", "/v1/claims", { sessionId, ...fields });
 
-/** Returns the CLI's message for a response whose texts have been replaced. */
+/** Returns the CLI's message for a response whose human-readable strings have been replaced. */
 function messageFor({ status, body }: { readonly status: number; readonly body: object }): string {
   const text = JSON.stringify(body, (key, value) =>
     key === "detail" || key === "message" ? "Text." : value,
@@ -54,7 +57,7 @@ it.each([
     message: /^--lock-delay must be at most 1m$/,
     released: { errors: [{ message: expect.stringMatching(/ 60000$/) }] },
   },
-])("the CLI explains $error without matching the server's text", async ({ fields, message, released }) => {
+])("the CLI explains $error without relying on the server's message text", async ({ fields, message, released }) => {
   const response = await acquire(fields);
 
   expect(messageFor(response)).toMatch(message);

@@ -1,4 +1,4 @@
-/** `holdfast cert`: the next steps that it prints, and its failure modes. */
+/** Tests the next steps that `holdfast cert` prints, and its failure modes. */
 import { chmodSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
@@ -22,7 +22,7 @@ it("cert prints the security settings for a new cluster and for one running with
   );
 });
 
-it("cert reports an unusable output directory with the cause", async () => {
+it("cert reports why an output directory is unusable", async () => {
   const folder = join(directory.path, "tls");
   writeFileSync(folder, "");
 

@@ -1,4 +1,4 @@
-/** How a command waits for a lock: consecutive long polls keep its position in the queue. */
+/** Tests how a command waits for a lock: it keeps its position in the queue across consecutive long polls. */
 import { expect, it, vi } from "vitest";
 import { claim, openSession } from "../../src/cli/claiming.ts";
 import { createHttpClient } from "../../src/cli/http-client.ts";
@@ -29,7 +29,7 @@ it("a waiting command renews its long poll before a proxy would close the idle c
 
   for (const { heldMs, sessionId } of polls()) {
     expect(heldMs).toBeLessThanOrEqual(maxPollMs);
-    // With the session ID on the poll, the claim leaves the queue immediately if the process is killed.
+    // The poll carries the session ID, so the claim leaves the queue immediately if the process is killed.
     expect(sessionId).toBe(session.id);
   }
 });

@@ -1,6 +1,6 @@
 /**
- * Tests the files in docs/deploy/containers: the embedded cluster files are valid and match their manifests, and the
- * image's command starts a node.
+ * Tests the files in docs/deploy/containers: the embedded cluster files are valid and match their manifests,
+ * and the image's command starts a node.
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ afterAll(async () => {
   temporary.remove();
 });
 
-/** Throws an error that lists all validation errors. */
+/** Parses a cluster file. If it is invalid, throws an error that lists all validation errors. */
 const clusterOf = (text: string) =>
   parseClusterFile({ file: "cluster.yaml", text, environment: {}, flags: new Map() });
 

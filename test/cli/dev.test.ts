@@ -176,7 +176,7 @@ describe("`holdfast dev` with one node", () => {
     expect((await run(["session", "ls"], options)).stdout).toBe("");
   });
 
-  test("acquiring a held lock exits with 75 and names the holder, with -n or after -w elapses", async () => {
+  test("acquire exits with 75 and names the holder if the lock is held and -n is set or -w elapses", async () => {
     const before = await sessionCount();
     await hold("x");
 
@@ -238,7 +238,7 @@ describe("`holdfast dev` with one node", () => {
     expect((await run(["try", "other"], options)).code).toBe(0);
   });
 
-  test("release exits with 90 for a lost claim and 0 if its session was closed, and removes the claim file", async () => {
+  test("release removes the claim file and exits with 90 if the claim was lost, or 0 if its session was closed", async () => {
     const lost = join(temporary.path, "lost");
     const closed = join(temporary.path, "closed");
     await Promise.all([
@@ -263,7 +263,7 @@ describe("`holdfast dev` with one node", () => {
     expect((await acquireInProcess("lost", "-n")).stderr).toMatch(/\(lock-delay\)\n {2}available in/);
   });
 
-  test("acquire --keep holds the lock until SIGTERM, SIGINT or the end of stdin", async () => {
+  test("acquire --keep holds the lock until SIGTERM, SIGINT or EOF on stdin", async () => {
     const before = await sessionCount();
     let holder = start(["acquire", "k", "--keep"], options);
     await holder.waitForOutput("stdout", /fence/);
@@ -354,7 +354,7 @@ describe("`holdfast dev` with one node", () => {
     expect(eventsOf(dev, "node-down")).toHaveLength(1);
   });
 
-  test("exits when the shell that npm started it in is killed", async () => {
+  test("exits when its parent shell, spawned by npm, is killed", async () => {
     const args = ["dev", "--nodes", "1", "--port", String(base), "--data", data, "-o", "json"];
     const environment = { npm_lifecycle_event: "start" };
     const shell = startFile("sh", ["-c", `${commandLine(args)}; true`], { environment });
@@ -432,7 +432,7 @@ const hasScript =
   spawnSync("script", ["--version"], { encoding: "utf8" }).stdout?.includes("util-linux") ?? false;
 
 test.skipIf(!hasScript)(
-  "`holdfast dev` reports quorum loss once, and the new leader when quorum is restored",
+  "`holdfast dev` reports quorum loss once, then reports the new leader when quorum is restored",
   async () => {
     const line = `exec ${commandLine(["dev", "--data", data, "--port", String(base)])}`;
     const dev = startFile("script", ["-qefc", line, "/dev/null"], { environment: { NO_COLOR: "1" } });

@@ -1,7 +1,7 @@
 /**
  * Tests `holdfast doctor` and `holdfast log dump` on intact and damaged data directories written by a real
- * node. The doctor must never modify the directory, disagree with what a real start would do, or print a
- * session ID.
+ * node. `doctor` must never modify the directory, disagree with the outcome of actually starting the node, or
+ * print a session ID.
  */
 
 import { spawn } from "node:child_process";
@@ -73,7 +73,7 @@ beforeAll(async () => {
     const worked = async (): Promise<void> => {
       await until(async () => (await tryFetch(`http://127.0.0.1:${port}/readyz`))?.status === 200);
       await writeEntries(`http://127.0.0.1:${port}`, turn);
-      // A start would delete a snapshot that the log does not reference yet.
+      // Wait, because on startup the node would delete a snapshot that the log does not reference yet.
       await until(() => hasSettled(log));
     };
     await Promise.race([worked(), ended]);
@@ -236,7 +236,7 @@ async function bootstrapWith(path: string, contents: readonly Uint8Array[]): Pro
 }
 
 describe("doctor", () => {
-  test("reports a cleanly stopped node as sound and describes each part of its directory", async () => {
+  test("reports a cleanly stopped node as healthy and describes each part of its directory", async () => {
     copyBase();
 
     const report = await runDoctor();
@@ -422,7 +422,7 @@ describe("doctor", () => {
     expect(both.verdict.text).toMatch(/the snapshot at \d+ is unusable: .*; the snapshot at \d+ is unusable/);
   });
 
-  test("keeps reporting an earlier failed start even if the damage is no longer visible", async () => {
+  test("keeps reporting an earlier startup failure even if the damage is no longer visible", async () => {
     copyBase();
     const log = fileOf("store", /\.log$/);
     flip(log);
@@ -453,7 +453,7 @@ describe("doctor", () => {
     expect(verdict.text).toContain("the store belongs to another node");
   });
 
-  test("reports a torn log tail as sound if the anchor had not recorded the torn step", async () => {
+  test("tolerates a torn log tail if the anchor had not recorded the torn step", async () => {
     await bootstrapWith(data, []);
     const anchor = readFileSync(join(data, "anchor"));
     await appendStep(data);
@@ -557,7 +557,7 @@ describe("doctor", () => {
     expect(result.stdout).not.toMatch(/damaged|corrupt/);
   });
 
-  test("leaves no temporary copy behind when it is terminated or cannot create one", async () => {
+  test("leaves no temporary copy behind if it is terminated or fails to create the copy", async () => {
     copyBase();
     const folder = join(temporary.path, "tmp");
     const running = start(["doctor", data], { environment: { TMPDIR: folder } });
@@ -628,7 +628,7 @@ function advance(wallMs: number): Uint8Array {
   return encodeCommand({ kind: "advance-time", wallMs });
 }
 
-describe("doctor compared with a real start, on a sample of corruptions", () => {
+describe("doctor compared with actual node startup, on a sample of corruptions", () => {
   interface Damage {
     readonly name: string;
     readonly apply: () => void;
@@ -640,7 +640,7 @@ describe("doctor compared with a real start, on a sample of corruptions", () => 
       .sort();
     return files.flatMap((file): readonly Damage[] => {
       const { size } = statSync(join(base, file));
-      // Skip LevelDB's info log, which it never reads.
+      // Skip the info log, because LevelDB never reads it.
       const isRead = size > 5 && !file.startsWith("store/LOG");
       const offsets = isRead ? [Math.floor(size * 0.31), size - 5] : [];
       return [
@@ -665,7 +665,7 @@ describe("doctor compared with a real start, on a sample of corruptions", () => 
     return outcomes;
   }
 
-  test("reports the same message and exit code as the start", async () => {
+  test("reports the same message and exit code as the node does at startup", async () => {
     const verdicts: unknown[] = [];
     const kinds = new Set<string>();
     const sample = shareOf(damages(), 9);
@@ -677,7 +677,8 @@ describe("doctor compared with a real start, on a sample of corruptions", () => 
       const { verdict, warnings } = await runDoctor();
       kinds.add(verdict.kind);
       const { text, ...bare } = verdict;
-      // Only the doctor reads data that a start skips, and where LevelDB puts that data varies between runs.
+      // `doctor` also checks data that is not read at startup, and the location of that data in LevelDB
+      // varies between runs.
       const comparable = warnings.filter(
         (one) => !one.startsWith("the log is corrupt in a section that is read only if"),
       );
@@ -703,7 +704,7 @@ function progressOf({ store }: DoctorReport): unknown {
 describe("a data directory from a newer lock machine version", () => {
   const message = `lock machine version ${later}, but this build supports only up to ${newestVersion}`;
 
-  /** Rewrites the newest snapshot with the next version, leaving it otherwise valid. */
+  /** Rewrites the newest snapshot with the next lock machine version, leaving it otherwise valid. */
   async function upgradeSnapshot(): Promise<void> {
     const index = newestSnapshot();
     const files = openSnapshotFiles(join(data, "snapshots"));
@@ -753,7 +754,7 @@ describe("a data directory from a newer lock machine version", () => {
     expect(progressOf(after)).toEqual(progressOf(before));
   });
 
-  test("makes `recover` fail rather than skip it, and its snapshot is rejected by `cluster restore`", async () => {
+  test("makes `recover` fail instead of skipping the directory, and makes `cluster restore` reject its snapshot", async () => {
     copyBase();
     await upgradeSnapshot();
     const file = join(temporary.path, "one.backup");
@@ -781,7 +782,7 @@ describe("a data directory from a newer lock machine version", () => {
 });
 
 describe("log dump", () => {
-  test("prints the log boundary followed by all entries, or by the requested range", async () => {
+  test("prints the log boundary, followed by either all entries or the requested range", async () => {
     copyBase();
     const { store } = await runDoctor();
     if (store?.readable !== true) throw new Error("the store must be readable");

@@ -136,7 +136,7 @@ test.each([
   ["cluster list", "cluster members"],
   ["cluster create", "init"],
   ["cluster rm", "cluster remove"],
-])("`%s`, a name used by other tools, suggests `%s`", async (args, suggestion) => {
+])("typing `%s`, a command name from other tools, suggests `%s`", async (args, suggestion) => {
   const { code, stderr } = await run(args.split(" "), { inProcess: true });
 
   expect(code).toBe(64);
@@ -164,7 +164,7 @@ test("the top-level help groups commands by topic", () => {
   ]);
 });
 
-describe("output format detection, with -o in any position and even if the other arguments are invalid", () => {
+describe("output format detection (with -o in any position, even among invalid arguments)", () => {
   test.each([
     [["ls"], undefined, "text"],
     [["ls", "-o", "json"], undefined, "json"],
@@ -232,7 +232,7 @@ describe("usage errors", () => {
     [[], /Usage: holdfast/],
     [["session"], /Usage: holdfast session/],
   ])("%j exits with 64 and an explanation, as text and as JSON", async (args, text) => {
-    // These fail before starting anything, so they can run in-process.
+    // These commands fail before starting anything, so they can run in-process.
     const here = { inProcess: true };
     const [plain, json] = await Promise.all([run(args, here), run(["-o", "json", ...args], here)]);
 

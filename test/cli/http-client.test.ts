@@ -134,7 +134,7 @@ describe("the CLI's HTTP client", () => {
     expect(failure.detail).toMatch(/No leader is known/);
   });
 
-  test("prefers a member's error to that of a node waiting to join", async () => {
+  test("prefers an error from a member over an error from a node that is waiting to join", async () => {
     const waiting = await stub(() => ({
       status: 503,
       body: { code: "no-leader", detail: "Node n4 has not joined a cluster yet.", reason: "not-started" },
@@ -146,7 +146,7 @@ describe("the CLI's HTTP client", () => {
       const failure = await failureOf(createHttpClient({ endpoints: order, timeoutMs: 300 }).request(post));
       expect(failure.detail).toMatch(/No leader is known/);
     }
-    // With a single node, its latest error is reported.
+    // If there is only one node, the client reports that node's latest error.
     const reading = await stub((_, count) => ({
       status: 503,
       body: { code: "no-leader", detail: `n4: ${count}`, reason: "not-started", retryAfterMs: 5 },
@@ -155,7 +155,7 @@ describe("the CLI's HTTP client", () => {
     const [, last] = /n4: (\d+)/.exec((await failureOf(retryingClient.request(post))).detail) ?? [];
     expect(Number(last)).toBeGreaterThan(1);
     const alone = createHttpClient({ endpoints: [waiting.origin], timeoutMs: 100 });
-    // The error contains only what the node is waiting for, with no further advice.
+    // The error states only what the node is waiting for, with no further advice.
     expect((await failureOf(alone.request(post))).detail).toMatch(/n4 has not joined .*\. Tried: \S+$/);
   });
 
@@ -173,7 +173,7 @@ describe("the CLI's HTTP client", () => {
     },
   );
 
-  test("times out on a silent node, extending the timeout by the long-poll duration", async () => {
+  test("times out on an unresponsive node, extending the timeout by the long-poll duration", async () => {
     const node = await stub(() => "silence");
     const client = createHttpClient({ endpoints: [node.origin], timeoutMs: 200 });
 
@@ -394,7 +394,7 @@ test("a lock-delay error reports the previous holder and when the lock becomes a
 });
 
 test.each(["released", "session-closed"])(
-  "every command attributes the delay to --at-least after a hold that ended cleanly (%s)",
+  "every command attributes the delay to --at-least if the lock was released cleanly (%s)",
   async (reason) => {
     const delayedBy = { claimId: "c", sessionRef: "3f9a", label: "ann\u001b[2J", reason };
     const closed = { availableInMs: 57_400, delayedBy };

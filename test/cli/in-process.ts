@@ -1,6 +1,6 @@
 /**
- * Runs a command of the built CLI inside the test process, because starting Node costs more than most
- * commands do. Commands may run concurrently: each has its own environment and output, tracked across
+ * Runs a command of the built CLI inside the test process, because starting Node.js takes longer than running
+ * most commands. Commands may run concurrently: each has its own environment and output, tracked across
  * asynchronous calls. They receive no signals. Not suitable for a command that relies on process exit for
  * cleanup.
  */

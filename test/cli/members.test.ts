@@ -48,8 +48,8 @@ const change = (state: MembersChange["state"]): MembersChange => ({
 });
 
 /**
- * Starts a stub that serves the views, and the responses to membership changes, in order. The last of each
- * repeats forever.
+ * Starts a stub that returns `views` for GET requests and `responses` for membership changes, each in order.
+ * The last element of each list repeats forever.
  */
 async function stubCluster(
   views: readonly ClusterView[],
@@ -119,7 +119,7 @@ describe("a membership change", () => {
     expect(requests.map(({ body }) => JSON.parse(body))).toEqual([{ id: "n4", configuration: 4 }]);
   });
 
-  test("that replaces a node with one of the same name completes only once the new node is a member", async () => {
+  test("that replaces a node with another of the same name completes only once the new node is a member", async () => {
     const joining = [{ id: "n3", incarnation: "9".repeat(32), peer: "h:1", http: "h:2" }];
     const started = { ...change("started"), after: { members: ["n1", "n2", "n3"], quorum: 2, mayFail: 1 } };
     const responses = [{ status: 202, body: started }];
@@ -268,7 +268,7 @@ describe("a membership change", () => {
 
   test("with addresses is sent only if the node is reachable or --unchecked is given", async () => {
     const stub = await stubCluster([viewOf(three)]);
-    // The stub identifies itself as node `stub`, and any open port passes as a peer port.
+    // The stub identifies itself as node `stub`, and any open port is accepted as a peer port.
     const stubAddress = new URL(stub.origin).host;
     const unreachable = new URL(await unreachableOrigin()).host;
     const requestChange = (...args: string[]) => cli(stub, ...args, "--no-wait");

@@ -39,7 +39,7 @@ function nodeArgs(
   return [command, "--config", file, "--id", id, "--data", at];
 }
 
-/** Runs a start that is expected to fail, in-process. */
+/** Runs a command in-process, expecting it to fail at startup. */
 function runExpectingFailure(args: readonly string[]): Promise<CliResult> {
   return run(args, { inProcess: true });
 }
@@ -133,7 +133,7 @@ describe("server", () => {
     expect(await server.ended).toMatchObject({ code: 0 });
   });
 
-  test("merges file, environment and --set, serves only allowed hosts, and exits with its parent", async () => {
+  test("merges settings from the file, environment and --set, serves only allowed hosts, and exits with its parent process", async () => {
     const file = writeClusterFile(
       temporary.path,
       base,

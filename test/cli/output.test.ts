@@ -1,4 +1,4 @@
-/** Formatting of command output: column alignment and terminal-safe escaping. */
+/** Tests the formatting of command output: column alignment and terminal-safe escaping. */
 import { expect, it, vi } from "vitest";
 import { printable } from "../../src/base/printable.ts";
 import { aligned, createOutput, jsonOf, outputFormats } from "../../src/cli/output.ts";

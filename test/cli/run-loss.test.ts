@@ -68,7 +68,7 @@ function runArgs(...more: readonly string[]): readonly string[] {
   return ["run", "--json", "--endpoint", stub?.origin ?? "", "a", ...more];
 }
 
-/** Runs in-process, which works because the child command neither reads nor writes. */
+/** Runs the CLI in-process, which works because the child command performs no I/O. */
 function runToEnd(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
@@ -88,7 +88,7 @@ function eventsIn(text: string): readonly Record<string, unknown>[] {
     .map((line) => JSON.parse(line) as Record<string, unknown>);
 }
 
-/** Runs the script and delivers the notice only after it prints `ready`. */
+/** Runs the script, and delivers the loss notice only after the script has printed `ready`. */
 async function runUntilNotice(options: {
   readonly notice: object;
   readonly leaseMs?: number;
@@ -214,7 +214,7 @@ test("a signal immediately stops a run that is checking its --once key", async (
 test.each([
   [["--once", "monday"], "does not support notes"],
   [["--latest", "web", "--newer", "7"], "does not support `latestNumber`"],
-])("`run` with %j does not start the command while the leader runs an older release", async (flags, why) => {
+])("`run` with %j does not start the command while the leader is running an older version", async (flags, why) => {
   const detail = "/latestNumber is not a field of this request";
   const unknownVerb = {
     status: 404,
@@ -276,7 +276,7 @@ describe("a keepalive notice that the hold has ended", () => {
     expect((await runUntilNotice({ notice: endOf("max-hold"), script: forever })).ran.code).toBe(91);
   });
 
-  test("prevents the command from starting if it arrives first", async () => {
+  test("prevents the command from starting if it arrives before the command is launched", async () => {
     await serve({
       open: () => ({
         status: 201,
@@ -290,7 +290,7 @@ describe("a keepalive notice that the hold has ended", () => {
     expectNothingRun(result);
   });
 
-  test("is ignored if it concerns another claim of the session", async () => {
+  test("is ignored if it concerns a different claim in the same session", async () => {
     const ended = [{ claimId: "3f9a_9", reason: "forced", revision: 8 }];
     const { requests } = await serve({ keep: () => ({ status: 200, body: { ...session, ended } }) });
     const running = start(runArgs("-c", "read line; exit 3"));
@@ -389,7 +389,7 @@ test("a nested run does not release the outer run's hold when their session cann
   expect(requests.filter(({ method }) => method === "DELETE")).toEqual([]);
 });
 
-test("`run` does not start the command if the lease has expired by the time of the grant", async () => {
+test("`run` does not start the command if the lease has expired by the time the lock is granted", async () => {
   await serve({ open: () => ({ status: 201, body: { ...session, leaseMs: 1 } }) });
 
   const result = await runToEnd(runArgs("--", "true"));
@@ -398,7 +398,7 @@ test("`run` does not start the command if the lease has expired by the time of t
   expectNothingRun(result);
 });
 
-test("a session that took longer to open than its lease is renewed before the command starts", async () => {
+test("a session is renewed before the command starts if opening it took longer than its lease", async () => {
   const short = { ...session, leaseMs: 1_000 };
   let firstMs: number | undefined;
   await serve({
@@ -457,8 +457,8 @@ test.skipIf(!existsSync("/dev/full"))("`run` is unaffected by an unwritable stde
 
 describe("without -v, a stalled run", () => {
   /**
-   * Shortens the 10-second reminder and the 4-minute repeat to 100 ms. Both are needed, because the first may
-   * have nothing to report yet.
+   * Shortens both the initial 10-second delay and the 4-minute repeat interval to 100 ms. Both are needed,
+   * because the first reminder may have nothing to report yet.
    */
   const hurry = `const wait = setTimeout; globalThis.setTimeout = (run, ms, ...rest) => wait(run, [10_000, 240_000].includes(ms) ? 100 : ms, ...rest);`;
   const environment = { NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(hurry)}` };
@@ -525,7 +525,7 @@ test("a release is retried until it gets a response", async () => {
   expect(requests.filter((one) => kindOf(one) === "release")).toHaveLength(3);
 });
 
-test("a signal during the release does not abort it and leave the lock in lock-delay", async () => {
+test("a signal does not abort an in-flight release, which would leave the lock in lock-delay", async () => {
   let count = 0;
   let interrupt = (): void => undefined;
   await serve({
@@ -590,7 +590,7 @@ test("`run` sends the given mode, permits, capacity, max-hold, lock-delay, label
 });
 
 test.each([[], ["-n"]])(
-  "a claim canceled by a broken connection is requested again with a new ID, with flags %j",
+  "with flags %j, a claim canceled by a broken connection is requested again with a new ID",
   async (...flags) => {
     let count = 0;
     const { requests } = await serve({

@@ -117,7 +117,7 @@ describe("exit codes of `holdfast run`", () => {
     [{ code: 255, signal: null }, 255],
     [{ code: null, signal: "SIGKILL" as const }, 137],
     [{ code: null, signal: "SIGTERM" as const }, 143],
-  ])("a child that ends with %j gives %i", (ended, code) => {
+  ])("a child that exits with %j maps to %i", (ended, code) => {
     expect(childExitCode(ended)).toBe(code);
   });
 
@@ -127,7 +127,7 @@ describe("exit codes of `holdfast run`", () => {
     ["EACCES", 126],
     ["E2BIG", 126],
     [undefined, 126],
-  ])("a spawn error %s gives %i", (code, exitCode) => {
+  ])("spawn error %s maps to %i", (code, exitCode) => {
     expect(spawnExitCode(code)).toBe(exitCode);
   });
 
@@ -152,7 +152,7 @@ describe("exit codes of `holdfast run`", () => {
     [1, "internal", 70],
     [126, "command-not-executable", 126],
     [127, "command-not-found", 127],
-  ])("a failure before the command starts (exit code %i, %s) gives %i", (exitCode, code, expected) => {
+  ])("a failure before the command starts (exit code %i, %s) maps to %i", (exitCode, code, expected) => {
     expect(exitCodeBeforeStart({ exitCode, code, detail: "" }, { held: 8, other: 9 })).toBe(expected);
   });
 });
@@ -169,7 +169,7 @@ test.each([
   },
 );
 
-describe("the SIGKILL time for the command's process group", () => {
+describe("the time at which the command's process group gets SIGKILL", () => {
   type Over = ClaimStatus & { readonly kind: "over" };
   const lapsed: Over = { kind: "over", over: { kind: "lapsed" }, knownUntilMs: 1000 };
   const forced: Over = { kind: "over", over: { kind: "claim-ended", reason: "forced" }, knownUntilMs: 1000 };
@@ -180,7 +180,7 @@ describe("the SIGKILL time for the command's process group", () => {
     expect(killAtMs(lapsed, { nowMs: 1000, graceMs: 5000, lockDelayMs: 200 })).toBe(1200);
   });
 
-  test("is a grace period after a loss notice, but no later than the previously known deadline", () => {
+  test("is one grace period after a loss notice, but no later than the previously known deadline", () => {
     expect(killAtMs(forced, { nowMs: 400, graceMs: 300, lockDelayMs: 0 })).toBe(700);
     expect(killAtMs(forced, { nowMs: 900, graceMs: 300, lockDelayMs: 0 })).toBe(1000);
   });
@@ -198,7 +198,7 @@ describe("the SIGKILL time for the command's process group", () => {
     );
   });
 
-  test("is before max-hold ends, after a grace period of at most half the hold", () => {
+  test("is before max-hold elapses, with the grace period capped at half of max-hold", () => {
     expect(maxHoldTimes({ untilMs: 60_000, maxHoldMs: 60_000, graceMs: 5000 })).toEqual({
       signalAtMs: 54_500,
       killAtMs: 59_500,
@@ -237,11 +237,11 @@ describe("a command's processes", () => {
     expect(membersOf(rows, of)).toEqual([21]);
   });
 
-  test("are empty once all have exited", () => {
+  test("are an empty list once all of them have exited", () => {
     expect(membersOf(job.slice(0, 3), of)).toEqual([]);
   });
 
-  test("are the live members of its process group if it has its own", () => {
+  test("are the live members of its process group if it runs in a separate group", () => {
     expect(livingIn([row(5, 1, 5, true), row(6, 5, 5), row(7, 5, 7)], 5)).toEqual([6]);
   });
 

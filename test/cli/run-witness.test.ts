@@ -1,6 +1,6 @@
 /**
- * The witness is a process that runs beside the command, so that `holdfast run` can tell which signals the
- * command received directly.
+ * The witness is a process that runs alongside the command, so that `holdfast run` can determine which
+ * signals the command received directly.
  */
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { startWitness } from "../../src/cli/run/child-group.ts";
 import { programOf, readProcesses } from "../../src/cli/run/processes.ts";
 import { temporaryDirectory, until } from "./process.ts";
 
-it("the signal witness reports no signal if spawning it throws", async () => {
+it("the signal witness reports no signal if it cannot be spawned", async () => {
   const temporary = temporaryDirectory();
   symlinkSync("cat", join(temporary.path, "cat"));
   vi.stubEnv("PATH", temporary.path);
@@ -23,7 +23,7 @@ it("the signal witness reports no signal if spawning it throws", async () => {
 });
 
 it.runIf(process.platform === "linux")(
-  "the signal witness reports a signal that is pending but has not yet terminated it",
+  "the signal witness reports a pending signal that has not yet terminated the witness process",
   async () => {
     const witnessPid = () =>
       (readProcesses() ?? []).find(({ ppid, pid }) => ppid === process.pid && programOf(pid) === "cat")

@@ -1,4 +1,4 @@
-/** The JSON output of a node that fails to start. */
+/** Tests the JSON output of a node that fails to start. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
@@ -16,7 +16,7 @@ it.each([
   { cause: "a missing data directory", args: ["--config", config, ...data], exitCode: 73, warnings: 1 },
   { cause: "an invalid cluster file", args: ["--config", invalid, ...data], exitCode: 78, warnings: 0 },
   { cause: "a missing option", args: data, exitCode: 64, warnings: 0 },
-])("a start that fails on $cause ends its log with an error line", async ({ args, exitCode, warnings }) => {
+])("a node that fails to start because of $cause ends its log with an error line", async ({ args, exitCode, warnings }) => {
   const environment = { HOLDFAST_TIMING_MISSPELLED: "1" };
   const { code, stderr } = await run(["server", "--id", "n1", "-o", "json", ...args], { environment });
 

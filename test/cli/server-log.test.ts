@@ -1,4 +1,4 @@
-/** Formatting of a node's log lines, in which some strings are supplied by clients. */
+/** Tests the formatting of a node's log lines, which can contain client-supplied strings. */
 
 import { describe, expect, it } from "vitest";
 import type { LogLevel } from "../../src/base/logger.ts";
@@ -43,7 +43,7 @@ describe.each(["text", "ndjson"] as const)("a log line in %s format", (format) =
   });
 });
 
-it("a JSON line without text of its own gets the event's description as its message", () => {
+it("a JSON log line with no explicit text uses the event's description as its message", () => {
   expect(JSON.parse(lineOf("ndjson", "info", {}))).toEqual({
     time: expect.stringMatching(/^\d{4}-.*Z$/),
     level: "info",

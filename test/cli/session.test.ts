@@ -76,7 +76,7 @@ describe("a CLI command's session", () => {
     expect(own.statusOf("c_3")).toMatchObject({ kind: "held" });
   });
 
-  test("expires if no renewal succeeds in time, and then sends no more keepalives or close", async () => {
+  test("expires if no renewal succeeds in time, and then sends neither keepalives nor a close request", async () => {
     const own = await open([{ status: 201, body: { ...granted, leaseMs: 600 } }, "silence"]);
     await until(() => own.isOver);
     const requestCount = stub?.requests.length;
@@ -89,7 +89,7 @@ describe("a CLI command's session", () => {
     expect(stub?.requests.length).toBe(requestCount);
   });
 
-  test("measures its lease from the request's send time, so it can be expired on arrival", async () => {
+  test("measures its lease from the request's send time, so the lease may have expired when the response arrives", async () => {
     const own = await open([{ status: 201, body: { ...granted, leaseMs: 0 } }]);
 
     expect(own.leftMs()).toBe(0);

@@ -1,4 +1,4 @@
-/** Commands that cannot write to stdout. */
+/** Tests how commands behave when they cannot write to stdout. */
 import { existsSync } from "node:fs";
 import { afterAll, expect, it } from "vitest";
 import { commandLine, startFile, temporaryDirectory } from "./process.ts";

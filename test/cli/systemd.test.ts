@@ -1,6 +1,6 @@
 /**
- * Checks the unit file in docs/deploy/systemd: systemd accepts it (if installed), and its exit codes match the
- * server's.
+ * Checks the unit file in docs/deploy/systemd: systemd accepts it (if installed), and its exit codes match
+ * the server's.
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -76,7 +76,7 @@ describe("docs/deploy/systemd/holdfast@.service", () => {
     expect(args.at(-1)).toBe(`/var/lib/${service["StateDirectory"]}`);
   });
 
-  test("restarts on transient failures, but not on those that need an operator", () => {
+  test("restarts on transient failures, but not on those that need operator intervention", () => {
     const { usage, fault, cannotListen, removed, cannotCreate, configuration } = exitCodes;
     const prevented = (service["RestartPreventExitStatus"] ?? "").split(" ");
 
@@ -103,7 +103,7 @@ describe("docs/deploy/systemd/holdfast@.service", () => {
     for (const group of groups) expect(group.trimStart()).toMatch(/^# /);
   });
 
-  test.skipIf(!hasSystemd)("passes systemd-analyze verify, which does detect a misspelled setting", () => {
+  test.skipIf(!hasSystemd)("passes systemd-analyze verify, but fails it if a setting is misspelled", () => {
     const misspelled = verify(text.replace("ProtectHome=yes", "ProtectHomes=yes"));
 
     expect(verify(text)).toEqual({ status: 0, stderr: "" });

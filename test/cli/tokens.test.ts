@@ -57,7 +57,7 @@ it.each([
   ["of another token", "admin", /admin\.token contains token admin, not ci.*\n.*another file with --to/],
   ["of another cluster", undefined, /does not recognize.*\n.*another file with --to, or delete this one/],
 ])(
-  "token set does not overwrite a file with the secret %s, and changes nothing",
+  "token set changes nothing if the target file contains the secret %s",
   async (_, owner, message) => {
     const file = join(folder, "admin.token");
     writeFileSync(file, `${secret}\n`, { mode: 0o640 });

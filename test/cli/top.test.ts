@@ -1,4 +1,7 @@
-/** Tests `holdfast top`: how it interprets responses, fits the terminal size, and restores the terminal. */
+/**
+ * Tests `holdfast top`: how it interprets responses, fits its output to the terminal size, and restores the
+ * terminal.
+ */
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { afterEach, describe, expect, test } from "vitest";
@@ -219,7 +222,7 @@ describe("`holdfast top` without a terminal", () => {
     expect(stub.requests.some(({ url }) => url.startsWith("/v1/locks"))).toBe(false);
   });
 
-  test("follows list cursors for at most five pages", async () => {
+  test("follows pagination cursors for at most five pages", async () => {
     const stub = await clusterStub((path) =>
       path === "/v1/locks"
         ? { status: 200, body: { items: [lockView("a", 1, 1)], cursor: "more" } }
@@ -420,7 +423,7 @@ describe.skipIf(!hasScript)("`holdfast top` on a terminal", () => {
     }
   });
 
-  test("does not refresh while nothing changes", async () => {
+  test("does not refresh as long as nothing changes", async () => {
     let waits = 0;
     const stub = await clusterStub((path) => {
       if (path === "/v1/cluster") {

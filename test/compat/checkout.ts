@@ -1,6 +1,6 @@
 /**
- * Extracts the sources of a release from git into a temporary directory. They share this checkout's
- * `node_modules`.
+ * Extracts the sources of a release from git into a temporary directory. The extracted sources share this
+ * checkout's `node_modules`.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, realpathSync, symlinkSync } from "node:fs";

@@ -1,7 +1,7 @@
 /**
  * A feature is a record kind, a field or an enum value, named by its path:
- * `command(acquire).resources[](lock).mode=shared`. Comparing the features that a release's types declare
- * with those that its recorded values use shows whether the recording is complete.
+ * `command(acquire).resources[](lock).mode=shared`. A recording is complete if its values use every feature
+ * that the release's types declare.
  */
 import type { Schema } from "./schema.ts";
 

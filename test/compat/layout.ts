@@ -21,7 +21,7 @@ export interface Row {
 /** The scalars of a msgpack record, or the bytes of a binary one, by position. */
 type Cells = ReadonlyMap<string, unknown>;
 
-/** The result may contain duplicate rows. */
+/** Returns the layout of a record as rows, which may contain duplicates. */
 export function layoutOf<T>(name: string, schema: Schema, format: Format<T>): readonly Row[] {
   return samplesOf(schema).flatMap((sample) => {
     const kinds = [(sample as { readonly kind?: string }).kind, format.subkind?.(sample as T)];
@@ -88,8 +88,8 @@ function msgpackType(cell: unknown): string {
 }
 
 /**
- * Detects how `otherNumber` is encoded, starting from the first byte that changed. Anything else is a string
- * or raw bytes.
+ * Detects how `otherNumber` is encoded, starting from the first byte that changed. If no numeric encoding
+ * matches, the field is a string or raw bytes.
  */
 function locateBinary(cells: Cells, first: number): { readonly position: string; readonly type: string } {
   const at = (offset: number): Buffer =>

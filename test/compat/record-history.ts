@@ -1,7 +1,7 @@
 /**
- * Records one seeded history with the code of a release: first one of the release's own random histories,
- * then random commands at its newest lock machine version. The release encodes each entry, decodes and
- * applies it, and writes the snapshots.
+ * Records one seeded history using a release's code. The history starts with one of the release's own random
+ * histories, and continues with random commands at its newest lock machine version. The release's code
+ * encodes, decodes and applies each entry, and writes the snapshots.
  */
 import fc from "fast-check";
 import { createPrng } from "../../src/base/prng.ts";

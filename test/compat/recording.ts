@@ -9,10 +9,7 @@ import type { SnapshotHeader } from "../../src/core/codec/snapshot.ts";
 import { root } from "../support/root.ts";
 
 export interface Recording {
-  /**
-   * Every feature that the types of the release declare and that its lock machine can produce
-   * (`features.ts`).
-   */
+  /** Every feature that the release's types declare and that its lock machine can produce (`features.ts`). */
   readonly features: readonly string[];
   readonly histories: readonly History[];
 }

@@ -69,8 +69,9 @@ describe.each(releases)("the recording of release %s", (release) => {
     for (const snapshot of snapshots) expectLoaded(load(snapshot), snapshot);
   });
 
-  // A member that still runs the release must be able to install a snapshot that an upgraded leader wrote.
-  it("has snapshots that the current build writes with the same bytes", () => {
+  // A member that is still running this release must be able to install a snapshot written by an upgraded
+  // leader.
+  it("has snapshots that the current build reproduces byte for byte", () => {
     for (const snapshot of snapshots) {
       const { state } = load(snapshot);
       const written = Buffer.concat([...chunksOf(snapshot.header, state, stateHash(state))]);

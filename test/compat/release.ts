@@ -5,7 +5,7 @@ import { runnerImport } from "vite";
 import { present } from "../../src/base/assert.ts";
 import { readSchemas, type Schema } from "./schema.ts";
 
-/** Typed as the current build. The recorder uses only what all releases have in common. */
+/** These modules use the current build's types. The recorder uses only what all releases have in common. */
 type Modules = typeof import("../../src/server/snapshots/backup-file.ts") &
   typeof import("../../src/core/codec/command.ts") &
   typeof import("../../src/core/codec/entry.ts") &
@@ -22,7 +22,7 @@ export interface Release extends Modules {
 }
 
 /**
- * The modules that the recorder needs, at their paths in any release. When one of them moves, add the new
+ * The paths that the recorder's required modules have had in any release. When a module moves, add the new
  * path and keep the old one.
  */
 const paths = [

@@ -48,7 +48,10 @@ export function samplesOf(schema: Schema): readonly unknown[] {
   });
 }
 
-/** Returns the combination of every part's first sample, then varies one part at a time. */
+/**
+ * Returns one combination made of each part's first sample, followed by combinations that vary one part at a
+ * time.
+ */
 function combine(parts: readonly Schema[]): readonly (readonly unknown[])[] {
   const all = parts.map(samplesOf);
   const first = all.map(([sample]) => sample);

@@ -22,7 +22,7 @@ export type Variant =
 
 type Fields = readonly (readonly [name: string, schema: Schema])[];
 
-/** Describes each property of the type `name` that the module `file` exports. */
+/** Describes each property of the type called `name`, which is exported by the module at `file`. */
 export function readSchemas(file: string, name: string): ReadonlyMap<string, Schema> {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-schema-"));
   const config = join(folder, "tsconfig.json");

@@ -88,7 +88,7 @@ async function lockOf(path: string): Promise<string> {
   return locks.find((lock) => lock.endsWith(path)) ?? "";
 }
 
-/** Commits all changes. `session` identifies the agent in whose shell git runs. */
+/** Commits all changes. `session` identifies the agent whose shell runs git. */
 function commit(folder: string, { session = "", endpoints = cluster.urls } = {}): Promise<CliResult> {
   const environment = { ...noAgent, CLAUDE_CODE_SESSION_ID: session, HOLDFAST_ENDPOINTS: endpoints.join() };
   const args = [...author, "commit", "--quiet", "--all", "--message", "change"];
@@ -98,7 +98,7 @@ function commit(folder: string, { session = "", endpoints = cluster.urls } = {})
 const allowed = { code: 0, stdout: "", stderr: "" };
 
 describe("two agents with clones of one repository", () => {
-  it("cannot edit the same file: the second is told the holder and can proceed once the first finishes", async () => {
+  it("cannot edit the same file: the second sees who holds it, and can proceed once the first finishes", async () => {
     expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(allowed);
     expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(allowed);
     const rejected = await edit("ben", clone, join(clone, "src/a.ts"));
@@ -123,7 +123,7 @@ describe("two agents with clones of one repository", () => {
     expect(both.map(({ code }) => code).toSorted()).toEqual([0, 2]);
   });
 
-  it("hold a lock on each file of several concurrent edits", async () => {
+  it("lock every edited file when several edits run concurrently", async () => {
     const paths = ["src/a.ts", "src/b.ts", "src/api/c.ts", "d.ts", "src/api/e.ts"];
 
     const edits = await Promise.all(paths.map((path) => edit("ann", shop, join(shop, path))));
@@ -163,7 +163,7 @@ describe("the edit hook", () => {
       "@x/y.ts",
       "$(id).ts",
     ];
-    // The event format of VS Code.
+    // This is the VS Code event format.
     const call = { tool_name: "editFiles", tool_input: { files: names } };
     const event = { session_id: "ann", cwd: shop, hook_event_name: "PreToolUse", ...call };
     expect(await runHook(shop, event)).toMatchObject(allowed);
@@ -229,7 +229,7 @@ describe("an agent that uses both the hook and the MCP tools", () => {
       tool_input: { path: "src", why: "tidy up", ...(agent === undefined ? {} : { agent }) },
     });
 
-  it("is told to use the same name for both", async () => {
+  it("is instructed to use the same agent name for both", async () => {
     const rejected = await call("ann");
 
     expect(rejected).toMatchObject({ code: 2, stdout: "" });
@@ -320,7 +320,7 @@ describe("the pre-commit hook", () => {
     }
   });
 
-  it("blocks changes, renames and deletions of files locked by another agent until it finishes", async () => {
+  it("blocks changes, renames and deletions of files locked by another agent, until that agent finishes", async () => {
     for (const name of names) await edit("ann", shop, join(shop, name));
     const [first, second, third, renamed, deleted] = names;
     for (const name of [first, second, third]) writeFileSync(join(clone, name), "2\n");
@@ -337,7 +337,7 @@ describe("the pre-commit hook", () => {
     expect(await commit(clone)).toMatchObject(allowed);
   });
 
-  it("allows a commit by the agent that holds the files, or by the user of its clone", async () => {
+  it("allows a commit by the agent that has locked the files, or by the user working in that agent's clone", async () => {
     await edit("ann", shop, join(shop, "a b.txt"));
     writeFileSync(join(shop, "a b.txt"), "2\n");
 
@@ -418,7 +418,7 @@ describe("the pre-commit hook", () => {
 });
 
 describe("the edit hook rejects an edit", () => {
-  it("in a folder whose revoked holder may still be working", async () => {
+  it("in a folder whose lock was revoked, as long as the former holder may still be working", async () => {
     const args = ["--prefix", "revoked"];
     await holdfast(["acquire", "revoked/src", "--ttl", "10m"], cluster.urls);
     await holdfast(["revoke", "revoked/src", "--reason", "hangs"], cluster.urls);
@@ -429,7 +429,7 @@ describe("the edit hook rejects an edit", () => {
     expect(stderr).toMatch(/^src\/a\.ts could not be locked.*\n.*The directory becomes available in \d/);
   });
 
-  it("of a folder in which another agent holds a file, but not if it holds only the agent's own", async () => {
+  it("of a folder in which another agent has locked a file, but not if all locked files are the agent's own", async () => {
     await Promise.all([
       edit("ann", shop, "own/a.ts"),
       edit("ann", shop, "both/a.ts"),
@@ -449,7 +449,10 @@ describe("the edit hook rejects an edit", () => {
     });
   });
 
-  /** A node that opens sessions, responds to claims with `claim`, and drops every other request. */
+  /**
+   * Starts a stub node that opens sessions, responds to claim requests with `claim`, and drops every other
+   * request.
+   */
   async function nodeThatResponds(claim: StubResponse): Promise<HookOptions> {
     const stub = await createStub(({ url }) =>
       url === "/v1/sessions" ? { status: 200 } : url === "/v1/claims" ? claim : "hang-up",
@@ -497,7 +500,8 @@ describe("an agent's edit locks", () => {
   const second = join(clone, "src/a.ts");
 
   it("expire after the TTL, and the agent can continue after a long pause", async () => {
-    // A named holder keeps the longest TTL that it ever had, so no other test uses this name.
+    // A named holder keeps the longest TTL that it has ever had, so this test needs a name that no other test
+    // uses.
     await edit("dan", shop, first, { words: ["--ttl", "6s"] });
     expect(await edit("ben", clone, second)).toMatchObject({ code: 2 });
 

@@ -1,6 +1,6 @@
 /**
- * Client applications that use the public library in this process while a test disrupts their cluster. All
- * history checkers verify the responses that they received.
+ * Client applications that use the public library in this process while a test disrupts their cluster. The
+ * responses that the clients receive are verified by all history checkers.
  */
 import { expect } from "vitest";
 import { ChaosApplication } from "../tools/chaos/application.ts";
@@ -23,7 +23,7 @@ const defaults = {
 
 interface ClientLoadOptions extends Pick<ApplicationSpec, "urls" | "seed"> {
   readonly count: number;
-  /** Lock names, which no other client may use. */
+  /** The lock names to use. No other client may use them. */
   readonly locks?: readonly string[];
 }
 

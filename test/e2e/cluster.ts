@@ -30,8 +30,8 @@ export interface NodeOptions {
   /** Receives the node's stderr output as it arrives. */
   readonly onText?: (text: string) => void;
   /**
-   * Runs the node inside the test process, which is faster. Not for a node that is killed, paused, or exits
-   * by itself. Defaults to false.
+   * Runs the node inside the test process, which is faster. Do not use it for a node that will be killed or
+   * paused, or that exits by itself. Defaults to false.
    */
   readonly inProcess?: boolean;
 }
@@ -302,8 +302,8 @@ export function holdfast(args: readonly string[], endpoints: readonly string[]):
 }
 
 /**
- * Like `AbortSignal.timeout`, whose signal Node 20 may garbage-collect before it fires. Here the timer keeps
- * the signal alive.
+ * Replaces `AbortSignal.timeout`, because Node 20 may garbage-collect that signal before it fires. Here the
+ * timer keeps the signal alive.
  */
 export function timeoutSignal(ms: number): AbortSignal {
   const controller = new AbortController();
@@ -317,7 +317,10 @@ export function pause(ms: number): Promise<void> {
   });
 }
 
-/** Only for detecting hangs, not for measuring: a shared machine may stall for many seconds. */
+/**
+ * This timeout only detects hangs and does not measure speed, because a shared machine may stall for many
+ * seconds.
+ */
 const hangTimeoutMs = 120_000;
 
 /**

@@ -1,4 +1,4 @@
-/** Clients are spread across all nodes of a cluster when its leader is killed. */
+/** Kills the leader while clients are spread across all nodes of the cluster. */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type FrameClient, openFrames } from "../server/frontend/http/frame-client.ts";
 import { Cluster } from "./cluster.ts";
@@ -12,7 +12,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.destroy());
 
-it("killing the leader disconnects only its own clients, and no client loses a lock", async () => {
+it("killing the leader disconnects only the clients connected to it, and no client loses a lock", async () => {
   const leader = await cluster.leader();
   const held = await Promise.all(
     Array.from({ length: 30 }, (_, i) => hold(cluster.urls[i % 3] as string, i)),

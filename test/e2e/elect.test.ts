@@ -1,4 +1,4 @@
-/** `holdfast elect`, and `holdfast run --at-least`. */
+/** Tests `holdfast elect` and `holdfast run --at-least`. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { start, until } from "../cli/process.ts";
 import type { Cluster } from "./cluster.ts";
@@ -86,7 +86,7 @@ describe("`holdfast elect`", () => {
 });
 
 describe("--at-least", () => {
-  test("does not delay the lock if the command does not exist", async () => {
+  test("does not keep the lock unavailable if the command does not exist", async () => {
     const lockName = name();
     const missing = await run([lockName, "--at-least", "1m", "--", "./is-not-there"]).ended;
     const next = await run([lockName, "--at-least", "1m", "--if-held", "fail", "--", "true"]).ended;
@@ -94,7 +94,7 @@ describe("--at-least", () => {
     expect([missing.code, next.code]).toEqual([127, 0]);
   });
 
-  test("keeps the lock unavailable after the command exits, so that a slightly later run skips", async () => {
+  test("keeps the lock unavailable after the command exits, so that a slightly later run is skipped", async () => {
     const lockName = name();
     const first = await run([lockName, "--at-least", "5s", "--", "true"]).ended;
     const second = await run([lockName, "--at-least", "5s", "--if-held", "skip", "--", "false"]).ended;

@@ -26,7 +26,7 @@ afterAll(async () => {
   directory.remove();
 });
 
-/** Returns the shell commands under a heading and their documented output. */
+/** Returns the shell commands under a heading, along with their documented output. */
 function transcript(heading: string): { readonly commands: readonly string[]; readonly prints: string } {
   const text = page.slice(page.indexOf(`\n## ${heading}\n`));
   const [, commands = "", prints = ""] = /```sh\n([^`]*)\n```[^`]*```text\n([^`]*)```/.exec(text) ?? [];

@@ -1,6 +1,6 @@
 /**
- * Node identity, bootstrap and damage with real processes (RAFT "Identity, founding, damage"). A node whose
- * directory was wiped, swapped, copied or damaged never votes in a way that loses data. It reports what
+ * Tests node identity, bootstrap and damage with real processes (RAFT "Identity, founding, damage"). A node
+ * whose directory was wiped, swapped, copied or damaged never votes in a way that loses data. It reports what
  * happened, and the other nodes keep serving.
  */
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -163,7 +163,7 @@ it("a node started from a stale copy of its directory is rejected by peers that 
   await cluster.ready(c);
   for (let i = 0; i < 5; i++) await openSession(cluster.urls[0] as string, `newer-than-the-copy-${i}`);
   await c.stop();
-  // The handshake on this start tells the peers which step the node has reached.
+  // During this startup, the handshake reports the node's current step to its peers.
   c.start();
   await cluster.ready(c);
   await c.stop();
@@ -199,7 +199,7 @@ it("a second node running on a copy of a live node's directory is rejected", asy
   await cluster.ready(victim);
 });
 
-it("a node with a damaged store exits with the reason, and the other two lose no acknowledged write", async () => {
+it("a node with a damaged store reports the reason and exits, and the other two lose no acknowledged write", async () => {
   const [a, , c] = await readyNodes();
   for (let i = 0; i < 20; i++) await openSession(a.url, `before-the-damage-00${i}`);
   await c.stop();

@@ -1,6 +1,6 @@
 /**
- * Runs the example programs in, or linked from, docs/reference/other-languages.md against a follower. Each is skipped if its
- * language is not installed.
+ * Runs the example programs that docs/reference/other-languages.md contains or links to, against a follower.
+ * Each example is skipped if its language is not installed.
  */
 
 import { execFile, spawnSync } from "node:child_process";
@@ -112,11 +112,11 @@ describe.for([java, csharp])("the $language example", (program) => {
       message: "grace period of a revoke expired",
     },
   ])(
-    "stops working when a keepalive lists its claim in $field",
+    "stops its work when a keepalive response lists its claim in $field",
     async ({ field, entry, message }, { skip }) => {
       skipUnlessInstalled(program, skip);
-      // A real cluster reports a revoke in one field and then in the other, which would hide a program that
-      // reads only one.
+      // Use a stub, because a real cluster reports a revocation first in one field and then in the other.
+      // That would let a program that reads only one field pass.
       const stub = createServer((request, response) => {
         const loss = request.url?.endsWith(":keepalive") ? { [field]: [{ claimId: "c", ...entry }] } : {};
         response.end(JSON.stringify({ ended: [], revokes: [], ...loss }));

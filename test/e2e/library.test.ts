@@ -1,6 +1,7 @@
 /**
- * Tests the TypeScript client against real nodes while faults hit the lock holder. Every round checks one
- * invariant on a single clock: the holder's lease validity ends before the next client is granted the lock.
+ * Tests the TypeScript client against real nodes while injecting faults into the lock holder. Every round
+ * checks one invariant on a single clock: the holder's lease validity ends before the next client is granted
+ * the lock.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
@@ -183,7 +184,7 @@ it("the renewal thread keeps a lock while the event loop is blocked for longer t
   await after.release();
 });
 
-it("a client and a `holdfast run` keep their locks, and a waiter its position, when the leader is killed", async () => {
+it("when the leader is killed, a client and a `holdfast run` keep their locks, and a waiter keeps its position", async () => {
   three = await startShortCluster({ inProcess: true });
   const { urls } = three;
   const one = createHoldfast({ endpoints: urls, ttlMs: 10_000 });
@@ -216,7 +217,7 @@ it("a client and a `holdfast run` keep their locks, and a waiter its position, w
   process.stdout.write(`library, leader killed: ${rounds} rounds, every lock kept\n`);
 });
 
-it("a holder keeps its lock, and a waiter its position, when all nodes are killed and restarted", async () => {
+it("when all nodes are killed and restarted, a holder keeps its lock and a waiter keeps its position", async () => {
   const one = createHoldfast({ endpoints: cluster.urls, ttlMs: 20_000 });
   // A client keeps waiting as long as its session is alive, even if the outage exceeds its request timeout.
   const waiter = createHoldfast({ endpoints: cluster.urls, ttlMs: 60_000, timeoutMs: 1_000 });

@@ -84,8 +84,8 @@ interface NodeChoice {
 const running = (): ClusterNode[] => [...nodes.values()].filter(({ isRunning }) => isRunning);
 
 /**
- * Runs a `holdfast cluster` command against the running nodes, retrying while the new node is not yet waiting
- * to join.
+ * Runs a `holdfast cluster` command against the running nodes, retrying until the new node is ready to be
+ * added.
  */
 async function change(...args: readonly string[]): Promise<CliResult> {
   for (;;) {
@@ -110,7 +110,7 @@ async function leaderName(among = running): Promise<string> {
   }
 }
 
-/** Waits until every running node reports exactly these members and a leader. */
+/** Waits until every running node knows a leader and reports exactly these members. */
 async function untilMembersAre(members: readonly string[]): Promise<void> {
   for (;;) {
     const views = await Promise.all(running().map(({ url }) => bodyOf(`${url}/v1/cluster`)));
@@ -124,8 +124,8 @@ async function untilMembersAre(members: readonly string[]): Promise<void> {
 }
 
 /**
- * Restores a single-node cluster beside the old one. Returns the fencing token that it issues for a lock that
- * may be held in the backup.
+ * Restores a single-node cluster alongside the old one. Returns the fencing token that the restored cluster
+ * issues for a lock that may have been held at backup time.
  */
 async function restoredFrom(file: string): Promise<number> {
   const config = join(workDirectory, "restored.yaml");
@@ -199,7 +199,8 @@ it(`membership changes under load lose no acknowledged write (seed ${seed})`, as
   const counts = `quorum ${quorum}, tolerates ${names.length - quorum} failure`;
   expect(replaced.stdout).toContain(`${names.length} members (${names.join(", ")}), ${counts}`);
   await untilMembersAre(names);
-  // The old directory turns up again. That node does not know it was replaced until its peers reject it.
+  // Restart the old node from its original directory. It does not know that it was replaced until its peers
+  // reject it.
   const old = nodes.get(victim) as ClusterNode;
   old.start({ config: join(workDirectory, "elsewhere.yaml") });
   expect(await old.exit).toStrictEqual({ code: 72, signal: null });
@@ -218,7 +219,7 @@ it(`membership changes under load lose no acknowledged write (seed ${seed})`, as
     expect(node.stderr).toContain(`holdfast init --join --config FILE --id ${leader}`);
     removed.push(leader);
     await untilMembersAre(names.filter((id) => !removed.includes(id)));
-    // A removed node stays out even if it is restarted.
+    // A removed node does not rejoin, even if it is restarted.
     node.start();
     expect(await node.exit).toStrictEqual({ code: 72, signal: null });
     await letClientsRun();

@@ -1,6 +1,6 @@
 /**
- * Checks that the `/metrics` of three real nodes are consistent with each other and with the requests that
- * were sent.
+ * Checks that the `/metrics` responses of three real nodes are consistent with each other and with the
+ * requests that were sent.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { metricCatalog, metricPrefix } from "../../src/server/metrics/catalog.ts";
@@ -66,7 +66,7 @@ it("every node publishes the metric catalog, exactly one is serving, and request
   for (const [, seconds] of roundTripsIn(leaderMetrics)) expect(Number(seconds)).toBeGreaterThan(0);
 });
 
-it("all nodes count applied entries alike, and log replay after a restart is not counted again", async () => {
+it("all nodes count the same applied entries, and entries replayed after a restart are not counted again", async () => {
   const leader = await cluster.leader();
   const granted = 'holdfast_claims_granted_total{mode="exclusive"}';
   const { text: leaderMetrics } = await scrape(leader.url);

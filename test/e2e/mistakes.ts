@@ -21,11 +21,11 @@ export interface Mistake {
   readonly args: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
   readonly code: number;
-  /** Message fragment that says what is wrong. */
+  /** Message fragment that describes the problem. */
   readonly wrong: string;
   /** Message fragment that names the argument, flag, file position, directory or address. */
   readonly where: string;
-  /** Message fragment that says what to do. */
+  /** Message fragment that describes the fix. */
   readonly remedy: string;
   /** Set for `config check` and `doctor`, which report problems on stdout. Defaults to stderr. */
   readonly stream?: "stdout";
@@ -65,7 +65,10 @@ export function mismatchesOf(
   return [...mismatches, ...leakedInternalsOf(`${result.stdout}\n${result.stderr}`)];
 }
 
-/** Returns internals that must never reach a user in any format, such as a stack trace or `undefined`. */
+/**
+ * Returns any internal details in `text` that must never reach a user in any format, such as a stack trace or
+ * `undefined`.
+ */
 export function leakedInternalsOf(text: string): readonly string[] {
   const leak = /^\s+at .*[:(]|node:internal|internal error|\bundefined\b|\[object |\bNaN\b/m.exec(text);
   return leak === null ? [] : [`contains ${JSON.stringify(leak[0])}`];

@@ -1,5 +1,6 @@
 /**
- * Clients of a cluster whose members have been replaced or have changed address since the clients started.
+ * Tests clients of a cluster whose members have been replaced or have changed address since the clients
+ * started.
  */
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -75,7 +76,7 @@ async function addMember(joiner: ClusterNode, initial: ClusterNode): Promise<voi
   await leaderOf([initial, joiner]);
 }
 
-/** Returns for how many milliseconds `old` redirects clients to `next` before it exits. */
+/** Returns how long, in milliseconds, `old` keeps redirecting clients to `next` before exiting. */
 async function redirectDurationMs(old: ClusterNode, next: ClusterNode): Promise<number> {
   const atMs: number[] = [];
   while (old.isRunning) {

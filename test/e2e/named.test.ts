@@ -50,7 +50,7 @@ test("three jobs share one lock as a named holder, and no other client gets it i
   expect(await lock(lockName)).toMatchObject({ state: "free" });
 });
 
-test("jobs share a slot that their named holder has acquired, and otherwise each get their own", async () => {
+test("jobs share a slot if their named holder has acquired one, and otherwise each job gets its own", async () => {
   const [phones, holder] = [name(), name()];
   const job = (line: string) =>
     run([phones, "--slots", "1", "--capacity", "2", "--as", holder, "-c", line]).ended;
@@ -227,7 +227,7 @@ describe("library clients with the same named holder", () => {
     await expect(second.lock(lockName)).resolves.toBeDefined();
   });
 
-  test("cannot acquire after the session is killed with a lock held, until releaseAll acknowledges it", async () => {
+  test("cannot acquire after their session is killed while holding a lock, until releaseAll acknowledges the loss", async () => {
     const [lockName, as] = [name(), name()];
     await namedClient(as).lock(lockName);
     const held = await holderOf(lockName);
@@ -245,7 +245,7 @@ describe("library clients with the same named holder", () => {
     await expect(next.lock(lockName)).resolves.toBeDefined();
   });
 
-  test("cannot call elect, and only they can call releaseAll", async () => {
+  test("cannot call elect, and are the only clients that can call releaseAll", async () => {
     const without = createHoldfast({ endpoints: cluster.urls });
     clients.push(without);
 

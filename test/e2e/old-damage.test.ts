@@ -1,7 +1,7 @@
 /**
- * Startup does not read log entries far before the newest snapshot, so damage there blocks neither the node
+ * Log entries far before the newest snapshot are not read at startup, so damage there blocks neither the node
  * nor recovery. If that snapshot is unusable, the whole log is read, and closing the server during that read
- * must release everything.
+ * must release all resources.
  */
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -71,7 +71,7 @@ beforeAll(async () => {
   await post("/v1/sessions", { sessionId: "old-damage-session-1", ttlMs: 600_000 });
   await hold("old");
   await post("/v1/cluster:snapshot", {});
-  // Write more than the 10,000 entries before the newest snapshot that startup reads.
+  // Startup reads 10,000 entries before the newest snapshot, so write more than that.
   for (let round = 0; round < 21; round++) {
     const some = Array.from({ length: 250 }, (_, i) => ({
       sessionId: "old-damage-session-1",
@@ -119,7 +119,10 @@ it("damage far before the newest snapshot blocks neither startup, `doctor` nor `
   });
 });
 
-/** Acquires `locks` more locks on `data`, then deletes the log entry of the middle one. Returns its index. */
+/**
+ * Acquires `locks` more locks on `data`, then deletes the log entry for the middle one. Returns that entry's
+ * index.
+ */
 async function damageAfterSnapshot(locks: number): Promise<number> {
   const server = await start(data);
   for (let i = 0; i < locks; i++) await hold(`held-${i}`);
@@ -132,7 +135,7 @@ async function damageAfterSnapshot(locks: number): Promise<number> {
   return index;
 }
 
-it("`recover` salvages the log up to damage after the newest snapshot, even over a sound older copy", async () => {
+it("`recover` salvages a log up to the damage after its newest snapshot, and prefers it to an intact older copy", async () => {
   const backup = join(folder.path, "backup-of-damaged");
   const lost = await damageAfterSnapshot(40);
 

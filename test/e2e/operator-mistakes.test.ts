@@ -1,7 +1,7 @@
 /**
- * Runs every row of `mistakes.ts` against the built CLI. Checks the exact exit code, that the message says
- * what is wrong, where and what to do, that no stack trace is printed, and that JSON output gives the same
- * exit code. All rows share one cluster, whose nodes are stopped one by one.
+ * Runs every row of `mistakes.ts` against the built CLI. Checks that the exit code is exact, that the message
+ * gives the problem, its location and the fix, that no stack trace is printed, and that JSON output gives the
+ * same exit code. All rows share one cluster, whose nodes are stopped one by one.
  */
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer as createHttpServer } from "node:http";
@@ -181,7 +181,7 @@ function writeClusterFiles(): void {
   writeFileSync(pathOf("binary.yaml"), Buffer.from([0x89, 0x50, 0x4e, 0x47]));
 }
 
-/** Sets up local addresses on which another service, or nothing, is listening. */
+/** Sets up local addresses that either have an unrelated service listening or have no listener. */
 async function startForeignServers(): Promise<void> {
   const members = [...readFileSync(cluster.configPath, "utf8").matchAll(/peer: (\S+:\d+)/g)];
   placeholders.set("node", new URL(node("n1").url).host);

@@ -107,7 +107,7 @@ it("the package bundles every dependency, and nothing that the lockfile marks as
   expect(paths.filter((path) => lockfile.packages[path]?.dev)).toEqual([]);
 });
 
-it("the package has an SBOM of exactly the bundled packages", () => {
+it("the package's SBOM lists exactly the bundled packages", () => {
   const { components } = JSON.parse(readFileSync(join(installed, "lib/sbom.cdx.json"), "utf8")) as {
     readonly components: readonly { readonly name: string; readonly version: string }[];
   };
@@ -148,7 +148,7 @@ function typeCheck(program: string, moreOptions: Readonly<Record<string, unknown
   return stdout;
 }
 
-it("the package contains its README's link targets, the Python and Go clients, and the systemd unit", () => {
+it("the package contains the files that its README links to, the Python and Go clients, and the systemd unit", () => {
   const readme = readFileSync(join(installed, "README.md"), "utf8");
   const linked = [...readme.matchAll(/\]\((?!https?:)([^)#]+)/g)].map(([, path]) => path ?? "");
 

@@ -1,5 +1,6 @@
 /**
- * Helpers for testing the package as users do: build it from a clone, and run programs where it is installed.
+ * Helpers for testing the package as users would use it: build it from a clone, and run programs in a project
+ * where it is installed.
  */
 import { cpSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -8,7 +9,10 @@ import { startFile } from "../cli/process.ts";
 import { root } from "../support/root.ts";
 import type { Cluster } from "./cluster.ts";
 
-/** Copies the repository. A release replaces `release/` and rebuilds `lib/`, so tests build it in a copy. */
+/**
+ * Copies the repository. Building a release replaces `release/` and rebuilds `lib/`, so tests do that in a
+ * copy.
+ */
 export function copyClone(to: string): void {
   const excluded = new Set(["node_modules", ".git", ".artifacts", ".holdfast-dev", "release"]);
   cpSync(root, to, { recursive: true, filter: (path) => !excluded.has(basename(path)) });

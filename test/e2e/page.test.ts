@@ -32,7 +32,7 @@ const offlineFlags = ["gpu", "quic", "background-networking", "component-update"
   (what) => `--disable-${what}`,
 );
 
-/** A page and the errors that the browser logged for it, except those caused by a killed node. */
+/** A page and the errors that the browser logged for it, excluding errors caused by a killed node. */
 interface WatchedPage {
   readonly page: Page;
   readonly complaints: string[];
@@ -127,7 +127,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await page.close();
     });
 
-    it("shows the wait-for chain down to the holder that is not waiting", async () => {
+    it("shows the wait-for chain down to the first holder that is not itself waiting", async () => {
       const worker = await claim(leader.url, "worker", "a/3");
       await claim(leader.url, "second", "a/2", "a/3");
       await claim(leader.url, "first", "a/1", "a/2");

@@ -1,7 +1,7 @@
 /**
- * Runs "One lock for a whole pipeline" from docs/guides/ci-and-deploys.md as GitHub Actions, GitLab CI and Jenkins would.
- * Parses their configuration files and starts the commands with each system's order, variables and signals.
- * The cluster and the CLI are real.
+ * Runs "One lock for a whole pipeline" from docs/guides/ci-and-deploys.md as GitHub Actions, GitLab CI and
+ * Jenkins would. Parses their configuration files and starts the commands with each system's order, variables
+ * and signals. The cluster and the CLI are real.
  */
 
 import { once } from "node:events";
@@ -227,7 +227,7 @@ class GitLab extends Pipeline {
       }
   }
 
-  /** Pipeline "Retry": jobs that succeeded are not rerun, even if an earlier job is. */
+  /** The pipeline's "Retry" action. Jobs that succeeded are not rerun, even if an earlier job is. */
   async again(): Promise<void> {
     this.isCancelled = false;
     for (const [name, result] of this.results) if (result !== "success") this.results.delete(name);
@@ -320,7 +320,7 @@ describe.each(systems)("$System.name", ({ System, locks }) => {
   const untilBegun = (who: string, step: string): Promise<unknown> =>
     Promise.all(locks.map((name) => untilLogged(`begin ${who} ${step} ${name}`)));
 
-  test("a pipeline keeps its locks between steps while another is canceled, fails and then succeeds", async () => {
+  test("a pipeline keeps its locks between steps while a second pipeline is canceled, then fails, then succeeds", async () => {
     const [first, second] = [new System("1"), new System("2")];
     mark("hold-1");
     mark("hold-2");

@@ -1,4 +1,4 @@
-/** Runs the README's commands verbatim, and checks its claims about a killed leader. */
+/** Runs the README's commands verbatim, and checks what it promises about killing the leader. */
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
@@ -117,7 +117,7 @@ it.each([
     prints: ["backup", "read", "migrate", "moved", "built", "held", "mine"].flatMap((word) => [word, word]),
   },
 ])(
-  "every holdfast command in $page works when pasted twice, even in a shell without comments",
+  "every holdfast command in $page works when pasted twice, even in a shell that does not recognize comments",
   async ({ page, commands, prints }) => {
     const text = readFileSync(new URL(`../../${page}`, import.meta.url), "utf8");
     const blocks = [...text.matchAll(/```sh\n([\s\S]*?)```/g)].flatMap(([, block = ""]) => block.split("\n"));

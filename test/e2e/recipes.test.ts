@@ -1,7 +1,7 @@
 /**
- * Runs docs/guides/ci-and-deploys.md verbatim. Its files are written to a directory with small stand-ins for the user's
- * programs (`./report`, `./worker`, …), and started on several simulated hosts against a real node.
- * `pipelines.test.ts` covers the CI recipes.
+ * Runs docs/guides/ci-and-deploys.md verbatim. Its files are written to a directory with small stand-ins for
+ * the user's programs (`./report`, `./worker`, …), and started on several simulated hosts against a real
+ * node. `pipelines.test.ts` covers the CI recipes.
  */
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -74,8 +74,8 @@ function linesOf(path: string): readonly string[] {
 }
 
 /**
- * Returns a script that logs its begin and end and waits for a gate file in between, so that no test depends
- * on timing.
+ * Returns a script that logs `begin`, waits for a gate file, and then logs `end`, so that no test depends on
+ * timing.
  */
 const gatedScript = (gate: string): string =>
   `echo "begin $$" >> log; while [ ! -e ${gate} ]; do sleep 0.3; done; echo "end $$" >> log\n`;
@@ -346,7 +346,7 @@ test("audit log recipe: resumes after the last line without gaps or duplicates, 
   expect(audited.map(({ state }) => state)).toEqual(["held", "ended", "held", "ended", "held", "ended"]);
 });
 
-test("device pool recipe: each job gets its own phone, and the next job gets a freed one", async () => {
+test("device pool recipe: each job gets its own phone, and the next job gets a phone that was released", async () => {
   const path = directory("phones", { "test-on": `echo "$1" >> tested; ${gatedScript("go")}` });
   const first = Array.from({ length: 5 }, () => sh(path, "phone-test.sh"));
   await until(() => linesOf(join(path, "log")).length === 5);
@@ -361,7 +361,7 @@ test("device pool recipe: each job gets its own phone, and the next job gets a f
 });
 
 describe("fenced writer recipe", () => {
-  test("rejects the write of a writer that was paused past its lease, and keeps the newer report", async () => {
+  test("rejects a write from a writer that was paused until its lease expired, and keeps the newer report", async () => {
     const path = directory("writer", {
       compute:
         'if mkdir slow 2>/dev/null; then echo "$PPID" > slow/pid; while [ ! -e slow/go ]; do sleep 0.3; done; echo old; else echo new; fi\n',

@@ -80,7 +80,7 @@ const recorded = JSON.parse(
 ) as Readonly<Record<string, readonly string[]>>;
 
 test.each(recordedSeeds)(
-  "150 pipelined commands get the same replies as from Redis, in order (sequence %i)",
+  "150 pipelined commands get the same replies that Redis would give, in order (sequence %i)",
   async (seed) => {
     const client = new Client();
     await client.send("SELECT", String(seed));
@@ -251,7 +251,7 @@ test("Redis keys do not appear in the session list", async () => {
 });
 
 describe("a Redis connection", () => {
-  test("supports the handshake and Sentinel commands of clients in RESP2 and RESP3", async () => {
+  test("supports client handshake and Sentinel commands in both RESP2 and RESP3", async () => {
     const client = new Client();
 
     expect(await client.send("CLIENT", "SETINFO", "LIB-NAME", "x")).toBe("+OK\r\n");
@@ -263,7 +263,7 @@ describe("a Redis connection", () => {
     const { hostname, port } = new URL(cluster.urls[0] as string);
     expect(lines(await client.send("SENTINEL", "get-master-addr-by-name", "any"))).toContain(port);
     expect(lines(await client.send("SENTINEL", "masters"))).toContain(hostname);
-    // In the format that redis-py and node-redis parse.
+    // The reply must be in the format that redis-py and node-redis parse.
     expect(await client.send("SENTINEL", "MASTER", "any")).toMatch(/^%5\r\n\$4\r\nname\r\n\$3\r\nany\r\n/);
     expect(lines(await client.send("SENTINEL", "masters"))).toContain("num-other-sentinels");
     expect(await client.send("RESET")).toBe("+RESET\r\n");

@@ -1,6 +1,6 @@
 /**
- * Redis clients on a secured cluster: TLS on every connection, including between nodes, and a token as the
- * password.
+ * Tests Redis clients on a secured cluster: TLS on every connection, including between nodes, and a token as
+ * the password.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
@@ -85,7 +85,7 @@ test("a token grants Redis clients access to its key prefix on every node, until
   expect(await errorCodeOf(clientOf(1).get("jobs/0"))).toBe("NOAUTH");
 });
 
-test("nodes forward Redis clients when their client-facing certificates are signed by another CA", async () => {
+test("nodes proxy Redis clients even if the client-facing certificates are signed by a different CA", async () => {
   const token = readFileSync(pathOf("tls", "admin.token"), "utf8").trim();
   for (const node of cluster.nodes) {
     const subject = { name: node.id, uris: [], hosts: ["127.0.0.1"], uses: memberUses };

@@ -42,7 +42,7 @@ function sentinels(Client: typeof Redis | typeof Redis5): Redis {
   return client;
 }
 
-/** Returns a client with a single node's address, as most applications use. */
+/** Returns a client configured with a single node's address, as in most applications. */
 function single(i: number): Redis {
   const client = new Redis(`redis://127.0.0.1:${portOf(cluster.urls[i])}`);
   client.on("error", () => undefined);
@@ -50,7 +50,7 @@ function single(i: number): Redis {
   return client;
 }
 
-/** Records every holder's pass through the critical section, and the maximum concurrency. */
+/** Records each time a holder enters the critical section, and tracks the maximum concurrency. */
 class CriticalSection {
   inside = 0;
   most = 0;

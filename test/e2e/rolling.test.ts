@@ -28,7 +28,7 @@ interface Attempt {
   readonly leader: string | null;
 }
 
-/** Repeatedly acquires and releases its own lock in one session. */
+/** A client that repeatedly acquires and releases its own lock in one session. */
 class Client {
   readonly #name: string;
   readonly #urls: readonly string[];
@@ -77,7 +77,7 @@ class Client {
         continue;
       }
       if (status !== undefined && status !== 503) {
-        // A retry of a create that already succeeded returns 200 instead of 201.
+        // Retrying a create request that already succeeded returns 200 instead of 201.
         if (status !== wanted && !(wanted === 201 && status === 200))
           this.complaints.push(`${method} ${path}: ${status} ${JSON.stringify(json)}`);
         break;

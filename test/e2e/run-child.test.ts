@@ -40,7 +40,10 @@ const hasPython = process.platform === "linux" && spawnSync("python3", ["--versi
 const forever = "while :; do sleep 0.05; done";
 const printIds = 'echo "session $HOLDFAST_SESSION"; echo "pids $$"';
 
-/** Signals like a service manager that stops a unit: first the main process, then all the others. */
+/**
+ * Sends a signal the way a service manager does when it stops a unit: first to the main process, then to all
+ * the others.
+ */
 function signalAll(pid: number, signalName: NodeJS.Signals): void {
   const rows = readProcesses() ?? [];
   const children = rows.filter(({ ppid }) => ppid === pid).map((child) => child.pid);
@@ -191,7 +194,7 @@ describe("`holdfast run`", () => {
     expect(result.code).toBe(2);
   });
 
-  test("still forwards a signal if only the witness process received it earlier", async () => {
+  test("still forwards a signal if an earlier one was received only by the witness process", async () => {
     const running = run([name(), "-c", `trap 'echo got; exit 3' TERM; echo "pids $$"; ${forever}`]);
     await pidsAfter(running, "pids");
     await waitForRunEvent(running, "started");
@@ -369,7 +372,7 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     ["/no/such/command", 127, /command not found/],
     ["no-such-command", 127, /command not found/],
     ["", 127, /command not found/],
-  ])("exits like a shell if the command %j is missing or not executable", async (file, code, text) => {
+  ])("uses a shell's exit code if the command %j is missing or not executable", async (file, code, text) => {
     const lockName = name();
 
     const result = await runInProcess([lockName, "--", file]);
@@ -379,7 +382,7 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     expect(await lock(lockName)).toMatchObject({ state: "free" });
   });
 
-  test("stops the command too on SIGTSTP, so that it cannot run while the lease is not renewed", async () => {
+  test("also suspends the command on SIGTSTP, so that it cannot run while the lease is not being renewed", async () => {
     // Exec the command, because a shell whose child is stopped between vfork and exec never shows as stopped.
     const running = run([name(), "-c", 'echo "pids $$"; exec sleep 1000']);
     const [pid = 0] = await pidsAfter(running, "pids");

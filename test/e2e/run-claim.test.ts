@@ -1,6 +1,6 @@
 /**
- * `holdfast run` and its claim: waiting, try-locks, the command's environment and nested runs. Runs real
- * processes against a real cluster. See `run-lost.test.ts` for lost claims.
+ * Tests `holdfast run` and its claim: waiting, try-locks, the command's environment and nested runs. Runs
+ * real processes against a real cluster. See `run-lost.test.ts` for lost claims.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { type CliResult, commandLine, start, until } from "../cli/process.ts";
@@ -56,7 +56,7 @@ describe("`holdfast run` on a lock held by another client", () => {
     await holder.release();
   });
 
-  test("waits indefinitely, and with -v reports the holder, the acquire and the release", async () => {
+  test("waits indefinitely, and with -v reports the holder and when it acquires and releases the lock", async () => {
     const lockName = name();
     const holder = await hold(lockName);
     const endpoints = cluster.urls.join(",");
@@ -422,7 +422,7 @@ describe("a run with several resources (--also)", () => {
     expect(await lock(two)).toMatchObject({ state: "free" });
   });
 
-  test("reserves its free locks while it waits for the rest, and `try` reports that", async () => {
+  test("reserves the free locks while it waits for the rest, and `try` reports the reservation", async () => {
     const [one, two] = [name(), name()];
     const holder = await hold(two);
     const waiting = run([one, "--also", two, "--", "echo", "ran"]);
@@ -438,7 +438,7 @@ describe("a run with several resources (--also)", () => {
     expect((await waiting.ended).stdout).toBe("ran\n");
   });
 
-  test("is covered if the outer run holds all of them, and is rejected if it holds only some", async () => {
+  test("is covered if the outer run holds all of the resources, and is rejected if the outer run holds only some", async () => {
     const [one, two, three] = [name(), name(), name()];
     const inner = (...args: readonly string[]): string =>
       `${commandLine(["run", ...args, "--", "echo", "ran"])} 2>&1`;

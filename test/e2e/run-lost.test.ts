@@ -1,6 +1,7 @@
 /**
- * `holdfast run` loses its lock while its cluster is paused or killed, or while it is paused itself. Runs
- * real processes against a real node. See `library.test.ts` for keeping a lock when only the leader dies.
+ * Tests that `holdfast run` loses its lock when the cluster is paused or killed, or when the run itself is
+ * paused. Runs real processes against a real node. See `library.test.ts` for keeping a lock when only the
+ * leader dies.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { until } from "../cli/process.ts";
@@ -95,7 +96,7 @@ describe("`holdfast run` exits with 90", () => {
     expect(eventOf(result, "failed")).toMatchObject({ code: "claim-lost", exitCode: 90 });
   });
 
-  test("and kills its command before the lock-delay lets the next holder in", async () => {
+  test("and kills its command before the lock-delay ends and the next holder gets the lock", async () => {
     const lockName = name();
     const running = runShort([
       lockName,

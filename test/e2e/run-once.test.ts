@@ -1,6 +1,6 @@
 /**
- * Running work only once: `holdfast run --once`, `--newer`, and `holdfast note`. The related recipes are
- * tested in `recipes.test.ts`.
+ * Tests the features for running work only once: `holdfast run --once`, `--newer`, and `holdfast note`. The
+ * related recipes are tested in `recipes.test.ts`.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -49,7 +49,7 @@ test("--newer skips versions that are not newer, and reports an older one as sup
   expect(eventOf(ran[2] as CliResult, "failed")).toMatchObject({ code: "superseded" });
 });
 
-test("a skipped run explains why even without a terminal, unless its --once key is the latest", async () => {
+test("a skipped run prints the reason even without a terminal, unless its --once key is the most recent one", async () => {
   const [day, build] = [name(), name()];
   const stderrOf = async (...args: readonly string[]) =>
     (await holdfast(["run", ...args, "--", "true"], cluster.urls)).stderr;
@@ -76,7 +76,7 @@ test("a skipped run explains why even without a terminal, unless its --once key 
 test.each([
   ["--once", "v7", "v7", 0],
   ["--newer", "42", "41", 75],
-])("parallel steps of a named holder check, run and record %s serially", async (flag, one, two, code) => {
+])("parallel steps of a named holder take turns to check, run and record a job with %s", async (flag, one, two, code) => {
   const [migrate, as] = [name(), name()];
   const first = tools.run([migrate, "--as", as, flag, one, "-c", "read line"]);
   await waitForRunEvent(first, "started");
@@ -123,7 +123,7 @@ test("a key or note that is not valid UTF-8 is rejected", async () => {
     expect(one).toMatchObject({ code: 64, stderr: expect.stringContaining("not valid UTF-8") });
 });
 
-test("--once does not start the command at the claim limit, until an operator removes notes", async () => {
+test("at the claim limit, --once does not start the command until an operator removes notes", async () => {
   const small = await startShortCluster({ inProcess: true, size: 1 });
   const cli = (...args: readonly string[]) => holdfast(args, small.urls);
   const { runInProcess: runOnSmall, request: requestOnSmall } = createTools(() => small);
@@ -191,7 +191,7 @@ test("--once does not record the key after a signal, even if the command exits w
   expect(await lock(stopped)).not.toHaveProperty("note");
 });
 
-test("--once works inside a run of the same lock, and with a named holder", async () => {
+test("--once works inside another run that holds the same lock, and with a named holder", async () => {
   const [outer, kept, as] = [name(), name(), name()];
   const inner = await tools.run([
     outer,

@@ -1,4 +1,7 @@
-/** Sibling runs inside one run, as under `make -j`. Only the hold of an enclosing run covers a command. */
+/**
+ * Tests sibling runs nested in one outer run, as with `make -j`. A command is covered only by the holds of
+ * enclosing runs, not by those of siblings.
+ */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { commandLine, type RunningProcess, run as runProgram } from "../cli/process.ts";
 import type { Cluster } from "./cluster.ts";
@@ -15,8 +18,8 @@ afterEach(() => tools.clean());
 afterAll(() => cluster.destroy());
 
 /**
- * Starts a run whose command prints its variables and waits for a line. Returns the environment of a run
- * inside it.
+ * Starts a run whose command prints its environment variables and waits for a line of input. Returns the
+ * environment that a nested run would inherit.
  */
 async function enter(args: readonly string[], environment: Record<string, string> = {}) {
   const running = run([...args, "-c", "env | grep ^HOLDFAST_; echo entered; read line"], { environment });

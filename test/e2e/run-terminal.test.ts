@@ -1,5 +1,5 @@
 /**
- * `holdfast run` on a pseudo-terminal provided by `script`. The command stays in the foreground process
+ * Tests `holdfast run` on a pseudo-terminal provided by `script`. The command stays in the foreground process
  * group, and signals still reach all its descendants.
  */
 import { spawnSync } from "node:child_process";
@@ -27,7 +27,7 @@ afterAll(() => cluster.destroy());
 
 /** Runs under `script`, whose stdin is the keyboard and whose stdout is the screen. */
 function onTerminal(...args: readonly string[]): RunningProcess {
-  // A loss is detected after at most a third of the TTL.
+  // A lost lock is detected within a third of the TTL.
   const flags = ["-v", "--ttl", "9s", "--endpoint", cluster.urls.join(",")];
   const line = `exec ${commandLine(["run", ...flags, ...args])}`;
   return startFile("script", ["-qefc", line, "/dev/null"]);

@@ -1,6 +1,6 @@
 /**
- * Runs the commands in docs/operations/security.md verbatim: they secure a cluster and acquire a lock from each kind of
- * client.
+ * Runs the commands in docs/operations/security.md verbatim: they secure a cluster and acquire a lock from
+ * each kind of client.
  */
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -52,7 +52,8 @@ it("the commands in docs/operations/security.md create a secured cluster and acq
     // Run the usage commands twice, as if pasted twice.
     ...[usage, usage].map((lines) => lines.replaceAll("https://127.0.0.1:7400", `https://127.0.0.1:${http}`)),
     `node --input-type=module -e '${guarded}'`,
-    // The test directory is private, so only the file modes show who could read a token elsewhere.
+    // The test directory is private, so check the file modes: they show who could read a token if it were
+    // stored in another directory.
     "echo files with tokens: $(grep -rlI hft_ --exclude-dir=node_modules . | xargs stat -c %a:%n | sort)",
   ].join("\n");
 

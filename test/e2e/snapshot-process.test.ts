@@ -1,6 +1,6 @@
 /**
- * The built snapshot child process: how it exits, that its node survives it, and that it never survives its
- * node.
+ * Tests how the built snapshot child process exits. The node must survive the child's death, and the child
+ * must never outlive the node.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
@@ -92,7 +92,7 @@ it("killing the snapshot process reports an interrupted snapshot to the node", a
   );
 });
 
-it("the snapshot process ignores SIGINT and SIGTERM, and exits when the node closes it", async () => {
+it("the snapshot process ignores SIGINT and SIGTERM, and exits when the node shuts it down", async () => {
   const pid = await waitForSnapshotPid();
   process.kill(pid, "SIGINT");
   process.kill(pid, "SIGTERM");

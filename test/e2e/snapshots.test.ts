@@ -1,6 +1,6 @@
 /**
- * Snapshots with real nodes and disks: the log of a busy node stays short, a member that was down catches up
- * from another member's snapshot, and damaged snapshot files are detected at the next start.
+ * Tests snapshots with real nodes and disks: the log of a busy node stays short, a member that was down
+ * catches up from another member's snapshot, and damaged snapshot files are detected at the next startup.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** A watcher sees every lock change exactly once and in order, whatever happens to the nodes. */
+/** Checks that a watcher sees every lock change exactly once and in order, regardless of node failures. */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { createHoldfast, type Holdfast } from "../../src/index.ts";
 import { endAll, type RunningProcess, start } from "../cli/process.ts";
@@ -110,7 +110,7 @@ describe("watched lock changes", () => {
 });
 
 describe("holdfast watch", () => {
-  it("prints waits, grants and releases, and exits when its output is closed", async () => {
+  it("prints waiting, grant and release events, and exits when its output is closed", async () => {
     const since = await revisionNow(await cluster.leader());
     const first = await client.lock("text/a");
     const second = holdfast(["run", "text/a", "--label", "bob", "--", "true"], cluster.urls);

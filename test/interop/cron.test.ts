@@ -1,5 +1,6 @@
 /**
- * Runs node-cron in several instances of a service, with the coordinator and the jobs from docs/guides/ci-and-deploys.md.
+ * Runs node-cron in several instances of a service, with the coordinator and the jobs from
+ * docs/guides/ci-and-deploys.md.
  */
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -93,7 +94,7 @@ it("node-cron runs each scheduled job once, even if instances are killed or a cl
   expect(new Set(fires).size, fires.join("\n")).toBe(fires.length);
 });
 
-it("a node-cron report is written once, by another instance if the first crashes or fails", async () => {
+it("a node-cron report is written exactly once, and another instance takes over if the first crashes or fails", async () => {
   const dying = start(["reporting.mjs"], { REPORT: "hangs" });
   await dying.waitForOutput("stdout", /begins/);
   const others = [

@@ -1,4 +1,4 @@
-/** Runs the commands of the deployment guide, and of the pages that continue from it, on separate hosts. */
+/** Runs the commands from the deployment guide and its follow-up pages on separate hosts. */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ function blocksOf(page: string): readonly string[] {
   );
 }
 
-describe.skipIf(!canRun)("a cluster deployed from the manual", { timeout: 120_000 }, () => {
+describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout: 120_000 }, () => {
   const temporary = temporaryDirectory();
   const hosts = new Map<number, Host>();
   let admin: Host;
@@ -29,13 +29,13 @@ describe.skipIf(!canRun)("a cluster deployed from the manual", { timeout: 120_00
     return found;
   }
 
-  /** Runs a block on a host, with the ID and address that the page tells the reader to set. */
+  /** Runs a code block on a host, with the ID and address that the page instructs the reader to set. */
   const runOn = (number: number, block: string): Promise<string> =>
     host(number).run(
       block.replace("ID=n1", `ID=n${number}`).replace("HOST=10.0.0.1", `HOST=10.0.0.${number}`),
     );
 
-  /** Runs each block where its first line says. Returns what the admin machine printed. */
+  /** Runs each code block on the host named in its first line. Returns the admin machine's output. */
   async function follow(blocks: readonly string[], members: readonly number[]): Promise<string> {
     let printed = "";
     for (const block of blocks) {
@@ -64,7 +64,7 @@ describe.skipIf(!canRun)("a cluster deployed from the manual", { timeout: 120_00
     temporary.remove();
   });
 
-  it("serves a restricted user over TLS, and is backed up without the admin token", async () => {
+  it("serves a restricted user over TLS, and can be backed up without the admin token", async () => {
     const printed = await follow(blocksOf("deploy-three-hosts.md"), [1, 2, 3]);
 
     expect(printed).toContain("holding billing/close\n");
@@ -108,7 +108,7 @@ describe.skipIf(!canRun)("a cluster deployed from the manual", { timeout: 120_00
     expect(JSON.parse(await admin.run("holdfast show kept -o json"))).toMatchObject({ state: "held" });
   });
 
-  it("restores a backup with its tokens, and with higher fencing tokens", async () => {
+  it("restores a backup with its access tokens, and then issues higher fencing tokens", async () => {
     const [backUp = "", restore = ""] = blocksOf("backup-and-recovery.md");
     await admin.run(backUp);
     const before = await fence();

@@ -1,7 +1,7 @@
 /**
- * Linux hosts on a private network, 10.0.0.0/24, made of namespaces. Each has its own processes, users,
- * /etc, /opt, /usr/bin and /var/lib, so installation commands run unchanged and never touch this machine.
- * Needs root. `scp` and `systemctl` are stand-ins, because the hosts run neither sshd nor systemd.
+ * Simulates Linux hosts on a private network (10.0.0.0/24) using namespaces. Each host has its own processes,
+ * users, /etc, /opt, /usr/bin and /var/lib, so installation commands run unchanged and never touch this
+ * machine. Needs root. `scp` and `systemctl` are stand-ins, because the hosts run neither sshd nor systemd.
  */
 import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -39,7 +39,7 @@ for target; do :; done
 exec cp "${"$"}{@:1:$#-1}" "$HOME/../../$(echo "$target" | sed 's/root@//; s/:$//')/home"
 `;
 
-/** Process 1 of a host. It reaps orphans, and exits when the test closes its stdin. */
+/** A host's init process (PID 1). It reaps orphans, and exits when the test closes its stdin. */
 const init = `
   for folder in /etc /opt /usr/bin /var/lib; do
     mkdir -p "upper$folder" "work$folder"
@@ -68,7 +68,7 @@ export class Host {
     });
   }
 
-  /** The first host carries the network's bridge; later ones name it as `first`. */
+  /** The network bridge is created on the first host. Pass that host as `first` when starting the others. */
   static async start(directory: string, address: string, first?: Host): Promise<Host> {
     const host = new Host(join(directory, address));
     const { stdout } = host.#process;

@@ -73,7 +73,7 @@ describe.skipIf(find("helm") === undefined)("the Helm chart", () => {
     expect(readFileSync(path, "utf8")).toBe(manifest);
   });
 
-  it("admits only members if allowFrom is empty", () => {
+  it("allows traffic only from members if allowFrom is empty", () => {
     expect(objectIn(render("allowFrom=null"), "NetworkPolicy").spec.ingress).toHaveLength(1);
   });
 });
@@ -188,7 +188,7 @@ describe.skipIf(!hasApiServer)("with a Kubernetes API server", { timeout: 120_00
     },
   );
 
-  it("secures a running cluster one pod at a time, with the commands of the manual", async () => {
+  it("secures a running cluster one pod at a time, using the commands from the manual", async () => {
     const page = readFileSync(join(root, "docs/operations/containers.md"), "utf8");
     const [, createSecrets = ""] = /```sh\n(kubectl get configmap[^]*?)```/.exec(page) ?? [];
     expect(shell(`helm install holdfast ${chart} --set tls=disabled`)).toMatchObject({ status: 0 });

@@ -1,6 +1,6 @@
 /**
- * Tests with the official Model Context Protocol client, a Python worker pool, pre-forking web servers and
- * logrotate.
+ * Tests interoperability with the official Model Context Protocol client, a Python worker pool, pre-forking
+ * web servers and logrotate.
  */
 
 import { execFile } from "node:child_process";
@@ -73,7 +73,7 @@ if __name__ == "__main__":
 `;
 
 it.skipIf(python === undefined)(
-  "Python multiprocessing workers take turns holding a lock and leave it free",
+  "Python multiprocessing workers take turns holding a lock, and it is free afterward",
   async () => {
     const env = { ...process.env, HOLDFAST_ENDPOINTS: cluster.urls.join() };
     const { stdout } = await runFile(python as string, ["-c", pool, join(root, "src/clients/python")], {
@@ -124,7 +124,7 @@ for (const { name, words: args, listens } of servers) {
   const found = find(name);
 
   it.skipIf(found === undefined)(
-    `${name} workers take turns holding a lock and leave it free, even if one crashes`,
+    `${name} workers take turns holding a lock, and it is free afterward, even if one worker crashes`,
     async () => {
       const folder = mkdtempSync(join(cluster.directory, "web-"));
       writeFileSync(join(folder, "web.py"), app);
@@ -192,7 +192,8 @@ it.skipIf(logrotate === undefined)(
       });
     };
     /**
-     * Rotates the log while acquiring `locks` locks. With 0, the log has been idle since the last rotation.
+     * Rotates the log while acquiring `locks` locks. If `locks` is 0, nothing has been logged since the last
+     * rotation.
      */
     const rotate = async (locks: number): Promise<void> => {
       const args = ["--force", "--state", join(folder, "state"), join(folder, "logrotate.conf")];

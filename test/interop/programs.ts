@@ -31,7 +31,10 @@ export const condaForge = {
 
 export type ExternalProgram = keyof typeof debian | keyof typeof condaForge;
 
-/** System directories are not on every user's `PATH`, and jars never are. */
+/**
+ * Extra directories to search. System directories are not on every user's `PATH`, and JAR directories never
+ * are.
+ */
 const extraFolders = ["/usr/sbin", "/sbin", "/usr/share/zookeeper/bin", "/usr/share/java"];
 
 /** Returns the path of a program or jar, or undefined if it is not installed. */

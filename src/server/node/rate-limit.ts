@@ -15,8 +15,8 @@ export class RateLimit {
   }
 
   /**
-   * Returns undefined if this line must be suppressed. Otherwise returns extra log fields: `leftOut` counts
-   * the lines suppressed since the last one.
+   * Returns undefined if this line must be suppressed. Otherwise returns extra log fields: `leftOut` is the
+   * number of lines suppressed since the last logged line.
    */
   take(nowMs: number): { readonly leftOut?: number } | undefined {
     if (nowMs - this.#sinceMs >= this.#windowMs) {

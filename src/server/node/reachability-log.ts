@@ -25,7 +25,7 @@ interface Outage {
 
 export class ReachabilityLog {
   readonly #options: ReachabilityLogOptions;
-  /** The outages of unreachable members, by name. */
+  /** The current outage of each unreachable member, keyed by member name. */
   readonly #outages = new Map<string, Outage>();
   #leaderless: Outage | undefined;
 

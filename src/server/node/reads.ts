@@ -23,7 +23,7 @@ export class Reads {
     for (const read of ready) this.#ready.push(read);
   }
 
-  /** Returns true if some read can complete once `revision` is applied. */
+  /** Returns true if at least one read can complete once `revision` is applied. */
   isAnyReady(revision: number): boolean {
     return (this.#ready[0]?.index ?? Infinity) <= revision;
   }

@@ -1,6 +1,7 @@
 /**
- * Writes the first snapshot of an initial member that is restored from a backup. It holds the backup's state,
- * adjusted for a new cluster, and the log starts after it. Every initial member writes identical bytes.
+ * Writes the first snapshot for an initial member that is being restored from a backup. The snapshot holds
+ * the backup's state, adjusted for a new cluster, and the log starts after the snapshot. Every initial member
+ * writes identical bytes.
  */
 import { type Roster, rosterMembers } from "../../base/identity.ts";
 import { prepareRestore } from "../../core/locks/snapshot/restored.ts";

@@ -1,8 +1,9 @@
 /**
- * Loads the state that a member starts from: the latest snapshot that the log references or, if that is
- * unreadable, an older one that the log follows without a gap, or the empty state. Deletes snapshots that the
- * log does not reference: they are left by a crash between writing the file and recording it, so nothing
- * depends on them. Rejects data from a newer release before changing anything.
+ * Loads the state that a member starts from. This is normally the latest snapshot that the log references. If
+ * that snapshot is unreadable, falls back to an older snapshot or the empty state, provided that the log
+ * continues from there without a gap. Deletes snapshots that the log does not reference: they are left by a
+ * crash between writing the file and recording it, so nothing depends on them. Rejects data from a newer
+ * version before changing anything.
  */
 import { versionRaisedBy } from "../../core/codec/command.ts";
 import { checkVersion, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
@@ -21,7 +22,7 @@ import {
 } from "./snapshot-reader.ts";
 
 /**
- * The number of entries before the latest snapshot that are loaded at startup. A follower that needs older
+ * How many of the entries that precede the latest snapshot are loaded at startup. A follower that needs older
  * entries gets the snapshot instead.
  */
 export const entriesBeforeSnapshot = 10_000;
@@ -98,8 +99,9 @@ export function loadStart(
 }
 
 /**
- * Throws NewerVersionError if this member's log raises the cluster version to one that this build does not
- * support. The entry may not be committed yet, but every member ran a newer build when it was written.
+ * Throws NewerVersionError if an entry in this member's log raises the cluster version to one that this build
+ * does not support. This applies even if the entry is not committed yet, because every member was running a
+ * newer build when the entry was written.
  */
 function checkEntries(entries: readonly Entry[], known: number): void {
   for (const { kind, data } of entries)

@@ -1,8 +1,9 @@
 /**
  * Creates a snapshot without blocking the node, using a second lock machine. That machine loads the previous
  * snapshot, applies the committed entries up to the target index, and writes out its state. The snapshot is
- * therefore consistent as of one index, whatever the node does in the meantime (S7). It runs in a child
- * process (`snapshot-process.ts`), or inline in the caller's thread in tests and in the simulator.
+ * therefore consistent as of one index, whatever the node does in the meantime (S7). The job runs in a child
+ * process (`snapshot-process.ts`), except in tests and the simulator, where it runs inline on the caller's
+ * thread.
  */
 import { decodeCommand } from "../../core/codec/command.ts";
 import { SnapshotEncoder, type SnapshotHeader } from "../../core/codec/snapshot.ts";
@@ -32,7 +33,10 @@ export type EntrySource = (from: LogIndex, take: (entries: readonly Entry[] | un
 export type SnapshotJobResult =
   | { readonly kind: "made"; readonly bytes: number; readonly stateHash: string }
   | { readonly kind: "called-off" }
-  /** A failure unrelated to the disk, such as insufficient memory for a second state. A retry may succeed. */
+  /**
+   * A failure unrelated to the disk, such as insufficient memory for a second copy of the state. A retry may
+   * succeed.
+   */
   | { readonly kind: "interrupted"; readonly why: string }
   | { readonly kind: "failed"; readonly error: Error };
 
@@ -78,13 +82,15 @@ export function makeSnapshot(
   const fail = (error: Error): void => done({ kind: "failed", error });
 
   if (base === 0) return catchUp(createLockState());
-  // The node has already applied entries beyond the base snapshot, so it supports that version.
+  // The node has already applied entries beyond the base snapshot, so it must support that snapshot's
+  // version.
   const scope = { clusterId: header.clusterId, knownVersion: Infinity };
   const reader = new SnapshotReader(scope, base);
   readWhole(reader, files.read.bind(files, base), (result) => {
     if (result.kind === "loaded") return catchUp(result.loaded.state);
     if (result.kind === "failed" || result.kind === "outgrown") return fail(result.error);
-    // An install may have deleted the base snapshot, in which case the job has been cancelled.
+    // Installing a snapshot from the leader may have deleted the base snapshot, in which case the job has
+    // been cancelled.
     entries(base + 1, (batch) => {
       if (batch === undefined) return done({ kind: "called-off" });
       fail(new Error(`the snapshot at ${base} is no longer readable: ${result.why}`));

@@ -1,6 +1,7 @@
 /**
  * Rebuilds a state from the bytes of a snapshot, fed in chunks of any size. Verifies every checksum, count
- * and invariant, and that the rebuilt state has the recorded hash. Any mismatch throws `SnapshotDamage`.
+ * and invariant, and checks the rebuilt state against the recorded hash. Any mismatch throws
+ * `SnapshotDamage`.
  */
 import { DecodeError, NewerFormatError } from "../../core/codec/entry.ts";
 import {
@@ -44,7 +45,7 @@ export interface LoadedSnapshot {
 
 /**
  * The number of bytes per read. Each read is a round trip to the I/O thread pool, and each chunk is verified
- * in one turn.
+ * in a single event loop turn.
  */
 const chunkBytes = 1024 * 1024;
 
@@ -121,7 +122,7 @@ export type SnapshotReadResult =
   | { readonly kind: "failed"; readonly error: Error };
 
 /**
- * Reads at most `bytesMax` bytes of a file starting at `offset`, into `memory` if that buffer is large
+ * Reads at most `bytesMax` bytes of a file, starting at `offset`. Reuses the `memory` buffer if it is large
  * enough.
  */
 type ReadChunk = (offset: number, bytesMax: number, done: ReadDone, memory?: Uint8Array) => void;
@@ -150,11 +151,11 @@ export function feedChunks(
   read: ReadChunk,
   done: (result: ChunksReadResult) => void,
 ): void {
-  /** The failure of an earlier chunk. It is reported only once no read is in flight. */
+  /** The error from an earlier chunk. Reporting it is deferred until no read is in flight. */
   let failure: ChunksReadResult | undefined;
   /**
-   * The buffer of the last verified chunk, which a later read reuses. Two buffers thus suffice for a file of
-   * any size. Allocating a buffer takes longer than filling it.
+   * The buffer of the last verified chunk. A later read reuses it, because allocating a buffer takes longer
+   * than filling one. Two buffers are therefore enough for a file of any size.
    */
   let memory: Uint8Array | undefined;
   const next = (offset: number): void => {

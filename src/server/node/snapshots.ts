@@ -46,7 +46,7 @@ export interface SnapshotsOptions {
   readonly files: SnapshotFiles;
   readonly maker: SnapshotMaker;
   readonly self: MemberId;
-  /** The bytes of applied entries that trigger a snapshot. */
+  /** A snapshot is triggered after this many bytes of entries have been applied. */
   readonly everyBytes: number;
   /** The maximum number of snapshot bytes per reply. */
   readonly partBytes: number;
@@ -61,8 +61,8 @@ interface SnapshotsHost {
   send(to: MemberId, message: SnapshotRequest | SnapshotPart): void;
   trace(event: SnapshotEvent): void;
   /**
-   * Returns entries from `from` to `to`: at least one, and about `bytesMax` bytes at most. Returns undefined
-   * if they have been compacted.
+   * Returns entries from `from` to `to`, limited to about `bytesMax` bytes but always at least one entry.
+   * Returns undefined if the entries have been compacted.
    */
   entries(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] | undefined;
   /** Returns the configuration as of this index. */
@@ -99,21 +99,22 @@ interface Fetch {
   total: number | undefined;
 }
 
-/** The bytes of entries passed to the maker per batch. */
+/** The size in bytes of each batch of entries passed to the snapshot maker. */
 const feedBytes = 256 * 1024;
 /**
- * A snapshot counts as too slow if at least this many times `everyBytes` of entries were applied during its
- * creation.
+ * A snapshot counts as too slow if the entries applied during its creation total at least
+ * `slowFactor * everyBytes` bytes.
  */
 const slowFactor = 2;
 /** The number of snapshots created at full priority after a slow one, before returning to low priority. */
 const fullPriorityCount = 16;
-/** The delay before retrying a failed snapshot that was forced by a full log. */
+/** The retry delay after a failed snapshot, if a full log forced that snapshot. */
 const forcedRetryMs = 10_000;
-/** A backup counts as abandoned if it requests no part for this long. */
+/** A backup counts as abandoned if no part is requested for this long. */
 const backupIdleMs = 30_000;
 /**
- * Offers arrive with every heartbeat. The transfer is aborted after this many times `retryTicks` without one.
+ * Offers arrive with every heartbeat. The transfer is aborted if no offer arrives for
+ * `offerTimeoutFactor * retryTicks` ticks.
  */
 const offerTimeoutFactor = 8;
 
@@ -121,7 +122,7 @@ export class Snapshots {
   readonly #options: SnapshotsOptions;
   /** This member's latest snapshot. */
   #newest: LogBoundary | undefined;
-  /** The bytes of entries applied since the latest snapshot. */
+  /** The total size in bytes of the entries applied since the latest snapshot. */
   #bytesBehind = 0;
   /** A snapshot is created when `#bytesBehind` reaches this value. */
   #threshold: number;
@@ -170,7 +171,7 @@ export class Snapshots {
   /**
    * Starts a snapshot if one is due. `last` returns the boundary of the last applied entry. If `isLogFull` is
    * set, any new entry triggers a snapshot: the entries that fill the log may lie between the two retained
-   * snapshots, and only a third one frees them.
+   * snapshots, in which case only a third snapshot allows them to be compacted.
    */
   maybeMake(last: () => LogBoundary, isLogFull: boolean): void {
     if (this.#making !== undefined || this.#bytesBehind === 0) return;
@@ -252,14 +253,16 @@ export class Snapshots {
     );
   }
 
-  /** Runs a completion handler of the files or the maker, unless this instance has been stopped. */
+  /**
+   * Runs a completion handler for a file operation or a snapshot job, unless this instance has been stopped.
+   */
   #run(completion: () => void): void {
     if (!this.#isStopped) this.#options.host.guard(completion);
   }
 
   /**
-   * Records that an installed snapshot replaced the state. Cancels any snapshot being created, because its
-   * log no longer exists.
+   * Records that an installed snapshot replaced the state. Cancels any snapshot being created, because the
+   * log entries that it needs no longer exist.
    */
   noteInstalled(last: LogBoundary): void {
     if (this.#making !== undefined) this.#making.isCancelled = true;
@@ -327,8 +330,8 @@ export class Snapshots {
         fetch.offeredTicks = 0;
         return;
       }
-      // The transfer cannot be aborted during file I/O. It either completes soon or is aborted at the next
-      // offer.
+      // The transfer cannot be aborted during file I/O. It will either complete soon or be aborted when the
+      // next offer arrives.
       if (fetch.requestTicks === undefined) return;
       this.#dropFetch("remove", "a different snapshot was offered");
     }

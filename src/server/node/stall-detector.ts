@@ -14,7 +14,10 @@ export interface StallDetectorOptions {
   readonly monotonicMs: () => number;
   /** Returns the total CPU time of this process. */
   readonly cpuMs: () => number;
-  /** Returns the total garbage collection time. May briefly lag behind a collection that has just ended. */
+  /**
+   * Returns the total garbage collection time. The total may not yet include a collection that has just
+   * ended.
+   */
   readonly gcMs: () => number;
 }
 

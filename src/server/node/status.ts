@@ -1,4 +1,7 @@
-/** Builds the status of a node's members on demand, from the Raft core and the transport. */
+/**
+ * Builds the per-member status that a node reports. It is computed on demand from the Raft core and the
+ * transport.
+ */
 import { memberName } from "../../base/identity.ts";
 import { isVoter, replicasOf } from "../../core/raft/configuration.ts";
 import type { FollowerStatus, RaftStatus } from "../../core/raft/status.ts";
@@ -53,8 +56,8 @@ export function memberStatuses(sources: {
 }
 
 /**
- * Returns true for a voter that is only in the outgoing configuration, or is not in the target configuration
- * of a change.
+ * Returns true for a voter that is only in the outgoing configuration, or that is missing from the target
+ * configuration of a membership change.
  */
 function isLeaving({ voters, outgoing, wished }: Configuration, member: MemberId): boolean {
   if (outgoing.length > 0) return !voters.includes(member);

@@ -1,6 +1,7 @@
 /**
- * Reads and writes backup files. A backup is byte-identical to a snapshot of the node that served it. It is
- * verified while being received, and gets its final name only once it is complete and holds a valid state.
+ * Reads and writes backup files. A backup is byte-identical to a snapshot on the node that served it. The
+ * file is verified while being received, and gets its final name only once it is complete and holds a valid
+ * state.
  */
 import { createHash, randomBytes } from "node:crypto";
 import { createReadStream, rmSync } from "node:fs";
@@ -112,8 +113,8 @@ async function syncFolder(path: string): Promise<void> {
 }
 
 /**
- * Calls `remove` however the process exits, except on SIGKILL. Used for files that contain session IDs and
- * must not outlive the process. Returns a function that cancels the cleanup.
+ * Calls `remove` on any process exit except SIGKILL. Used for files that contain session IDs and must not
+ * outlive the process. Returns a function that cancels the cleanup.
  */
 export function removeOnExit(remove: () => void): () => void {
   const end = (_: NodeJS.Signals, number: number): never => process.exit(128 + number);

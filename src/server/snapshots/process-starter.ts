@@ -25,17 +25,17 @@ export interface ProcessExit {
 }
 
 /**
- * Called for each process whose priority the program inherits, before the program runs. `hasOwnSession` is
- * true if that process is a session leader.
+ * Called before the program runs, once for each process whose priority the program inherits. `hasOwnSession`
+ * is true if that process is a session leader.
  */
 export type SpawnListener = (pid: number | undefined, hasOwnSession: boolean) => void;
 
 const shell = "/bin/sh";
 /**
  * For each line on stdin, the shell runs the program given in its arguments and then prints the exit code.
- * The program inherits the IPC channel to this process. Signals that a terminal or service manager sends to
- * all its processes are ignored, because the shell and the program exit with this process anyway. The shell's
- * own messages about killed programs are discarded.
+ * The program inherits the IPC channel to this process. The shell and the program ignore the signals that a
+ * terminal or service manager sends to all its processes, because they exit with this process anyway. The
+ * shell's own messages about killed programs are discarded.
  */
 const script =
   'trap "" HUP INT TERM; exec 4>&2 2>/dev/null; while read -r _; do (exec "$@" 2>&4 4>&- </dev/null >/dev/null); echo "$?"; done';
@@ -66,7 +66,7 @@ export class ProcessStarter {
     try {
       if (hasShell) this.#child = this.#spawn();
     } catch {
-      // The first `run` retries and reports the error.
+      // Ignore the error: the first call to `run` tries again and reports any failure.
     }
   }
 
@@ -119,13 +119,13 @@ export class ProcessStarter {
       this.#lastWords = (this.#lastWords + text).slice(-stderrTailMax);
     });
     child.stdout?.setEncoding("utf8").on("data", (status: string) => {
-      // Defer until the program's IPC messages, which were sent before the shell printed the exit code, have
-      // been delivered.
+      // The program sent its IPC messages before the shell printed the exit code. Wait until they have been
+      // delivered.
       setImmediate(() => {
         if (this.#child === child) this.#end(Number(status));
       });
     });
-    // Writing to a killed shell fails. The other listeners report its exit.
+    // Ignore write errors: they occur if the shell was killed, and the other listeners report its exit.
     child.stdin?.on("error", () => undefined);
     const handleExit = (how: number | string): void => {
       if (this.#child !== child) return;
@@ -156,7 +156,10 @@ export class ProcessStarter {
   }
 }
 
-/** Explains a missing program. An upgrade can remove or replace the files of a running node. */
+/**
+ * Returns the error message for a missing program file. An upgrade can remove or replace the files of a
+ * running node.
+ */
 function missingProgramMessage(program: string): string {
   return `${program} was removed after this node started: restart the node to use the installed release`;
 }

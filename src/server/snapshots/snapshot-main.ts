@@ -12,7 +12,7 @@ import type { FromMaker, SnapshotTask, ToMaker } from "./snapshot-process.ts";
 
 process.on("disconnect", () => process.exit());
 // A terminal or service manager sends these signals to all its processes, but only the node decides when this
-// one exits.
+// process exits.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => undefined);
 
 try {
@@ -27,8 +27,8 @@ function send(message: FromMaker, then = (): void => undefined): void {
 }
 
 /**
- * Returns an entry source that prefetches up to `last`. A busy node is slow to reply, so the next batch is
- * requested as soon as one arrives, and is in flight while that one is applied.
+ * Returns an entry source that prefetches entries up to `last`. A busy node is slow to reply, so as soon as a
+ * batch arrives, the next one is requested. That request is in flight while the current batch is applied.
  */
 function prefetchEntries(last: LogIndex): EntrySource {
   let take: Parameters<EntrySource>[1] | undefined;
@@ -56,6 +56,6 @@ process.once("message", ({ path, order: job }: SnapshotTask) => {
   const ended = (made: SnapshotJobResult): void => send({ kind: "ended", made }, () => process.exit());
   makeSnapshot(snapshotFilesIn(path), job, prefetchEntries(job.header.last.index), ended);
 });
-// Only a running node replies to this message, so no snapshot is created if the node was killed while this
-// process was starting.
+// Wait for the node's reply to this message before starting, so that no snapshot is created if the node was
+// killed while this process was starting up.
 send({ kind: "begun" });

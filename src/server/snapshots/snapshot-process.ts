@@ -22,8 +22,8 @@ export interface SnapshotTask {
 }
 
 /**
- * The messages from the child: it has started and awaits its task, it needs the entries starting at an index,
- * or it has finished.
+ * The messages that the child sends: to report that it is ready for its task, to request entries starting at
+ * an index, or to report that it has finished.
  */
 export type FromMaker =
   | { readonly kind: "begun" }
@@ -40,8 +40,8 @@ const main = fileURLToPath(new URL("./snapshot-main.js", import.meta.url));
 type Starter = Pick<ProcessStarter, "run" | "send" | "stop">;
 
 /**
- * `background` starts processes at low priority, and `normal` at the node's priority. Two starters are needed
- * because a process cannot raise its priority again.
+ * `background` starts processes at low priority, and `normal` starts them at the node's priority. Two
+ * starters are needed because a process cannot raise its priority once it has been lowered.
  */
 interface Starters {
   readonly background: Starter;
@@ -81,15 +81,15 @@ export function createProcessMaker(
       const ended = ({ isClean, why, stderrTail }: ProcessExit): void => {
         // Messages to the child may still be in flight, and must not reach the next child.
         if (!isClean || result === undefined) void starter.stop();
-        // A failed snapshot does not harm the node. If none succeeds, writes are rejected once the log is
-        // full.
+        // A failed snapshot does not harm the node. However, if snapshots keep failing, writes are rejected
+        // once the log is full.
         const message = stderrTail === "" ? `the snapshot process exited unexpectedly (${why})` : stderrTail;
         done(result ?? { kind: "interrupted", why: message });
       };
       try {
         starter.run({ onMessage: (message) => onMessage(message as FromMaker), ended });
       } catch (error) {
-        // For example, out of memory. This must not stop the node.
+        // Spawning can fail, for example if the host is out of memory. This must not stop the node.
         const why = `cannot start the snapshot process: ${errorMessageOf(error)}`;
         setImmediate(() => isClosed || done({ kind: "interrupted", why }));
       }
@@ -102,9 +102,9 @@ export function createProcessMaker(
 }
 
 /**
- * Lowers the priority of a process, because a snapshot can wait and the node cannot. If that fails, the
+ * Lowers the priority of a process, because a snapshot can wait and the node cannot. If lowering fails, the
  * snapshot runs at normal priority. With autogroup scheduling, Linux compares process priorities only within
- * a session, so the priority of the session is lowered too if the process has its own.
+ * a session, so if the process has its own session, that session's priority is lowered too.
  */
 export function lowerPriority(
   pid: number | undefined,

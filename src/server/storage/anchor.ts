@@ -1,7 +1,7 @@
 /**
  * The anchor: a small file next to the database that records the last durable step number, the term and the
- * vote. It detects silent data loss in the database. It holds no entries and is read only at startup. The
- * need is measured: after one flipped bit in a length field, LevelDB opened with a third of its synced
+ * vote. It detects silent data loss in the database. It holds no entries and is read only at startup. Such
+ * loss has been observed: after one flipped bit in a length field, LevelDB opened with a third of its synced
  * batches missing. `anchor-slots.ts` defines the format. The file is opened with O_DSYNC, so a completed
  * write is durable.
  */

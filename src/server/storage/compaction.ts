@@ -23,10 +23,10 @@ const reclaimBytesMin = 8 * 1024 * 1024;
 const chunkBytesMax = 64 * 1024 * 1024;
 
 /**
- * Returns a key that never exists, but that the step with this number deletes anyway. Otherwise a compaction
- * would never finish under a high write rate: LevelDB repeats it for every table written in the meantime that
- * has higher keys than the compacted tables. Each step deletes a lower key than the previous step, so no
- * later table has a higher key.
+ * Returns a dummy key for the given step to delete, although the key never exists. Without these deletions, a
+ * compaction would never finish under a high write rate: LevelDB repeats the compaction for every newly
+ * written table that has higher keys than the compacted tables. Each step deletes a lower dummy key than the
+ * previous step, so no later table has a higher key.
  */
 export function compactionBound(step: number): Uint8Array {
   return entryKey(Number.MAX_SAFE_INTEGER - step);
@@ -63,7 +63,10 @@ export class Compactor {
     );
   }
 
-  /** Stops compacting and resolves when no compaction is running. The next process reclaims the rest. */
+  /**
+   * Stops compacting and resolves when no compaction is running. Any remaining space is reclaimed after the
+   * next restart.
+   */
   async end(): Promise<void> {
     this.#isStopping = true;
     await this.#work;

@@ -35,8 +35,8 @@ export interface StoredState {
   /** The log position just before the first of `entries`. */
   readonly boundary: LogBoundary;
   /**
-   * The stored log starts after this index. Present only if the log was partially loaded. The older entries
-   * are needed if the latest snapshot is corrupt.
+   * The stored log starts after this index. Present only if the log was partially loaded. The entries that
+   * were not loaded are needed if the latest snapshot is corrupt.
    */
   readonly logStart?: LogIndex;
   /** The latest snapshot recorded by a step, or undefined if there is none yet. */
@@ -100,7 +100,7 @@ export interface SnapshotFiles {
    * index. The result may reuse `memory`.
    */
   read(index: LogIndex, offset: number, bytesMax: number, done: ReadDone, memory?: Uint8Array): void;
-  /** Starts a file, and discards any other unfinished file of the same origin. */
+  /** Creates a new file, and discards any other unfinished file with the same origin. */
   create(
     index: LogIndex,
     origin: "own" | "fetched",

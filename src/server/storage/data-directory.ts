@@ -106,13 +106,13 @@ const backupFileName = "backup";
 export const rejectionFileName = "REFUSED";
 
 /**
- * The entries that `init` ignores when it checks that a directory is empty: the one on a fresh ext4 volume,
- * and the temporary file left by a killed `init`.
+ * The directory entries that `init` ignores when it checks that a directory is empty: `lost+found` on a fresh
+ * ext4 volume, and the temporary file left by a killed `init`.
  */
 const ignoredNames: ReadonlySet<string> = new Set(["lost+found", `${identityFileName}.tmp`]);
 
 /**
- * Durably creates the directory and its parents with a new incarnation, and returns the identity. With
+ * Durably creates the directory and its parents, generates a new incarnation, and returns the identity. With
  * `joins`, the node waits to be added to a cluster instead of bootstrapping one. With `backup`, that file is
  * copied and becomes the new cluster's initial state. For `isUnattended`, see `Identity`. Throws
  * DataDirectoryError with code `not-empty` or `unusable`.
@@ -163,10 +163,10 @@ export function initDataDirectory(options: {
 }
 
 /**
- * Opens, locks and verifies the expected node's directory, and loads its log into memory. With
- * `entriesBefore`, loads only that many entries before the latest snapshot; older ones are needed only if
- * that snapshot is corrupt. Rejects with DataDirectoryError. The codes `damaged` and `lost` are also recorded
- * in the directory.
+ * Opens and locks the directory, verifies that it is intact and belongs to the expected node, and loads its
+ * log into memory. With `entriesBefore`, loads only that many entries before the latest snapshot; older ones
+ * are needed only if that snapshot is corrupt. Rejects with DataDirectoryError. Errors with code `damaged` or
+ * `lost` are also recorded in the directory.
  */
 export async function openDataDirectory(options: {
   readonly path: string;
@@ -255,8 +255,8 @@ async function openNew(path: string, identity: Identity): Promise<NewDirectory> 
 }
 
 /**
- * Opens the store of an unbound directory, because the store provides the directory lock. It holds no
- * acknowledged data yet, so a corrupt one is replaced.
+ * Opens the store of an unbound directory, because the store provides the directory lock. The store holds no
+ * acknowledged data yet, so it is replaced if it is corrupt.
  */
 async function openUnboundStore(path: string): Promise<StoreDatabase> {
   // Create the directory here, because LevelDB would make it world-readable.
@@ -316,7 +316,7 @@ async function bind(
   const { seed: _, isUnattended: __, ...kept } = before;
   const identity: Identity = { ...kept, ...bound, clusterId, founders, since };
   writeIdentity(path, identity);
-  // The backup is no longer needed. It is harmless if a crash leaves it behind.
+  // The backup is no longer needed. A crash may leave the file behind, which is harmless.
   rmSync(join(path, backupFileName), { force: true });
   const storage = createLevelStorage({
     db,
@@ -360,8 +360,8 @@ async function openFounded(
       if (complaints.length > 0)
         throw new DamageError(`LevelDB dropped data during recovery: ${complaints.join("; ")}`);
     };
-    // LevelDB does not sync its renames and deletions. Without this, a power loss could undo them after a
-    // newer log has started.
+    // LevelDB does not sync its renames and deletions. Without this sync, a power loss could undo them after
+    // a newer log file has been started.
     syncDirectory(storePath);
     anchor = await rereadOnDamage(async () => openAnchorFile(join(path, anchorFileName)));
     const store = db;
@@ -407,8 +407,8 @@ async function checkLogs(storePath: string): Promise<TornFiles> {
 }
 
 /**
- * Returns the damage in LevelDB's info log, if any, instead of a system error. The system error may be
- * transient, but LevelDB reports dropped data only once.
+ * If LevelDB's info log reports damage, returns that damage instead of the system error. The system error may
+ * be transient, but LevelDB reports dropped data only once.
  */
 function preferDamage(error: unknown, checkInfoLog: () => void): unknown {
   try {
@@ -419,7 +419,10 @@ function preferDamage(error: unknown, checkInfoLog: () => void): unknown {
   }
 }
 
-/** Converts a missing store or anchor into a LossError, because in a bound directory it means data loss. */
+/**
+ * Converts a missing store or anchor into a LossError, because a bound directory that lacks one of them has
+ * lost data.
+ */
 function lossWhenMissing(error: unknown, hasStore: boolean): unknown {
   const absent = (error as NodeJS.ErrnoException).code === "ENOENT";
   if (absent && hasStore) return new LossError("the anchor is missing");

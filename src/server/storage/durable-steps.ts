@@ -44,10 +44,16 @@ import type { IndexRange, StoreContent } from "./store-reader.ts";
 /** The maximum time by which the anchor lags behind the store while the term and vote are unchanged. */
 const anchorDelayMs = 20;
 
-/** Each step deletes this many dropped entries, or twice as many as it adds if that is more. */
+/**
+ * Each step deletes this many dropped entries, or twice the number of entries that it appends, whichever is
+ * greater.
+ */
 const deletionsPerStepMin = 256;
 
-/** While dropped entries are still being deleted, `free` is called only once per this many deletions. */
+/**
+ * While dropped entries are still being deleted, this is the minimum number of deletions between calls to
+ * `free`.
+ */
 const deletionsPerFreeMin = 10_000;
 
 export interface StepBatch {
@@ -66,7 +72,7 @@ export interface StepStore {
   get(key: Uint8Array): Uint8Array | undefined;
   /**
    * Reports that all entries up to `index` are deleted, so the store may reclaim their disk space in the
-   * background. Calling `failed` is fatal, like a failed commit.
+   * background. If the store calls `failed`, the error is fatal, like a failed commit.
    */
   free(index: LogIndex, failed: (error: Error) => void): void;
   close(): Promise<void>;
@@ -192,8 +198,8 @@ class StepStorage implements RaftStorage {
     const { truncateFrom, entries, snapshot } = step;
     for (const range of toDelete) deleteRange(batch, range);
     if (snapshot !== undefined) batch.put(startKey, encodeStart(snapshot));
-    // After an install, only this step's entries may follow the new boundary. Earlier entries are dropped by
-    // the boundary itself.
+    // After a snapshot is installed, only this step's entries may follow the new boundary. Entries before the
+    // boundary are dropped implicitly.
     const from = snapshot?.isInstalled === true ? snapshot.boundary.index + 1 : truncateFrom;
     if (from !== undefined) deleteRange(batch, { from, to: this.#end.index });
     for (const entry of entries) batch.put(entryKey(entry.index), encodeEntry(entry));
@@ -220,8 +226,8 @@ class StepStorage implements RaftStorage {
   }
 
   /**
-   * Lets the store reclaim the space of deleted entries. They are deleted lowest first, which can take many
-   * steps after a delayed snapshot, so space is reclaimed incrementally.
+   * Lets the store reclaim the space of deleted entries. Entries are deleted in index order, which can take
+   * many steps after a delayed snapshot, so space is reclaimed incrementally.
    */
   #reclaimSpace(): void {
     const kept = [...this.#stale, ...(this.#unread === undefined ? [] : [this.#unread])];
@@ -268,8 +274,8 @@ class StepStorage implements RaftStorage {
   }
 
   /**
-   * Returns the log position that the step's entries follow. Reads stored entries rather than keeping an
-   * in-memory index, because that is rarely needed.
+   * Returns the log position after which the step's entries are appended. This lookup rarely needs a stored
+   * entry, so it reads from the store rather than keeping an in-memory index.
    */
   #tryCut({ truncateFrom, snapshot }: DurableStep): LogBoundary | Error {
     const from = this.#boundary.index + 1;

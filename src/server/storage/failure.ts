@@ -75,8 +75,9 @@ export function isLocked(error: unknown): boolean {
 }
 
 /**
- * The messages for a lock that is already held: LevelDB's for the same process, the two from `fcntl`, and the
- * one on Windows, where the call fails for no other reason.
+ * Matches the error messages for a lock that is already held: LevelDB's own message for a lock held by this
+ * process, the two messages from `fcntl`, and the message on Windows, where the lock call fails for no other
+ * reason.
  */
 const lockHeldPattern =
   /already held by process|Resource temporarily unavailable|Permission denied|^IO error: LockFile /;
@@ -150,9 +151,9 @@ function messageWithErrno({ message, errno }: NodeJS.ErrnoException): string {
 }
 
 /**
- * Returns true for an operating system error, which indicates a problem with the host while the stored bytes
- * may be intact. Any error with an errno counts except ENOENT, because a missing file is a problem with the
- * directory itself.
+ * Returns true for an operating system error. Such an error indicates a problem with the host, and the stored
+ * bytes may still be intact. Any error with an errno counts except ENOENT, because a missing file is a
+ * problem with the directory itself.
  */
 export function isEnvironmentError(error: unknown): boolean {
   const { code, errno, cause } = (error ?? {}) as NodeJS.ErrnoException;
@@ -163,8 +164,8 @@ export function isEnvironmentError(error: unknown): boolean {
 }
 
 /**
- * Matches a missing or empty file, because LevelDB reports only the system's message. An empty table gives
- * "Invalid argument", since it cannot be memory-mapped.
+ * Detects a missing or empty file by its error message, because LevelDB reports only the system's message. An
+ * empty table file produces "Invalid argument", since it cannot be memory-mapped.
  */
 const missingFilePattern = /No such file or directory|Invalid argument/;
 

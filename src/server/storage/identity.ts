@@ -4,9 +4,9 @@
  * human-readable, but a CRC protects it from edits. `data-directory.ts` checks it against the anchor and the
  * store.
  *
- * The format is JSON whose last property is `crc`: eight hex digits, the CRC-32 of all text before the
- * preceding comma. Every future format must keep this rule, so the format number is trusted only if the CRC
- * matches.
+ * The file is a JSON object whose last property is `crc`. Its value is the CRC-32, as eight hex digits, of
+ * all text before the comma that precedes the property. Every future format must keep this rule, so the
+ * format number is trusted only if the CRC matches.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -19,7 +19,7 @@ function levelStore(db: StoreDatabase, steps: number): StepStore {
   let step = steps;
   return {
     commit(fill, done) {
-      // Use a chained batch, because an array batch costs 3 to 5 times as much in the native binding.
+      // Use a chained batch, because an array batch is 3 to 5 times as expensive in the native binding.
       const batch = db.batch();
       fill(batch);
       batch.del(compactionBound(++step));

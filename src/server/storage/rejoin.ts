@@ -1,11 +1,11 @@
 /**
- * Handles a directory that was initialized to bootstrap a cluster that already exists. Containers create such
- * a directory when a volume is lost or new, because they cannot tell that case from a first start. The
- * directory has acknowledged nothing, so it can safely join the cluster instead.
+ * Handles a directory that was initialized for bootstrapping, although the cluster already exists. Containers
+ * create such a directory when a volume is lost or new, because they cannot distinguish that case from a
+ * first startup. The node has acknowledged nothing, so it can safely join the cluster instead.
  *
- * A single rejection does not prove that a cluster exists: a node of a recreated cluster may meet the last
- * node of the old one during its shutdown, which takes at most 10 seconds. A directory therefore counts as
- * late only if it is rejected again at least 20 seconds after the first time.
+ * A single rejection does not prove that a cluster exists: a node of a recreated cluster may connect to the
+ * last node of the old cluster while that node is shutting down, which takes at most 10 seconds. A directory
+ * therefore counts as late only if it is rejected again at least 20 seconds after the first rejection.
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -22,14 +22,15 @@ export function recordLate(path: string, nowMs: number): void {
   try {
     writeFileSync(join(path, lateFileName), `${first} ${nowMs}\n`);
   } catch {
-    // Ignore the error: the process exits with the rejection anyway, and the next start is rejected again.
+    // Ignore the error: the process exits because of the rejection anyway, and will be rejected again at the
+    // next startup.
   }
 }
 
 /**
- * Converts a late directory into a joining one with a new incarnation, and returns true if it did. Never
- * converts a directory that was seeded from a backup, because an operator created that one deliberately.
- * Throws DamageError, NewerFormatError or an I/O error.
+ * If the directory was initialized too late to bootstrap, converts it into a joining directory with a new
+ * incarnation and returns true. Never converts a directory that was seeded from a backup, because an operator
+ * created it deliberately. Throws DamageError, NewerFormatError or an I/O error.
  */
 export function joinIfLate(path: string): boolean {
   const { first, last } = readRejectionTimes(path);

@@ -15,7 +15,7 @@ import type { LogIndex } from "../../core/raft/types.ts";
 import type { FileChunk, FileDone, ReadDone, SnapshotFiles, UnfinishedFile } from "./contract.ts";
 import { ensureDirectory } from "./files.ts";
 
-/** A file is synced after every this many appended bytes. */
+/** A file is synced each time this many bytes have been appended. */
 const syncEveryBytes = 4 * 1024 * 1024;
 
 /** Opens the snapshot directory at `path`, creating it if needed. Throws on an I/O error. */
@@ -74,7 +74,8 @@ class FolderFiles implements SnapshotFiles {
       throw error;
     }
     try {
-      // Run both concurrently, because reading a whole file pays this latency for every chunk.
+      // Run the stat and the read concurrently, because reading a whole file incurs this latency for every
+      // chunk.
       const [{ size }, bytes] = await Promise.all([file.stat(), fill(memory, file, offset)]);
       return { bytes, total: size };
     } finally {
@@ -236,8 +237,8 @@ async function fill(bytes: Uint8Array, file: FileHandle, offset: number): Promis
 }
 
 /**
- * Calls `done` outside the promise chain, so that an error it throws crashes the process instead of becoming
- * a rejection.
+ * Calls `done` outside the promise chain, so that an error thrown by `done` crashes the process instead of
+ * becoming a promise rejection.
  */
 function settle<T>(work: Promise<T>, done: (error: Error | undefined, value: T | undefined) => void): void {
   work.then(

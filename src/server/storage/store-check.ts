@@ -44,9 +44,10 @@ export async function lockError(path: string): Promise<unknown> {
 }
 
 /**
- * Returns the lines of this open's info log in which LevelDB reports dropping data, except for the torn tails
- * that `level-log.ts` found to be harmless. `before` is the result of `infoLogAt` before this open. Throws an
- * I/O error, or DataDirectoryError if the info log cannot be found.
+ * Returns the lines in which LevelDB reports dropping data, from the info log written when the database was
+ * opened. Omits the torn tails that `level-log.ts` found to be harmless. `before` is the result of calling
+ * `infoLogAt` before opening the database. Throws an I/O error, or DataDirectoryError if the info log cannot
+ * be found.
  */
 export function readComplaints(path: string, torn: TornFiles, before?: bigint): readonly string[] {
   return infoLogOf(path, before)
@@ -64,15 +65,18 @@ function isCompactionIoError(line: string): boolean {
   return /IO error: /.test(line) && !/dropping|ignoring|No such file|Invalid argument/i.test(line);
 }
 
-/** Returns the inode of the info log that the latest open wrote, or undefined if there is none. */
+/**
+ * Returns the inode of the info log written when the database was last opened, or undefined if there is none.
+ */
 export function infoLogAt(path: string): bigint | undefined {
   return statSync(join(path, "LOG"), { bigint: true, throwIfNoEntry: false })?.ino;
 }
 
 /**
- * Returns the contents of this open's info log. LevelDB rotates the info log before it takes the lock, so
- * another process that tries to open the database leaves an empty log, or briefly none. This open's log is
- * never empty, because it names at least the write-ahead log that was replayed.
+ * Returns the contents of the info log written when this process opened the database. LevelDB rotates the
+ * info log before it takes the lock, so another process that tries to open the database leaves an empty log,
+ * or briefly none. Our own log is never empty, because it mentions at least the write-ahead log that was
+ * replayed.
  */
 function infoLogOf(path: string, before: bigint | undefined): string {
   for (const name of ["LOG", "LOG.old"]) {
@@ -81,7 +85,7 @@ function infoLogOf(path: string, before: bigint | undefined): string {
     const text = at === undefined || at === before ? "" : readIfExists(file);
     if (text !== "") return text;
   }
-  const what = `LevelDB's info log for this open of ${path} is missing: another process is also trying to open it, or the disk is full`;
+  const what = `LevelDB's info log is missing after opening ${path}: another process is also trying to open the database, or the disk is full`;
   throw failure("unusable", path, what);
 }
 
@@ -97,7 +101,8 @@ function readIfExists(file: string): string {
 /** The number of entries per read. The next read runs while the current batch is verified. */
 const entriesPerRead = 1_000;
 /**
- * The byte limit of one read. With the default of `level`, a read would stop after about a hundred entries.
+ * The maximum number of bytes per read. With the `level` package's default, a read would stop after about a
+ * hundred entries.
  */
 const bytesPerRead = 1024 * 1024;
 
@@ -130,15 +135,18 @@ export async function readStore(db: StoreDatabase, entriesBefore?: number): Prom
   return { ...reader.end(), stale };
 }
 
-/** Validates all keys that sort before the log, because there may be more than the records that were read. */
+/**
+ * Validates all keys that sort before the log, because there may be other keys besides the records that were
+ * read.
+ */
 async function checkKeysBeforeLog(db: StoreDatabase): Promise<void> {
   for (const key of await db.keys({ lt: entryKey(0) }).all()) decodeKey(key);
 }
 
 /**
- * Returns the ranges of stored entries up to index `to`. There may be a million, so it uses a galloping
- * search. The search may skip a gap that is shorter than the run before it, in which case the range includes
- * that gap.
+ * Returns the ranges of stored entries up to index `to`. Uses a galloping search, because there may be a
+ * million entries. The search may skip a gap that is shorter than the run before it, in which case the range
+ * includes that gap.
  */
 async function findEntries(db: StoreDatabase, to: LogIndex): Promise<readonly IndexRange[]> {
   const ranges: IndexRange[] = [];

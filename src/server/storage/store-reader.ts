@@ -49,8 +49,9 @@ export interface StoreReader {
 }
 
 /**
- * Creates a reader that loads `entriesBefore` entries before the latest snapshot, or all entries by default.
- * Older ones are needed only if that snapshot is corrupt, and skipping them speeds up startup.
+ * Creates a reader that loads only `entriesBefore` of the entries that precede the latest snapshot (default:
+ * all of them). Older entries are needed only if that snapshot is corrupt, and skipping them speeds up
+ * startup.
  */
 export function createStoreReader(entriesBefore = Infinity): StoreReader {
   let head: StoreHead | undefined;

@@ -26,8 +26,8 @@ export class Admission {
   }
 
   /**
-   * Decides on a candidate. Calls back once, possibly synchronously, and never with `probe`. `silent` holds
-   * the connections that have already failed a liveness probe.
+   * Decides whether to admit a candidate. Calls back once, possibly synchronously, and never with the verdict
+   * `probe`. `silent` holds the connections that have already failed a liveness probe.
    */
   decide(
     candidate: Candidate,
@@ -70,8 +70,8 @@ function rivalsOf({ hello, connections }: Candidate): Connection[] {
 }
 
 /**
- * Probes all connections and calls back once: with true at the first reply, or with false when all have timed
- * out or closed.
+ * Probes all connections and calls back once: with true as soon as one replies, or with false when all have
+ * timed out or closed.
  */
 function probeAll(
   connections: readonly Connection[],

@@ -20,8 +20,8 @@ export interface MemberAddress {
 }
 
 /**
- * What a node records when it enters a cluster. It is written to the store, the anchor and the identity, in
- * that order.
+ * The data that a node records when it enters a cluster. This record is written to the store, the anchor and
+ * the identity, in that order.
  */
 export interface ClusterEnrollment {
   readonly clusterId: string;
@@ -45,14 +45,15 @@ export type BootstrapDecision =
   /** All initial members are connected, are new, and have the same cluster file. */
   | { readonly kind: "found"; readonly foundation: ClusterEnrollment }
   /**
-   * The others have bootstrapped a cluster with this incarnation, but this node crashed before recording it.
+   * The other nodes have bootstrapped a cluster that includes this incarnation, but this node crashed before
+   * recording it.
    */
   | { readonly kind: "adopt"; readonly foundation: ClusterEnrollment }
-  /** A cluster with these names already exists, and it does not know this incarnation. */
+  /** A cluster with these member names already exists, but it does not include this incarnation. */
   | { readonly kind: "refuse"; readonly refusal: TransportRejection };
 
 /**
- * Returns a digest of 64 hex digits that is equal on all nodes whose cluster files agree on the bootstrap
+ * Returns a digest (64 hex digits) that is the same on all nodes whose cluster files agree on the bootstrap
  * inputs.
  */
 export function bootstrapDigest(input: {
@@ -72,8 +73,7 @@ export function bootstrapDigest(input: {
 }
 
 /**
- * Returns the cluster ID: 32 hex digits that are equal on all nodes that saw the same roster with the same
- * digest.
+ * Returns the cluster ID (32 hex digits). It is the same on all nodes that saw the same roster and digest.
  */
 export function clusterIdOf(digest: string, roster: Roster): string {
   const pairs = Object.keys(roster)
@@ -113,9 +113,10 @@ export function decideBootstrap(input: {
 
 /**
  * Decides whether a `joining` node keeps waiting, or joins the cluster whose committed configuration includes
- * it. An uncommitted configuration could be rolled back, leaving no member that knows this incarnation. Only
- * the latest configuration counts: a member that has just started may report an older one, and relying on
- * that could join a cluster that has since removed this node. `hellos` is the same as for `decideBootstrap`.
+ * it. An uncommitted configuration is not enough: it could be rolled back, leaving no member that knows this
+ * incarnation. Only the latest configuration counts: a member that has just started may report an older one,
+ * and relying on it could make this node join a cluster that has since removed it. `hellos` is the same as
+ * for `decideBootstrap`.
  */
 export function decideJoining(identity: Identity, hellos: readonly Hello[]): JoiningDecision {
   const self = identityMember(identity);
@@ -130,7 +131,7 @@ export function decideJoining(identity: Identity, hellos: readonly Hello[]): Joi
 
 /**
  * Handles HELLOs from members of an existing cluster. If there are any, this node must not bootstrap another
- * cluster: it either adopts that one or stops.
+ * cluster: it either adopts the existing cluster or stops.
  */
 function checkExistingCluster(identity: Identity, members: readonly Hello[]): BootstrapDecision | undefined {
   let adopted: ClusterEnrollment | undefined;

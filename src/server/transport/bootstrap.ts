@@ -14,7 +14,7 @@ import type { Hello } from "./hello.ts";
 export interface BootstrapHost {
   /** Returns the HELLOs of all established connections. */
   hellos(): readonly Hello[];
-  /** Records a member's address that was learned from a HELLO. */
+  /** Records a member address learned from a HELLO. */
   learnAddress(name: string, address: string): void;
   notice(level: LogLevel, key: string, text: string): void;
   refuse(rejection: TransportRejection): void;
@@ -22,11 +22,13 @@ export interface BootstrapHost {
 
 export class Bootstrap {
   /**
-   * Resolves with the cluster that this node must record on disk. Stays pending after a rejection or a close.
+   * Resolves with the cluster that this node must record on disk. Stays pending if this node is rejected or
+   * the transport is closed.
    */
   readonly foundation: Promise<ClusterEnrollment>;
   /**
-   * The members to start with, as reported by the member that announced this node's addition, or by the host.
+   * The member list to start with. It comes from the member that announced this node's addition, or from the
+   * host.
    */
   members: TransportMembers | undefined;
   readonly #identity: Identity;
@@ -112,8 +114,8 @@ export class Bootstrap {
   #maybeJoin(): void {
     const { name } = this.#identity;
     const hellos = this.#host.hellos();
-    // The leader learns of a joining node only from that node itself, so dial every member, including those
-    // that are not in the cluster file.
+    // The leader learns about a joining node only when that node contacts it, so dial every member, including
+    // those that are not in the cluster file.
     for (const { id, peer } of hellos.flatMap(({ known }) => known?.members ?? []))
       if (peer !== undefined && memberName(id) !== name) this.#host.learnAddress(memberName(id), peer);
     const decision = decideJoining(this.#identity, hellos);

@@ -1,8 +1,9 @@
 /**
  * The ordered checks that decide whether to accept the sender of a HELLO. They are pure: the caller passes in
- * any remembered state. They reject a node whose data directory belongs to another cluster, is new although
- * the cluster knows an earlier one, or is missing steps that it had announced. Any such node could vote twice
- * in one term. docs/internals/decisions/0005-membership.md; Raft §3.8 (what must survive a restart).
+ * any remembered state. They reject a node whose data directory belongs to another cluster, has replaced a
+ * directory that the cluster already knows, or is missing steps that the node had announced. Any such node
+ * could vote twice in one term. See docs/internals/decisions/0005-membership.md and Raft §3.8 (what must
+ * survive a restart).
  */
 import { type Identity, identityMember, isMember, memberName } from "../../base/identity.ts";
 import type { HandshakeRejectionCode, TransportRejection } from "./contract.ts";
@@ -35,7 +36,7 @@ export interface HelloContext {
   /** The latest configuration that this node knows to be committed, if any. */
   readonly known: KnownMembers | undefined;
   readonly digest: string;
-  /** The lock machine version that this node is applying entries with. */
+  /** The lock machine version that this node uses to apply entries. */
   readonly version: number;
   /**
    * Whether the sender's incarnation is already connected with a different boot ID, and whether that process
@@ -79,8 +80,8 @@ export function checkHello(hello: Hello, context: HelloContext): HelloVerdict {
     const members = context.known?.members.map(({ id }) => id) ?? [];
     return reject("removed", removedMemberMessage(helloMember(hello), members));
   }
-  // This check must follow the one for removed members. A removed node may dial members that have since been
-  // replaced, and their successors must still notify it of its removal.
+  // This check must run after the check for removed members. A removed node may dial members that have since
+  // been replaced, and their successors must still notify it of its removal.
   if (hello.target !== identity.name && hello.target !== identityMember(identity))
     return reject("other-incarnation", otherIncarnationMessage(identity, hello));
   if (hello.state === "new" && isMember(identity)) {
@@ -95,7 +96,7 @@ export function checkHello(hello: Hello, context: HelloContext): HelloVerdict {
     return reject("outgrown", outdatedBuildMessage(hello, context.version));
   if (context.otherBoot === "unknown") return { kind: "probe" };
   if (context.otherBoot === "alive") return reject("duplicate-member", duplicateMemberMessage(hello));
-  // A `new` directory has acknowledged nothing, so its step counts as 0. It must still not replace a
+  // A `new` directory has acknowledged nothing, so its step counts as 0. Even so, it must not replace a
   // directory that was bound to the cluster.
   const step = promisedStep(hello);
   if (step < context.stepFloor)

@@ -1,8 +1,8 @@
 /**
- * The protocol of one peer connection: a HELLO in each direction, then Raft messages, pings and a goodbye.
+ * The protocol for one peer connection: a HELLO in each direction, then Raft messages, pings and a goodbye.
  * The dialing side sends its HELLO first, and the accepting side replies with its own HELLO or a rejection.
- * Only the dialing side sends Raft messages, so two members have two connections, one per direction. No
- * message is delivered until both sides have accepted. The owner decides which peers to accept (`admit`).
+ * Only the dialing side sends Raft messages, so each pair of members has two connections, one per direction.
+ * No message is delivered until both sides have accepted. The owner decides which peers to accept (`admit`).
  */
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
@@ -27,11 +27,14 @@ export interface ConnectionOwner {
   hello(target: string): Hello;
   /** Returns the last durable step of this node's store. */
   step(): number;
-  /** Reports the peer's current step, which every ping carries. The step in its HELLO may be weeks old. */
+  /**
+   * Reports the peer's current step, which every ping carries. This is needed because the step in the peer's
+   * HELLO may be weeks old.
+   */
   noteStep(connection: Connection, step: number): void;
   /**
-   * Decides whether to accept a peer. Calls back exactly once, possibly synchronously, and never with
-   * `probe`.
+   * Decides whether to accept a peer. Calls back exactly once, possibly synchronously, and never with the
+   * verdict `probe`.
    */
   admit(hello: Hello, done: (verdict: HelloVerdict) => void): void;
   /** Called when this side has completed the HELLO exchange. */
@@ -124,7 +127,7 @@ export class Connection {
     this.#begin();
   }
 
-  /** The expiry of the peer's certificate. */
+  /** The expiration time of the peer's certificate. */
   get certificateExpiresAt(): Date | undefined {
     return this.#proven?.expiresAt;
   }
@@ -151,7 +154,7 @@ export class Connection {
 
   /**
    * Counts one tick, and returns the number of consecutive ticks without a frame. Counts ticks rather than
-   * time, so that a pause of this process does not close connections.
+   * elapsed time, so that connections are not closed just because this process was paused.
    */
   countSilence(): number {
     this.#silentTicks += 1;
@@ -179,8 +182,8 @@ export class Connection {
   }
 
   /**
-   * Pings the peer and calls back once: with true if the pong arrives within `timeoutMs`, or with false on a
-   * timeout or close.
+   * Pings the peer and calls back once: with true if the pong arrives within `timeoutMs`, or with false if
+   * the ping times out or the connection closes.
    */
   probeLiveness(timeoutMs: number, done: (alive: boolean) => void): void {
     let isSettled = false;
@@ -214,8 +217,8 @@ export class Connection {
       case "hello":
         return this.#handleHello(body);
       case "refused": {
-        // Accept a rejection only as the reply to this node's own dial. An inbound peer must not be able to
-        // reject this node.
+        // Accept a rejection only during the handshake of an outbound connection. An inbound peer must not be
+        // able to reject this node.
         if (this.direction === "in" || this.#isOpen) return this.#link.destroy("unexpected rejection frame");
         const rejection = this.#decode(() => decodeRejection(body));
         if (rejection === undefined) return;

@@ -7,10 +7,10 @@
  *    is bounded; when it is full, new messages are dropped and Raft retries.
  * 2. Messages are delivered only from cluster members that passed the handshake, tagged with the ID that they
  *    proved there, and in the order in which they were sent on one connection.
- * 3. `leaderLost(member)` is called only on the evidence in docs/internals/raft-and-chubby.md "leader-lost hint": every
- *    established connection to that member closed and a later connect was refused; or a handshake with the
- *    same member showed a different boot ID; or the member sent a goodbye. A reset, a close or a timeout
- *    alone is not evidence.
+ * 3. `leaderLost(member)` is called only on the evidence in docs/internals/raft-and-chubby.md "leader-lost
+ *    hint": every established connection to that member closed and a later connect was refused; or a
+ *    handshake with the same member showed a different boot ID; or the member sent a goodbye. A reset, a
+ *    close or a timeout alone is not evidence.
  * 4. `probe(member)` checks for that evidence immediately. If there is any, now or by the end of the next
  *    connect attempt, `leaderLost` is called. If the member replies, nothing is called.
  * 5. `sendProxied` carries messages that must not be lost silently. Either each one is delivered, in order,
@@ -25,7 +25,7 @@ export interface TransportEvents {
   message(from: MemberId, message: PeerMessage): void;
   /**
    * Reports evidence that this member's process has exited (guarantee 3). May be called more than once for
-   * the same exit.
+   * the same process.
    */
   leaderLost(member: MemberId): void;
   /**
@@ -41,15 +41,15 @@ export interface TransportEvents {
   /** Reports that a connection to this member closed, so proxied messages sent on it may be lost. */
   cut?(member: MemberId): void;
   /**
-   * Logs a message for the operator, such as a foreign node at a member's address, a missing member or an
-   * invalid frame.
+   * Logs a message for the operator, for example about a foreign node at a member's address, a missing member
+   * or an invalid frame.
    */
   notice(level: LogLevel, text: string): void;
 }
 
 export interface TransportRejection {
   readonly code: HandshakeRejectionCode;
-  /** Describes what happened, with the exact commands that fix it. */
+  /** Describes what happened, and gives the exact commands to fix the problem. */
   readonly text: string;
   readonly exitCode: number;
 }
@@ -85,7 +85,7 @@ export interface PeerStatus {
   readonly knownVersion: number | undefined;
   /** The last entry that the peer had applied when it last connected, or 0 if it never reported one. */
   readonly revision: LogIndex;
-  /** The expiry of the peer's certificate, while it is connected over TLS. */
+  /** The expiration time of the peer's certificate. Present only while the peer is connected over TLS. */
   readonly certificateExpiresAt?: Date | undefined;
 }
 
@@ -108,8 +108,8 @@ export interface TransportMembers {
   readonly members: readonly { readonly id: MemberId; readonly addresses: readonly string[] }[];
   /**
    * The members of the latest configuration known to be committed, and the index of its entry (0 for the
-   * initial members). They are sent in HELLOs and used to check inbound peers. Undefined while none is known,
-   * in which case no peer is rejected as removed.
+   * initial members). They are sent in HELLOs and used to check inbound peers. Undefined until such a
+   * configuration is known, and until then no peer is rejected for having been removed.
    */
   readonly committed: { readonly index: LogIndex; readonly ids: readonly MemberId[] } | undefined;
 }
@@ -130,7 +130,7 @@ export interface Transport {
   peers(): readonly PeerStatus[];
   /** Returns the joining nodes, sorted by member ID. */
   joiners(): readonly Joiner[];
-  /** Sets the members to dial. From then on, removed members are rejected as removed. */
+  /** Sets the members to dial. From then on, removed members are rejected with the code `removed`. */
   setMembers(members: TransportMembers): void;
   /** Sends a goodbye to every connected member, then closes all sockets. Idempotent. */
   close(): Promise<void>;

@@ -60,7 +60,7 @@ export interface Hello {
   /** The addresses that the sender advertises, as `host:port`. */
   readonly peer: string;
   readonly http: string;
-  /** Unique to each process start. 1 to 64 printable characters. */
+  /** A unique ID generated each time the process starts. 1 to 64 printable characters. */
   readonly bootId: string;
   /**
    * The last durable step of the sender's store. Never decreases for an incarnation, unless its directory has
@@ -72,8 +72,8 @@ export interface Hello {
   /** The newest lock machine version that the sender's build supports. */
   readonly knownVersion: number;
   /**
-   * The last entry that the sender has applied, from which a restarted member learns how far behind it is. 0
-   * if there is none or the field is absent.
+   * The index of the last entry that the sender has applied. A restarted member uses it to learn how far
+   * behind it is. 0 if no entry was applied or the field is absent.
    */
   readonly revision: number;
   /** True if the sender's port accepts TLS. False if the field is absent. */
@@ -166,7 +166,10 @@ const known: Shape<KnownMembers> = array(
   record<KnownMembers>({ index: count, members: list(array(knownMember)) }),
 );
 
-/** Wraps a trailing field that older builds do not send, which then decodes as `missing`. */
+/**
+ * Wraps a trailing field that older builds do not send. If the field is absent, it decodes to the value
+ * `missing`.
+ */
 function trailing<T>(shape: Shape<T>, missing: T): Shape<T> {
   return {
     write: shape.write,

@@ -1,8 +1,8 @@
 /**
  * One TCP connection as a bidirectional stream of typed frames, with no knowledge of members or handshakes.
- * All frames of one event loop turn go out in one write, because one write per frame halves the throughput.
- * The queue is bounded in bytes and frames, and new frames are dropped when it is full. Reports `closed`
- * exactly once, and no events after that.
+ * All frames queued in one event loop turn go out in one write, because one write per frame halves the
+ * throughput. The queue is bounded in bytes and frames, and new frames are dropped when it is full. Reports
+ * `closed` exactly once, and no events after that.
  */
 import type { Duplex } from "node:stream";
 import { crc32 } from "node:zlib";
@@ -18,7 +18,7 @@ export type FrameKind = "hello" | "refused" | "ping" | "pong" | "goodbye" | "raf
 
 export interface LinkLimits {
   /**
-   * The maximum payload size to or from a member that passed the handshake. Defaults to
+   * The maximum size of a payload exchanged with a member that passed the handshake. Defaults to
    * `framePayloadBytesMax`.
    */
   readonly frameBytesMax: number;
@@ -74,7 +74,7 @@ export class Link {
     socket.on("close", () => this.destroy());
   }
 
-  /** The bytes that are queued or buffered but not yet sent. */
+  /** The number of bytes that are queued or buffered but not yet sent. */
   get waitingBytes(): number {
     return this.#queueBytes + this.#socket.writableLength;
   }

@@ -1,12 +1,12 @@
 /**
- * Remembers the boot IDs and steps of all members that this node has seen since it started. They reveal a
- * data directory that is missing steps it had announced, and a process that has replaced another. They are
+ * Remembers the boot IDs and steps of all members that this node has seen since it started. They are used to
+ * detect that a member has lost steps that it had announced, or that its process has been replaced. They are
  * kept only in memory, so an outdated copy of a directory goes undetected once all nodes that saw the higher
  * step have restarted (docs/operations/troubleshooting.md).
  */
 
 interface BootHistory {
-  /** Boot id → highest step, oldest boot first. */
+  /** Maps each boot ID to its highest step, oldest boot first. */
   readonly boots: Map<string, number>;
   /** The highest step among the boots that were evicted from `boots`. */
   forgottenStep: number;
@@ -28,8 +28,8 @@ export class MemberMemory {
 
   /**
    * Records an accepted HELLO. Returns true if the member is known but this boot ID is new, which means that
-   * its previous process has exited. Steps with the same boot ID are never checked against each other,
-   * because its HELLOs may arrive in any order.
+   * the member's previous process has exited. Steps with the same boot ID are never checked against each
+   * other, because HELLOs from one process may arrive in any order.
    */
   record(member: string, bootId: string, step: number): boolean {
     const history = this.#members.get(member) ?? { boots: new Map(), forgottenStep: 0 };

@@ -12,8 +12,8 @@ export interface TcpTransportOptions {
   readonly name: string;
   readonly clusterKey?: string | undefined;
   /**
-   * The members listed in the cluster file: the initial members, and the addresses to dial before a
-   * configuration provides more.
+   * The members listed in the cluster file. They define the initial membership, and the addresses to dial
+   * until a configuration provides more.
    */
   readonly members: readonly MemberAddress[];
   /** The client address that this node advertises to its peers, as `host:port`. */
@@ -23,7 +23,7 @@ export interface TcpTransportOptions {
   readonly identity: Identity;
   /** The default session TTL. */
   readonly leaseMs: number;
-  /** Unique to each process start. 1 to 64 printable characters. */
+  /** A unique ID generated each time the process starts. 1 to 64 printable characters. */
   readonly bootId: string;
   /** Returns the last *durable* step of the store. Must never report a step that a crash could undo. */
   readonly step: () => number;
@@ -50,8 +50,8 @@ export interface TransportTiming {
   /** The timeout for the HELLO exchange. Must exceed `aliveWithinMs`. Default 3000. */
   readonly handshakeTimeoutMs: number;
   /**
-   * How long a process has to prove that it is alive when another claims its identity: one election timeout.
-   * Default 750.
+   * How long a process has to prove that it is alive when another process claims its identity. Equal to one
+   * election timeout. Default 750.
    */
   readonly aliveWithinMs: number;
   /** Default 250. */
@@ -61,7 +61,10 @@ export interface TransportTiming {
    * Default 1000.
    */
   readonly tickMs: number;
-  /** A connection without a frame for this many ticks is closed, because it may be half-open. Default 10. */
+  /**
+   * A connection that receives no frame for this many ticks is closed, because it may be half-open. Default
+   * 10.
+   */
   readonly silentTicksMax: number;
   /** The minimum number of ticks between repeats of the same notice. Default 5. */
   readonly noticeTicks: number;
@@ -74,7 +77,8 @@ export interface TransportLimits extends LinkLimits {
    */
   readonly unauthenticatedMax: number;
   /**
-   * The maximum number of established connections, in both directions. Further ones are closed. Default 256.
+   * The maximum number of established connections, inbound and outbound combined. Additional connections are
+   * closed. Default 256.
    */
   readonly connectionsMax: number;
 }

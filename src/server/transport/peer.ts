@@ -2,8 +2,8 @@
  * Manages one peer: redials it, tracks its connections, and watches for evidence that its process has exited.
  * The peer is identified by its member ID, or only by name until this node belongs to a cluster. It counts as
  * exited only if every established connection has closed and a later connect was refused at the address where
- * it last replied (docs/internals/raft-and-chubby.md "leader-lost hint"). A reset, a close or a timeout is not evidence, because
- * a live process that has run out of file descriptors causes all three.
+ * it last replied (docs/internals/raft-and-chubby.md "leader-lost hint"). A reset, a close or a timeout is
+ * not evidence, because a live process that has run out of file descriptors causes all three.
  */
 import { isIP, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
@@ -33,7 +33,7 @@ export interface PeerTiming {
 }
 
 const backoffMsMin = 10;
-/** After a connection that lasted this long, the next dial starts without backoff. */
+/** If a connection lasted at least this long, the next dial starts without backoff. */
 const stableMs = 100;
 
 export class Peer {
@@ -57,10 +57,10 @@ export class Peer {
   #failures = 0;
   /**
    * The number of established connections that have closed. Used to check whether a dial started after the
-   * last close.
+   * most recent disconnect.
    */
   #closes = 0;
-  /** The member that last completed an outbound handshake, and the address at which it did. */
+  /** The member that last completed an outbound handshake, and the address at which it was reached. */
   #lastReached: { readonly member: string | undefined; readonly address: Address } | undefined;
   #lastFrameAtMs: number | undefined;
   #revision = 0;
@@ -174,7 +174,7 @@ export class Peer {
     if (address !== undefined) this.#lastReached = { member: connection.member, address };
   }
 
-  /** Handles the close of an established connection, or of an outbound handshake. */
+  /** Called when an established connection closes, or an outbound connection closes during the handshake. */
   closed(connection: Connection): void {
     if (!this.#connections.delete(connection)) {
       if (this.#attempt?.connection !== connection) return;
@@ -207,8 +207,8 @@ export class Peer {
   }
 
   /**
-   * Closes all connections and handshakes and redials, because the HELLOs that this node sent on them are out
-   * of date.
+   * Closes all connections, including those still in the handshake, and redials. This is needed when the
+   * HELLOs that this node sent on them are out of date.
    */
   reset(): void {
     this.#attempt?.connection?.destroy();

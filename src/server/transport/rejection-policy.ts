@@ -17,8 +17,8 @@ export interface ReceivedRejection {
 }
 
 /**
- * Reasons that can be resolved without a restart: another node may be using the address of a member that has
- * been offline for a long time, and certificates can be replaced.
+ * Rejection reasons that can be resolved without a restart. For example, another node may have taken the
+ * address of a member that has been offline for a long time, or a certificate may need to be replaced.
  */
 const transientCodes: ReadonlySet<HandshakeRejectionCode> = new Set<HandshakeRejectionCode>([
   "other-incarnation",
@@ -38,7 +38,10 @@ export class RejectionPolicy {
   /** The latest rejection from each member. */
   readonly #lastRejections = new Map<string, HandshakeRejectionCode>();
 
-  /** Returns `final` to exit with the rejection's exit code, or `warn` to log it and keep dialing. */
+  /**
+   * Returns `final` if the node must exit with the rejection's exit code, or `warn` if it should log the
+   * rejection and keep dialing.
+   */
   classify({ from, code, isMember, others, knowsLeader }: ReceivedRejection): "final" | "warn" {
     if (transientCodes.has(code)) return "warn";
     if (!isMember || !mayBeTheirMistake.has(code)) return "final";

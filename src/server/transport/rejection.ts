@@ -1,6 +1,6 @@
 /**
- * The messages and the encoding of handshake rejections. The rejected node prints the message and exits, so
- * each one states what happened and the exact commands that fix it.
+ * The messages and the wire encoding for handshake rejections. The rejected node prints the message and
+ * exits, so each message states what happened and gives the exact commands to fix the problem.
  */
 import { type Identity, identityMember, memberId, memberName, type Roster } from "../../base/identity.ts";
 import { Fields, Source } from "../../core/codec/fields.ts";
@@ -175,8 +175,9 @@ export function encodeRejection(rejection: TransportRejection): Uint8Array {
 }
 
 /**
- * Decodes a rejection. A newer build may send an unknown code, which its message then explains. Control
- * characters are replaced, because the message is printed to a terminal. Throws DecodeError.
+ * Decodes a rejection. A newer build may send an unknown code, in which case the accompanying message
+ * explains it. Control characters are replaced, because the message is printed to a terminal. Throws
+ * DecodeError.
  */
 export function decodeRejection(bytes: Uint8Array): TransportRejection {
   const fields = Fields.of(new Source(bytes), "refusal");

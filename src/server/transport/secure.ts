@@ -1,7 +1,7 @@
 /**
- * Mutual TLS for peer connections (docs/operations/security.md). Both sides prove their member identity by certificate
- * before any frame is accepted. Uses only TLS 1.3, and none of Node's session, SNI or ALPN callbacks, because
- * Node's known TLS vulnerabilities were in those callbacks.
+ * Mutual TLS for peer connections (docs/operations/security.md). Both sides prove their member identity by
+ * certificate before any frame is accepted. Uses only TLS 1.3, and none of Node's session, SNI or ALPN
+ * callbacks, because Node's known TLS vulnerabilities were in those callbacks.
  */
 import type { Socket } from "node:net";
 import {
@@ -27,7 +27,7 @@ export interface SecureHost {
 
 export class SecureLayer {
   readonly #host: SecureHost;
-  /** This server never listens. `accept` hands it the sockets. */
+  /** This server never listens on a port. `accept` passes sockets to it instead. */
   readonly #server: Server;
   #context: SecureContext;
 
@@ -37,7 +37,7 @@ export class SecureLayer {
     this.#server = createServer({
       ...tlsOptionsOf(certificates),
       requestCert: true,
-      // With `true`, neither side would learn the reason for a rejection.
+      // If this were `true`, neither side would learn why a certificate was rejected.
       rejectUnauthorized: false,
       handshakeTimeout: host.handshakeTimeoutMs,
       sessionIdContext: "holdfast-peers",

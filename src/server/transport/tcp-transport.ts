@@ -50,9 +50,9 @@ export interface TcpTransport extends Transport {
   readonly port: number;
   /**
    * Resolves with the cluster that this node must record. For a `new` node, that happens when all initial
-   * members are connected or one of them has already bootstrapped the cluster with it. For a `joining` node,
-   * it happens when a cluster adds it. Stays pending after a rejection or a close, and for an existing
-   * member.
+   * members are connected, or when one of them has already bootstrapped a cluster that includes this node.
+   * For a `joining` node, it happens when a cluster adds the node. Stays pending if this node is rejected, is
+   * already a member, or closes its transport.
    */
   foundation(): Promise<ClusterEnrollment>;
   /**
@@ -132,7 +132,9 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
    */
   readonly #unauthenticated = new Map<string, Socket>();
   readonly #secure: SecureLayer | undefined;
-  /** The time of the last certificate change. Older connections are replaced, one per tick. */
+  /**
+   * The time of the last certificate change. Connections opened before that time are replaced, one per tick.
+   */
   #renewedAtMs = 0;
   readonly #noticedAt = new Map<string, number>();
   readonly #foundation: Promise<ClusterEnrollment>;
@@ -194,8 +196,8 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   /**
-   * Uses the initial members until the host sets the current ones. A node that joined later is instead dialed
-   * by the members that added it.
+   * Uses the initial members until the host sets the current ones. A node that joined after bootstrap instead
+   * waits to be dialed by the members that added it.
    */
   #useInitialMembers(): void {
     const { state, founders } = this.#identity;
@@ -222,7 +224,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       ...addresses,
       ...(learned === undefined ? [] : [learned]),
     ];
-    // Never dial this node's own address, which a member that it replaced may have had.
+    // Never dial this node's own address. It may still be listed for a member that this node replaced.
     return all.filter((address) => address !== formatAddress(this.#ownAddress()));
   }
 
@@ -254,9 +256,10 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       // Fall back to the advertised address if neither the cluster file nor the configuration has one.
       const advertised = before.connections.flatMap(({ hello }) => (hello === undefined ? [] : [hello.peer]));
       // The peer was waiting to join, and the HELLO that it received does not list it as a member. Reconnect
-      // to send a new one.
+      // to send it an updated HELLO.
       if (before.connections.some(({ hello }) => hello?.state === "joining")) before.reset();
-      // Look up the peer again, because `reset` may have dropped it if only its connections kept it alive.
+      // Look up the peer again: `reset` closes its connections, and a peer with no connections and no address
+      // is dropped.
       const peer = this.#peer(id);
       peer.setAddresses(this.#addressesOf(peer.name, [...addresses, ...advertised]));
     }
@@ -345,7 +348,9 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#closing;
   }
 
-  /** Closes the port before sending goodbyes, because a connect after a goodbye must be refused. */
+  /**
+   * Closes the port before sending goodbyes, because any connection attempt after a goodbye must be refused.
+   */
   async #close(): Promise<void> {
     clearInterval(this.#ticker);
     const stopped = new Promise<void>((resolve) => this.#server.close(() => resolve()));
@@ -505,9 +510,9 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   /**
-   * Returns the peer for an inbound connection. An unknown node dials because its configuration is newer, or
-   * because it is waiting to join. A member is dialed back at its advertised address, because this node sends
-   * only on outbound connections.
+   * Returns the peer for an inbound connection. An unknown node may connect because its configuration is
+   * newer or because it is waiting to join. If that node is a member, it is dialed back at its advertised
+   * address, because messages are sent only on outbound connections.
    */
   #inboundPeer(hello: Hello): Peer {
     const member = helloMember(hello);
@@ -535,7 +540,9 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#forgetUnknownPeers();
   }
 
-  /** Stops dialing nodes that are in no local configuration once their last connection has closed. */
+  /**
+   * Stops dialing a node once its last connection has closed, unless it is in a locally known configuration.
+   */
   #forgetUnknownPeers(): void {
     for (const [id, peer] of this.#peers)
       if (peer.connections.length === 0 && !this.#isNamed(id)) peer.setAddresses([]);

@@ -58,8 +58,8 @@ export async function startAgent(options: AgentOptions): Promise<TestAgent> {
   });
   await client.connect(transport as Parameters<Client["connect"]>[0]);
   /**
-   * The name that the server assigned to this agent. Until it is known, calls are serialized, since any of
-   * them may return it.
+   * The name that the server assigned to this agent. Calls are serialized until the name is known, since any
+   * call may return it.
    */
   let given: unknown;
   let pendingCall: Promise<unknown> = Promise.resolve();

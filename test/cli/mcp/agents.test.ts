@@ -21,7 +21,7 @@ let cy: TestAgent;
 
 beforeAll(async () => {
   cluster = await Cluster.start({ size: 1, inProcess: true });
-  // No lock-delay, so that tests do not wait longer than necessary for a killed agent's locks.
+  // Disable lock-delay, so that tests do not wait longer than necessary for a killed agent's locks.
   await holdfast(["cluster", "settings", "set", "lockDelayMs", "0"], cluster.urls);
   const start = (name: string) => startAgent({ name, folder: shop, endpoints: cluster.urls });
   [ann, ben, cy] = await Promise.all([start("ann"), start("ben"), start("cy")]);
@@ -58,7 +58,7 @@ async function untilNotified({ notifications: told }: TestAgent): Promise<void> 
 }
 
 describe("two agents", () => {
-  it("cannot lock the same file, and the second is told the holder, its reason and what to do next", async () => {
+  it("cannot lock the same file, and the second agent's error shows the holder, the holder's reason and what to do next", async () => {
     const taken = await ann.call("take_lock", routes);
     const rejected = await ben.call("take_lock", { ...routes, path: "./src/api/../api/routes.ts" });
     const again = await ann.call("take_lock", routes);
@@ -224,7 +224,7 @@ describe("two conversations that share an MCP server and pass no agent name", ()
 });
 
 describe("a single agent", () => {
-  it("holds a file through its folder's lock, and must release that before locking a parent folder", async () => {
+  it("holds a file implicitly through a folder lock, and must release that lock before locking a parent folder", async () => {
     await ann.take("src/api");
 
     const inside = await ann.take("src/api/routes.ts");
@@ -320,7 +320,7 @@ describe("wait_for_lock", () => {
     expect(await cy.call("take_lock", routes)).toMatchObject(isWaiting);
   });
 
-  it("keeps a lock granted between two calls, and other tools report that it is the agent's turn", async () => {
+  it("keeps a lock that is granted between two calls, and other tools then report the grant", async () => {
     await ann.call("take_lock", routes);
     await ben.call("wait_for_lock", { ...routes, seconds: 1 });
     await ann.call("release_lock", routes);
@@ -443,8 +443,9 @@ describe("the `holdfast mcp` process", () => {
     expect(await running.ended).toMatchObject({ code: 0 });
   });
 
-  it("releases everything when its parent is killed, even if stdin stays open", async () => {
-    // Node.js closes the stdin of a child that exits, so the server holds both ends of a FIFO instead.
+  it("releases all locks when its parent is killed, even if stdin stays open", async () => {
+    // Node.js closes a child's stdin pipe when the child exits, so use a FIFO instead. The server holds both
+    // ends, which keeps its stdin open.
     const fifo = join(directory.path, "stdin");
     execFileSync("mkfifo", [fifo]);
     const parent = startFile("/bin/sh", ["-c", `${commandLine(["mcp", "--ttl", "1h"])} <> '${fifo}'; :`], {

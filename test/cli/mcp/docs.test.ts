@@ -27,7 +27,8 @@ interface HookEntry {
 const patch = "*** Begin Patch\n*** Update File: a\n@@\n+x\n*** End Patch";
 
 /**
- * Event names, editing tools with their arguments, and the prefix of MCP tools, as each agent documents them.
+ * Event names, editing tools with their arguments, and the MCP tool name prefix, as documented for each
+ * agent.
  */
 describe.each([
   {
@@ -93,12 +94,12 @@ describe.each([
     );
   });
 
-  it("locks the file of every editing tool", () => {
+  it("locks the edited file for every editing tool", () => {
     for (const [tool, input] of Object.entries(edits))
       expect(handled(before, tool, input), tool).toMatchObject({ kind: "edit", paths: ["a"] });
   });
 
-  it("checks the agent's name for the locking tools", () => {
+  it("checks the agent name in calls to the locking tools", () => {
     for (const tool of ["take_lock", "wait_for_lock", "release_lock"])
       expect(handled(before, prefix + tool), tool).toMatchObject({ kind: "lock" });
   });

@@ -1,6 +1,6 @@
 /**
- * Agents randomly acquire, wait for, lose and release file and folder locks, on the virtual time of a test
- * cluster.
+ * Randomized tests in which agents acquire, wait for, lose and release file and folder locks, using a test
+ * cluster in virtual time.
  */
 import fc from "fast-check";
 import { expect, it } from "vitest";
@@ -49,7 +49,7 @@ async function run(cluster: TestCluster, { holdfast, holdings }: Agent, one: Ste
   if (one.does === "expire") return cluster.expire(holdfast).catch(() => {});
   const cancel = new AbortController();
   const waits = one.does !== "take";
-  const request = { resource: resource, why: "", waits, limitMs: waits ? 1 : 10_000, signal: cancel.signal };
+  const request = { resource, why: "", waits, limitMs: waits ? 1 : 10_000, signal: cancel.signal };
   const taking = holdings.take(request).catch(() => {});
   if (one.does === "cancel") {
     for (let turn = 0; turn < one.afterTurns; turn++) await new Promise(setImmediate);
@@ -86,7 +86,7 @@ it("a lost lock is reported once, even if the agent's own check detects the loss
     await cluster.until(holdings.take({ ...request, signal: new AbortController().signal }));
   }
 
-  // As after a suspend: the lease has expired, but no timer has fired yet.
+  // Simulate a suspend: the lease has expired, but no timer has fired yet.
   cluster.pause(holdfast);
   await cluster.advance(60_000);
   holdings.detectLosses();
@@ -116,7 +116,7 @@ it.each([
   expect(reported).toEqual([text]);
 });
 
-it("no two agents hold overlapping paths, and nothing stays locked after all are released", async () => {
+it("no two agents hold overlapping paths, and nothing stays locked once every agent has released its locks", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.array(step, { minLength: 1, maxLength: 4 }), { maxLength: 20 }),

@@ -1,4 +1,4 @@
-/** Parsing of hook events, in the format that each coding agent documents. */
+/** Tests the parsing of hook events, in the format that each coding agent documents. */
 import { describe, expect, it } from "vitest";
 import { parseHookEvent } from "../../../src/cli/mcp/hook-event.ts";
 import { agentNameMax } from "../../../src/cli/mcp/messages.ts";
@@ -6,7 +6,7 @@ import { agentNameMax } from "../../../src/cli/mcp/messages.ts";
 const session = "8f3c";
 const edit = (...paths: readonly string[]) => ({ kind: "edit", name: session, folder: "/shop", paths });
 
-/** Builds an event in the format of Claude Code. Codex and Gemini CLI differ only in their tool names. */
+/** Builds an event in Claude Code's format. Codex and Gemini CLI differ only in their tool names. */
 function toolEvent(name: string, input: object, event = "PreToolUse"): string {
   return JSON.stringify({
     session_id: session,

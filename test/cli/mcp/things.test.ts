@@ -37,7 +37,7 @@ describe("a repository's name", () => {
     },
   );
 
-  it("is inherited from the source repository for a local clone", () => {
+  it("is inherited from the source repository if the clone is local", () => {
     const clone = makeClone(join(directory.path, "clone"), "../shop");
 
     expect(repositoryNameOf(clone)).toBe("example.com/team/shop");
@@ -90,7 +90,7 @@ Host acme git.acme.com
     expect(repositoryNameOf(short)).toBe("example.com/team/shop");
   });
 
-  it("is the host name and directory if there is no remote", () => {
+  it("falls back to the host name and directory if there is no remote", () => {
     const alone = join(directory.path, "alone");
     mkdirSync(join(alone, ".git"), { recursive: true });
     writeFileSync(join(alone, ".git/config"), "[core]\n\tbare = false\n");
@@ -114,7 +114,7 @@ describe("a file's lock name", () => {
   const from = (folder: string, given?: string) =>
     createResourceResolver({ folder, ...(given === undefined ? {} : { root: given }) });
 
-  it("is the same wherever in the repository the agent was started", () => {
+  it("does not depend on the repository subdirectory in which the agent was started", () => {
     const link = join(directory.path, "link-to-root");
     symlinkSync(root, link);
     const api = join(root, "src/api");
@@ -136,7 +136,7 @@ describe("a file's lock name", () => {
       });
   });
 
-  it("is stable without git too, and is nested under all parent directories on the host", () => {
+  it("is also stable outside a git repository, where it is nested under all its parent directories on the host", () => {
     const outer = join(directory.path, "no-git");
     const inner = join(outer, "src");
     mkdirSync(inner, { recursive: true });
@@ -191,7 +191,7 @@ describe("the `path` argument", () => {
     },
   );
 
-  it("is relative to the agent's working directory if that is inside the repository", () => {
+  it("is relative to the agent's working directory if that directory is inside the repository", () => {
     const below = new ResourceResolver({ root, prefix: "shop", folder: join(root, "src") });
     const elsewhere = new ResourceResolver({ root, prefix: "shop", folder: "/" });
 
@@ -232,7 +232,7 @@ describe("the `path` argument", () => {
     ["C:/shop/src/a.ts", /relative to the repository root/],
     ["https://example.com/a.ts", /relative to the repository root/],
     ["file://host/a.ts", /is not a local file/],
-  ])("%j is rejected with a hint on how to write it", (path, text) => {
+  ])("%j is rejected with a hint about the correct form", (path, text) => {
     expect(() => resources.atPath(path)).toThrow(text);
   });
 
@@ -246,7 +246,7 @@ describe("the `path` argument", () => {
     },
   );
 
-  it("is taken literally if it exists, however unusual its name", () => {
+  it("is taken literally if the file exists, however unusual its name", () => {
     for (const name of ["@scope", "notes:1", "a.b c.d"]) {
       mkdirSync(join(root, name));
       expect(resources.atPath(name).lock).toBe(`shop/${name}`);
@@ -254,7 +254,7 @@ describe("the `path` argument", () => {
     expect(resources.atPath("@scope/new.ts").lock).toBe("shop/@scope/new.ts");
   });
 
-  it("takes the case of the existing file if git's core.ignorecase is set", () => {
+  it("adopts the letter case of the existing file if git's core.ignorecase is set", () => {
     const either = makeClone(join(directory.path, "either"), "git@example.com:team/shop.git");
     const given = "SRC/Api/ROUTES.ts";
     expect(createResourceResolver({ folder: either }).atPath(given).shown).toBe(given);
@@ -299,7 +299,7 @@ describe("the `name` argument", () => {
     expect(resources.named("src/api").warning).toMatch(/does not cover it/);
   });
 
-  it("may look like a version", () => {
+  it("may look like a version number", () => {
     expect(resources.named("v1.2").lock).toBe("v1.2");
   });
 

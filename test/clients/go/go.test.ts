@@ -1,6 +1,6 @@
 /**
- * Runs go/holdfast_test.go, the tests of src/clients/go/holdfast.go, against a cluster while nodes are killed
- * or paused. Skipped if `go` is not installed.
+ * Runs the test suite for src/clients/go/holdfast.go (go/holdfast_test.go) against a cluster while nodes are
+ * killed or paused. Skipped if `go` is not installed.
  */
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

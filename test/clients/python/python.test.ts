@@ -163,7 +163,7 @@ print("end")`);
     await library.withLock("py/import", (lock) => expect(lock.note).toBe("row 3"));
   });
 
-  it("gives concurrent clients of one named holder separate slots and independent waits", async () => {
+  it("gives separate slots to concurrent clients of one named holder, and lets them wait independently", async () => {
     const program = python(`
 name = "jenkins-" + "x" * 200
 h = Holdfast()
@@ -229,7 +229,7 @@ print(ended)`);
     proxy.close();
   });
 
-  it("acquires its own locks in a child forked from C code, bypassing Python's fork hooks", async () => {
+  it("acquires its own locks in a child that was forked from C code without running Python's fork hooks", async () => {
     const program = python(`
 import ctypes, os
 h = Holdfast(lock_delay=0)
@@ -390,7 +390,7 @@ for named in ("https://a", "https://a,http://b"):
     expect(program.output).toBe("https://a https://d\nhttps://a http://b http://c https://d\n");
   });
 
-  it("keeps waiting under a new session when an operator kills the waiting session", async () => {
+  it("keeps waiting in a new session if an operator kills the original session", async () => {
     const lock = await library.lock("py/wanted");
     const program = python(`
 with Holdfast(label="ended") as h:
@@ -519,7 +519,8 @@ with Holdfast(label="parent") as h, h.lock("forked") as lock:
     const lines = program.output.split("\n");
     expect(lines.filter((line) => line === lostLine)).toHaveLength(3);
     expect(lines.filter((line) => line.endsWith("forked was not acquired: parent has it"))).toHaveLength(3);
-    // The child that leaves its `with` block normally gets LockLost, because it was not protected.
+    // The child that exits its `with` block normally gets LockLost, because the lock did not protect the
+    // child.
     expect(lines.filter((line) => line.startsWith("holdfast.LockLost:"))).toHaveLength(1);
   });
 
@@ -588,7 +589,7 @@ with Holdfast() as h:
     expect(program.output).toBe("turns 24\nfree\n");
   });
 
-  it("releases the hold of the exiting `with` block, whichever thread or task it exits on", async () => {
+  it("releases the hold that belongs to a `with` block, even if the block exits on another thread or task", async () => {
     const program = python(`
 import asyncio, contextlib, contextvars
 from concurrent.futures import ThreadPoolExecutor
@@ -724,7 +725,7 @@ asyncio.run(main())`);
     expect(program.output).toBe("turns 40\ncancelled True 0\nfree\n");
   });
 
-  it("lets a synchronous `with` in asyncio wait for other clients, but never for another task", async () => {
+  it("lets a synchronous `with` in asyncio wait for other clients, but never for another task in the same process", async () => {
     const held = await library.lock("plain/other");
     const program = python(`
 import asyncio
@@ -746,7 +747,7 @@ with Holdfast(label="me") as h: asyncio.run(main())`);
     );
   });
 
-  it("also expires the lease by the wall clock, in case the machine was suspended", async () => {
+  it("also checks lease expiry against the wall clock, in case the machine was suspended", async () => {
     const program = python(`
 h = Holdfast()
 for look in (lambda lock: lock.check(), lambda lock: print("told", lock.lost.wait(20))):

@@ -51,7 +51,7 @@ it("a token containing whitespace is rejected without being printed", () => {
   expect(() => tokenFor("hft_secret x")).toThrow(/^the `token` option does not contain a token(?!.*secret)/);
 });
 
-it("the last token stays in use until its file contains a new one, even during a rewrite", () => {
+it("the previous token stays in use until the file contains a new one, even while the file is being rewritten", () => {
   tokenFile("hft_a");
   tokenFor(undefined);
   tokenFile("");

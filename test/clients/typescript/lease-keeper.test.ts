@@ -10,7 +10,7 @@ import {
 
 const grant: LeaseGrant = { leaseMs: 60_000, ttlMs: 61_000, renewAfterMs: 1, revision: 1, ended: [] };
 
-/** Creates a clock that follows real time. `skip` advances its wall clock further, like a suspend. */
+/** Creates a clock that follows real time. `skip` moves its wall clock forward to simulate a suspend. */
 function clocks() {
   let skippedMs = 0;
   const readClocks = () => ({ monotonicMs: performance.now(), wallMs: performance.now() + skippedMs });

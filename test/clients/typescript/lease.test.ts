@@ -1,4 +1,7 @@
-/** Example and property tests for the state machine of client-side lease validity. Guarantees §1 rule 9. */
+/**
+ * Example-based and property-based tests for the state machine that tracks client-side lease validity
+ * (Guarantees §1 rule 9).
+ */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { advanceElapsed, beginElapsed } from "../../../src/clients/typescript/elapsed.ts";
@@ -51,7 +54,7 @@ describe("elapsed time", () => {
     ]);
   });
 
-  test("does not drift from frequent reads, although the wall clock has millisecond resolution", () => {
+  test("does not drift when read frequently, even though the wall clock has only millisecond resolution", () => {
     let elapsed = beginElapsed({ monotonicMs: 0.4, wallMs: 7_000 });
     for (let read = 1; read <= 100_000; read++) {
       const trueMs = 0.4 + read / 20;
@@ -111,7 +114,7 @@ describe("a lease", () => {
     expect(lease).toMatchObject({ validUntilMs: 1200, renewAtMs: 600, attemptSinceMs: undefined });
   });
 
-  test("is due for renewal at its renewal time and soon after a failure, but not with a request in flight", () => {
+  test("is due for renewal at the scheduled time or soon after a failure, but never while a request is in flight", () => {
     const early = after(newLease(), checked(299));
     const due = after(newLease(), checked(300));
     const out = after(due, sent(300), checked(500));
@@ -180,7 +183,7 @@ describe("a lease", () => {
     expect(after(lease, sent(400), responded(401)).phase).toBe("lost");
   });
 
-  test("reports an ended claim with the deadline known before the notice, and keeps other claims valid", () => {
+  test("reports an ended claim with the deadline that applied before the notice arrived, and keeps other claims valid", () => {
     const withEndedClaim = { ended: [{ claimId: "c", reason: "forced", revision: 8 }], revision: 9 };
     const lease = after(
       newLease(),
@@ -215,7 +218,7 @@ describe("a lease", () => {
     expect(after(newLease(), sent(100), responded(150, { leaseMs: 10 })).validUntilMs).toBe(900);
   });
 
-  test("with no time remaining has lapsed from the start", () => {
+  test("that is granted with no time remaining lapses immediately", () => {
     expect(newLease({ leaseMs: 0 }).phase).toBe("unknown");
     expect(newLease({}, 0, 900).phase).toBe("unknown");
   });
@@ -247,8 +250,8 @@ interface Observation {
 }
 
 /**
- * Runs the lease state machine on the client's clocks, and records the true deadlines: send time of the last
- * acknowledged renewal plus its lease.
+ * Runs the lease state machine on the client's clocks, and records the true deadlines. Each is the send time
+ * of the last acknowledged renewal plus the lease duration that it granted.
  */
 function history(events: readonly (typeof event extends fc.Arbitrary<infer T> ? T : never)[]) {
   let monotonicMs = 5000;
@@ -317,7 +320,7 @@ function history(events: readonly (typeof event extends fc.Arbitrary<infer T> ? 
 describe("in any history of lease events", () => {
   const histories = fc.array(event, { maxLength: 60, size: "max" });
 
-  test("the lease is never valid past the send time of the last acknowledged renewal plus its duration", () => {
+  test("the lease is never valid for longer than its duration after the last acknowledged renewal was sent", () => {
     check(
       fc.property(histories, (events) => {
         const { seen, grants } = history(events);

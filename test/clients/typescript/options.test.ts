@@ -1,5 +1,6 @@
 /**
- * Tests mistakes that untyped callers can make in options. Each call reports them before it sends a request.
+ * Tests the invalid options that callers without type checking can pass. Each call reports them before it
+ * sends a request.
  */
 import { afterEach, describe, expect, it, vi } from "vitest";
 import {

@@ -4,7 +4,7 @@ import { Owners } from "../../../src/clients/typescript/owners.ts";
 
 afterEach(() => vi.restoreAllMocks());
 
-it("nested clients track their owners in one AsyncLocalStorage, since each instance slows all promises", async () => {
+it("nested clients share one AsyncLocalStorage to track owners, since each extra instance slows down all promises", async () => {
   const run = vi.spyOn(AsyncLocalStorage.prototype, "run");
   const [one, two, idle] = [new Owners(), new Owners(), new Owners()];
 

@@ -40,7 +40,7 @@ async function phaseWith(responseTimesMs: readonly number[]): Promise<string> {
   return (await kept).phase;
 }
 
-it("a lease stays valid when each renewal takes a quarter of its duration", async () => {
+it("a lease stays valid when each renewal takes a quarter of the lease duration", async () => {
   expect(await phaseWith([3700, 3700, 3700])).toBe("healthy");
 });
 

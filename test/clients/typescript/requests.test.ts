@@ -25,7 +25,7 @@ it("a request to a node that never responds fails with a timeout message", async
   expect(error.message).toBe("http://127.0.0.1:1 did not respond in time");
 });
 
-it("an endpoint that does not speak HTTP is tried only once, and the outcome is not in doubt", async () => {
+it("an endpoint that does not speak HTTP is tried only once, and the outcome is not indeterminate", async () => {
   const tried: number[] = [];
 
   const error = await failureOf((attempts) => {
@@ -258,7 +258,7 @@ it("clients with the same endpoint list start at different nodes", () => {
   expect(createRequests({ endpoints, timeoutMs: 1_000 }).endpoints).toEqual(endpoints);
 });
 
-it("an untrusted certificate fails fast before the first response, and is retried afterward", async () => {
+it("an untrusted certificate fails fast until the client has received a response, and is retried after that", async () => {
   let tried = 0;
   let isTrusted = false;
   const exchange = async (): Promise<ClientHttpResponse> => {
@@ -297,7 +297,7 @@ describe("the endpoints of a client", () => {
     return createRequests({ endpoints, timeoutMs: 1_000, host: { ...machineHost, exchange } }).checkCluster();
   };
 
-  it("must all belong to one cluster, ignoring unreachable ones", async () => {
+  it("must all belong to one cluster, except that unreachable ones are ignored", async () => {
     await expect(check("prod-1", undefined, "prod-1")).resolves.toBeUndefined();
     await expect(check("prod-1", undefined, "test-2")).rejects.toThrow(
       "belong to two clusters, http://127.0.0.1:1 in prod and http://127.0.0.1:3 in test: list the nodes of only one",

@@ -19,7 +19,8 @@ test.each(releases)(
 
     const current = await use(fileURLToPath(new URL("data", folder)), {
       paths: Object.keys(recorded.answers),
-      // The first recording waits 200 ms, which on a busy machine can elapse before the wait is reported.
+      // The command in the first recording waits only 200 ms. On a busy machine, it can time out before it
+      // reports that it is waiting.
       commands: recorded.commands.map(({ words }) => words.map((arg) => (arg === "200ms" ? "2s" : arg))),
       ports: await freePorts(2),
     });

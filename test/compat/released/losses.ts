@@ -1,7 +1,7 @@
 /**
  * Lists the breaking changes between a release's public interface and a later build's, one sentence each. A
  * request schema may accept more than before and a response schema may return more fields, so the two are
- * compared in opposite directions. Pure.
+ * compared in opposite directions. All functions are pure.
  */
 import fc from "fast-check";
 import type { Field, Offer, OfferedCommand, OfferedOption, OfferedRoute, Schema } from "./offer.ts";
@@ -218,8 +218,8 @@ function enumLosses(
 }
 
 /**
- * Tests by sampling, because inspecting two patterns does not show whether one matches everything that the
- * other does.
+ * Compares the patterns by sampling strings, because inspecting them cannot show whether one matches
+ * everything that the other does.
  */
 function isPatternWithin({ pattern: narrow }: Schema, { pattern: wide }: Schema): boolean {
   if (wide === undefined || wide === narrow) return true;

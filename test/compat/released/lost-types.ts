@@ -12,7 +12,7 @@ export type Nothing<Paths extends never> = Paths;
 /** Compares the value exports of a module. */
 export type LostValues<Old, New, Name extends string> =
   IsWithin<Lost<Old, New, "given", "">, never> extends true
-    ? // That leaves type parameters, which can be compared only by assignability.
+    ? // The only remaining case is type parameters, which can be compared only by assignability.
       { [K in keyof Old]: New[K & keyof New] extends Old[K] ? never : `${Name}.${K & string}` }[keyof Old]
     : Named<Lost<Old, New, "given", "">, Name>;
 
@@ -47,7 +47,7 @@ type Fits<Old, New, W extends Direction> = true extends
   : false;
 
 type LostObject<Old, New, W extends Direction, At extends string> =
-  // The old type had no object member, so an application that receives one would not handle it.
+  // The old type included no object type, so existing applications would not handle receiving an object.
   IsWithin<Old, never> extends true
     ? [W, IsWithin<New, never>] extends ["given", false]
       ? At

@@ -1,6 +1,6 @@
 /**
  * Checks that each release's commands, exit codes, routes, metrics and cluster file keys still exist, and
- * still accept and return what they did.
+ * still accept the same inputs and return the same outputs.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
@@ -24,7 +24,7 @@ const acquire = "POST /v1/locks/{name}:acquire";
 const { "holdfast run": run, "holdfast release": release } = current.commands;
 const { [acquire]: route } = current.routes;
 const { HeldClaim: held } = current.schemas;
-/** A small subset, which is quick to compare. */
+/** A small subset of the public interface, which is quick to compare. */
 const subset = {
   ...current,
   commands: { run, release },

@@ -1,6 +1,6 @@
 /**
- * Runs a cluster of the current build and saves the files that it writes. The membership changes along the
- * way and ends at one member, so that a test needs only one process to serve the data.
+ * Runs a cluster of the current build and saves the files that it writes. The cluster goes through membership
+ * changes and ends up with one member, so that a test needs only one process to serve the data.
  */
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -34,7 +34,7 @@ export async function recordData(folder: string): Promise<void> {
     }
     await ready(n1);
     await command("cluster", "settings", "set", "lockDelayMs", "700ms");
-    // Otherwise a waiting claim that no client polls would end 10 s after startup.
+    // Without this setting, a waiting claim that no client polls would end 10 s after startup.
     await command("cluster", "settings", "set", "disconnectGraceMs", "24h");
     await fill(n1);
     const alone = (await (await fetch(`${n1.url}/v1/claims/alone`)).json()) as HeldClaimView;

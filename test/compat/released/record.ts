@@ -1,8 +1,8 @@
 /**
- * Writes the recording of a release. `offer.json` has its commands, routes and metrics. `types` and
- * `programs` have its type declarations and documentation examples, which compile against the current sources
- * unless there is a breaking change. `data` has the files that its cluster wrote, and `used.json` the
- * responses and CLI output that it produced from them.
+ * Writes the recording of a release. `offer.json` contains its commands, routes and metrics. `types` and
+ * `programs` contain its type declarations and documentation examples, which compile against the current
+ * sources unless there is a breaking change. `data` contains the files that its cluster wrote, and
+ * `used.json` contains the responses and CLI output produced from those files.
  */
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -114,7 +114,7 @@ const labelFlags = ["--label", "me@test"];
 
 const commands: readonly (readonly string[])[] = [
   ["doctor", "{place}/stopped", "-o", "json"],
-  // The clock of the machine that runs the tests may be behind the recording's.
+  // The test machine's clock may be earlier than the time of the recording.
   [
     "cluster",
     "restore",

@@ -93,7 +93,7 @@ function run(
     (_, name: keyof typeof values) => values[name],
   );
   const script = fileURLToPath(new URL("commands.mjs", import.meta.url));
-  // One file for both streams keeps their order.
+  // Write both streams to one file to preserve the order of their output.
   const path = join(values.place, "said");
   const file = openSync(path, "w");
   const env = { PATH: process.env["PATH"] };

@@ -58,7 +58,7 @@ describe("frames", () => {
     expect(() => decoder.push(encodeFrame([Uint8Array.of(1)]))).toThrow(DecodeError);
   });
 
-  it("are subject to a raised size limit from the next header on", () => {
+  it("are checked against a raised size limit starting with the next header", () => {
     const decoder = createFrameDecoder(10);
     const large = encodeFrame([new Uint8Array(11)]);
     decoder.allow(11);

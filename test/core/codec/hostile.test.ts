@@ -162,7 +162,8 @@ function mutated(random: Prng, samples: readonly Uint8Array[]): Uint8Array {
 const counts = new Map<string, number>();
 
 /**
- * Feeds mutated samples to `read` (`deepCount` of them in a deep run). Returns the fraction that it accepted.
+ * Feeds mutated samples to `read` (`deepCount` of them in a deep run). Returns the fraction of samples that
+ * were accepted.
  */
 function feed(
   what: string,

@@ -134,7 +134,7 @@ const messages: fc.Arbitrary<PeerMessage> = fc.oneof(
 );
 
 const packr = new Packr({ useRecords: false, mapsAsObjects: true });
-/** Copies the packer's output, so that mutating it affects nothing else. */
+/** Copies the packer's output, so that tests can safely mutate it. */
 const bytesOf = (value: unknown): Uint8Array => Uint8Array.from(packr.pack(value));
 const encoded = (message: PeerMessage): Uint8Array => Uint8Array.from(encodeMessage(message));
 
@@ -204,7 +204,7 @@ describe("peer messages", () => {
     ["a decreasing term", append(entryAt(8, 3), entryAt(9, 2))],
     ["a decreasing timestamp", append(entryAt(8, 3, 5), entryAt(9, 3, 4))],
     ["an entry above the message's term", append(entryAt(8, 4))],
-  ])("are rejected: %s", (_name, value) => {
+  ])("are rejected if invalid: %s", (_name, value) => {
     expect(() => decodeMessage(bytesOf(value))).toThrow(DecodeError);
   });
 

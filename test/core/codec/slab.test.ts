@@ -1,4 +1,4 @@
-/** Small byte arrays that share a backing buffer but never overlap. */
+/** Tests Slab, which allocates small byte arrays that share a backing buffer but never overlap. */
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { Slab } from "../../../src/core/codec/slab.ts";

@@ -111,7 +111,8 @@ describe("a snapshot", () => {
 
   it("with a valid checksum and an unknown record layout is not reported as corrupt", () => {
     const chunks = chunksOf(bytesOf(busy())).map((chunk) => chunk.slice());
-    // The kind of the first record, after the chunk's head, the record's length and its array tag.
+    // This byte is the first record's kind. It follows the chunk header, the record's length and its array
+    // tag.
     (chunks[1] as Uint8Array)[10] = 0x7f;
     const records = withChecksums(chunks).subarray(0, (chunks[0]?.length ?? 0) + (chunks[1]?.length ?? 0));
 
@@ -147,7 +148,7 @@ describe("a snapshot", () => {
     }
   });
 
-  it("of a large state is split into chunks small enough for one event loop turn", () => {
+  it("of a large state is split into chunks that can each be processed in one event loop turn", () => {
     const sizes = chunksOf(largeSnapshot()).map(({ length }) => length);
     expect(sizes.length).toBeGreaterThan(7);
     expect(Math.max(...sizes)).toBeLessThan(66_000);
@@ -270,7 +271,7 @@ it("a token record round-trips its optional fields, and keeps the old layout if 
   const bytes = records.map((record) => Buffer.from(encodeImageRecord(record)));
 
   expect(bytes.map((each) => decodeImageRecord(new Source(each)))).toEqual(records);
-  // The kind and six fields, as before version 4.
+  // An array of the kind and six fields, which is the layout used before version 4.
   expect(bytes[0]?.[0]).toBe(0x97);
 });
 

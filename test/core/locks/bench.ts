@@ -248,7 +248,7 @@ export class Bench {
     return claim;
   }
 
-  /** Returns the barriers on a resource, in the order in which the holds that left them ended. */
+  /** Returns the barriers on a resource, ordered by when the corresponding holds ended. */
   barriers(name: string): readonly { readonly until: number; readonly reason: string }[] {
     return Array.from(this.state.resources.get(name)?.barriers ?? [], (barrier) => ({
       until: barrierEnd(barrier),

@@ -1,6 +1,6 @@
 /**
- * Guarantees §1 rule 4: the sweep budget affects when an expiry is noticed, never an outcome. Before deciding
- * on a claim, the machine must process the expiries that affect it.
+ * Guarantees §1 rule 4: the sweep budget affects when an expiry is noticed, but never affects an outcome.
+ * Before deciding on a claim, the machine must process the expiries that affect that claim.
  */
 import { describe, expect, it } from "vitest";
 import type { Settings } from "../../../src/core/locks/settings.ts";
@@ -100,7 +100,7 @@ describe("the outcome does not depend on the sweep budget", () => {
   });
 });
 
-it("a wait times out if its deadline passes while the sweep is behind", () => {
+it("a waiter times out if its deadline passes while the sweep is lagging", () => {
   const [slow, fast] = [1, 1_000_000].map((sweepBudget) => {
     const bench = new Bench({ sweepBudget, electionTimeoutMaxMs: 500 });
     for (const id of ["e1", "s0"]) bench.open(id, { ttlMs: 6_000, lockDelayMs: 0 });
@@ -127,7 +127,7 @@ describe("after an earlier expiry has used up the sweep budget", () => {
     return bench;
   }
 
-  it("an expired wait does not count toward the claim limit", () => {
+  it("an expired waiter does not count toward the claim limit", () => {
     const bench = usedUp({ claims: 2, claimsPerSession: 2 });
     bench.open("n", { ttlMs: 60_000 });
     bench.acquire("h", "hold");
@@ -137,7 +137,7 @@ describe("after an earlier expiry has used up the sweep budget", () => {
     expect(bench.acquire("n", "new", { lock: "b" })).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("an expired wait does not count toward the limit for a new Redis key", () => {
+  it("an expired waiter does not count toward the limit when a Redis key is created", () => {
     const bench = usedUp({ claims: 2, claimsPerSession: 2 });
     bench.acquire("h", "hold");
     bench.acquire("h", "wait", { waitMs: 6_500 });
@@ -153,7 +153,7 @@ describe("after an earlier expiry has used up the sweep budget", () => {
       const realm = bench.token("t", { sessionsMax: 2 });
       for (const id of ["x", "y"]) bench.open(id, { ttlMs: 6_001, realm });
       bench.acquire("h", "hold");
-      // This wait expires before the sessions.
+      // This waiter expires before the sessions do.
       bench.acquire("h", "wait", { waitMs: 5_000 });
       bench.time = 6_001;
       return bench.open("new", { realm }).kind;
@@ -191,7 +191,7 @@ describe("after an earlier expiry has used up the sweep budget", () => {
     expect(bench.semaphore("a", 1).kind).toBe("semaphore");
   });
 
-  it("an expired wait times out before another claim of the same named holder is granted", () => {
+  it("an expired waiter times out before another claim of the same named holder is granted", () => {
     const bench = usedUp();
     const name = `as.${"0".repeat(40)}`;
     bench.open(name, { ttlMs: 60_000 });

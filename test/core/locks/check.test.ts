@@ -1,6 +1,6 @@
 /**
- * Guarantees §6: the status that a protected resource gets when it checks a grant. Any status but `current`
- * means reject.
+ * Guarantees §6: the status that a protected resource gets when it checks a grant. The resource must reject
+ * the grant unless the status is `current`.
  */
 import { describe, expect, it } from "vitest";
 import { checkGrant, type GrantIdentity } from "../../../src/core/locks/check.ts";
@@ -43,7 +43,7 @@ describe("a grant check returns", () => {
     }
   });
 
-  it("`unknown` for another cluster's grant, or one that is no longer remembered", () => {
+  it("`unknown` for a grant that belongs to another cluster or is no longer remembered", () => {
     const b = bench();
     b.acquire("s", "c");
 

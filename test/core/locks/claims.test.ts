@@ -41,7 +41,7 @@ describe("acquire", () => {
     expect(b.stateOf("e")).toBe("held");
   });
 
-  it("grants exactly one waiter in the same entry as the release", () => {
+  it("grants the lock to exactly one waiter in the same entry as the release", () => {
     const b = bench();
     b.acquire("s", "c");
     for (let i = 0; i < 1_000; i++) b.acquire("t", `w${i}`, { waitMs: 1_000 });
@@ -65,7 +65,7 @@ describe("acquire", () => {
     expect(b.stateOf("d")).toBe("held");
   });
 
-  it("ends a wait at its deadline with a final outcome", () => {
+  it("times out a waiter at its deadline, and that outcome is final", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -77,7 +77,7 @@ describe("acquire", () => {
     expect(b.stateOf("d")).toBe("ended: wait-timeout");
   });
 
-  it("does not grant an expired wait, even if the release is in the same entry", () => {
+  it("does not grant the lock to an expired waiter, even if the release is in the same entry", () => {
     const b = bench({ sweepBudget: 1 });
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -89,7 +89,7 @@ describe("acquire", () => {
     expect([b.stateOf("d"), b.stateOf("e")]).toEqual(["ended: wait-timeout", "held"]);
   });
 
-  it("does not grant the next waiter when a waiter ahead of it expires and the lock is still held", () => {
+  it("does not grant a lock that is still held to the next waiter when an earlier waiter expires", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000 });
     b.acquire("s", "c");
@@ -116,7 +116,7 @@ describe("acquire", () => {
     expect(b.state.resources.size).toBe(0);
   });
 
-  it("grants the oldest waiter first, with the lower fencing token, when one entry frees several locks", () => {
+  it("serves the oldest waiter first, with the lower fencing token, when one entry frees several locks", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
     b.acquire("dead", "x", { lock: "x" });
@@ -130,7 +130,7 @@ describe("acquire", () => {
 });
 
 describe("cascading expiry", () => {
-  it("ends sessions that expire together while waiting for each other's locks, and the waiter behind them", () => {
+  it("ends all sessions that expire together, including two that wait for each other's locks and one queued behind them", () => {
     const b = new Bench();
     for (const id of ["a", "s", "w"]) b.open(id, { lockDelayMs: 0 });
     b.acquire("s", "s1", { lock: "1" });
@@ -162,7 +162,7 @@ describe("regardless of sweep progress", () => {
       expect(b.barriers("a")).toEqual([{ until: 11_000, reason: "lock-delay" }]);
     });
 
-    it(`releasing an expired wait ends it as timed out (budget ${sweepBudget})`, () => {
+    it(`releasing an expired waiting claim ends it as timed out (budget ${sweepBudget})`, () => {
       const b = new Bench(settings);
       b.open("a", { ttlMs: 6_000 });
       for (const id of ["h", "w"]) b.open(id, { ttlMs: 60_000 });
@@ -175,7 +175,7 @@ describe("regardless of sweep progress", () => {
       expect(b.acquire("w", "w1", { waitMs: 6_000 })).toMatchObject({ kind: "claim" });
     });
 
-    it(`expired waiters and sessions count toward no limit or queue length (budget ${sweepBudget})`, () => {
+    it(`expired waiters and sessions do not count toward any limit or queue length (budget ${sweepBudget})`, () => {
       const b = new Bench({ ...settings, waitersPerName: 3, sessions: 6 });
       for (const id of ["h", "n", "s0", "s1", "s2"]) b.open(id, { ttlMs: 60_000 });
       b.open("x", { ttlMs: 6_000 });
@@ -465,7 +465,7 @@ describe("an acquire fails with a quota error", () => {
     expect(b.acquire("u", "e", { waitMs: 0 })).toMatchObject({ kind: "claim" });
   });
 
-  it("at the per-session claim limit, counting unacknowledged ends, and at the cluster-wide limit", () => {
+  it("at the per-session claim limit (which includes unacknowledged lost holds) and at the cluster-wide limit", () => {
     const b = bench({ claimsPerSession: 2, claims: 3 });
     b.acquire("s", "1", { lock: "1" });
     b.acquire("s", "2", { lock: "2" });

@@ -1,4 +1,4 @@
-/** Guarantees §3: a wait that could never be granted is rejected as a deadlock (I7). */
+/** Guarantees §3: a claim that would wait forever is rejected as a deadlock (I7). */
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
@@ -67,7 +67,7 @@ it("upgrading a shared lock that two owners hold is rejected as a deadlock", () 
   });
 });
 
-it("a semaphore wait is not a deadlock while a holder of enough permits can still proceed", () => {
+it("waiting for a semaphore is not a deadlock if a holder of enough permits can still proceed", () => {
   const b = bench();
   b.semaphore("p", 2);
   for (const id of ["s", "t"]) b.acquire(id, `${id} has`, { semaphore: "p", owner: "x" });
@@ -94,7 +94,7 @@ it("a newer claim that is rejected as a deadlock does not supersede the older on
   expect([b.stateOf("older"), b.stateOf("newer")]).toEqual(["waiting", "ended: refused"]);
 });
 
-it("deadlock detection finds a cycle behind 3,000 waiters of one lock, and rejects none of them", () => {
+it("deadlock detection finds a cycle behind 3,000 waiters for one lock, without rejecting any of those waiters", () => {
   const b = bench();
   b.checksEach = false;
   b.acquire("s", "a", { lock: "a", owner: "x" });
@@ -186,8 +186,8 @@ function tryRelease(b: Bench, id: string): boolean {
 }
 
 /**
- * Returns true if the claim still waits after every owner that is not waiting has released its holds,
- * repeated to a fixed point.
+ * Repeatedly releases the holds of every owner that is not waiting, until nothing changes. Returns true if
+ * the claim is still waiting.
  */
 function hangs(b: Bench, id: string): boolean {
   for (let isDone = false; !isDone; ) {
@@ -197,7 +197,7 @@ function hangs(b: Bench, id: string): boolean {
   return b.stateOf(id) === "waiting";
 }
 
-it("a wait is rejected as a deadlock exactly when no sequence of releases could grant it (I7)", () => {
+it("a claim is rejected as a deadlock if and only if no sequence of releases could unblock it (I7)", () => {
   let count = 0;
   check(
     fc.property(steps, (all) => {

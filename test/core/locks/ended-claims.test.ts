@@ -52,7 +52,7 @@ describe("an ended claim", () => {
     expect(() => tableOf(b.state).ended.check([])).toThrow(InvariantError);
   });
 
-  it("keeps its own request terms, whatever other claims of its session used", () => {
+  it("keeps its own request parameters, regardless of those used by other claims in its session", () => {
     const b = new Bench();
     b.open("s");
     const metadata = [

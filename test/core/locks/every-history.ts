@@ -59,7 +59,10 @@ const retry: Command = (pair) => {
   return request !== undefined;
 };
 
-/** Releases the oldest live claim of `whose`. Has no effect if that is another session. */
+/**
+ * Makes `session` release the oldest live claim of the session `whose`. The release has no effect if the two
+ * sessions differ.
+ */
 function release(session: string, whose = session): Command {
   return (pair) => {
     const claim = pair.model.claims.find((one) => one.session.id === whose && one.state !== "ended");

@@ -1,11 +1,14 @@
 /**
- * Which ended holds are remembered, for how long, and which limits they count toward. Guarantees §2 (`ended`),
- * §3, §10.
+ * Tests which ended holds are remembered, for how long, and which limits they count toward. Guarantees §2
+ * (`ended`), §3, §10.
  */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 
-/** `s` held `c` until its max-hold and has not acknowledged the loss. Many newer claims have ended since. */
+/**
+ * Session `s` held `c` until its max-hold elapsed, and has not acknowledged the loss. Many newer claims have
+ * ended since.
+ */
 function lostAndOld(): Bench {
   const b = new Bench({ rememberedClaimsPerSession: 4, rememberedClaims: 10 });
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });
@@ -17,7 +20,7 @@ function lostAndOld(): Bench {
 }
 
 describe("a lost hold that its session has not acknowledged", () => {
-  it("is reported as lost on release, however many claims have ended since", () => {
+  it("is reported as lost on release, no matter how many claims have ended since", () => {
     const b = lostAndOld();
 
     expect(b.release("s", "c")).toMatchObject({ kind: "claim-lost", reason: "max-hold" });
@@ -54,7 +57,7 @@ describe("a lost hold that its session has not acknowledged", () => {
   });
 });
 
-it("barriers left by ended holds count toward the claim limit, so no client can grow them without bound", () => {
+it("barriers left by ended holds count toward the claim limit, so a client cannot accumulate them without bound", () => {
   const b = new Bench({ claims: 20, claimsPerSession: 20, tombstones: 1, rememberedClaims: 20 });
   let rejected = 0;
   for (let round = 0; round < 10; round++) {
@@ -78,7 +81,7 @@ it("barriers left by ended holds count toward the claim limit, so no client can 
 });
 
 describe("the availableAt of a semaphore rejection", () => {
-  it("is when enough permits leave lock-delay, in any end order and also after an acknowledgment", () => {
+  it("is the time when enough permits leave lock-delay, regardless of the order in which the holds ended, even after an acknowledgment", () => {
     const b = new Bench();
     b.semaphore("p", 3);
     b.open("s", { ttlMs: 60_000 });
@@ -94,7 +97,7 @@ describe("the availableAt of a semaphore rejection", () => {
       const { reason, availableAt } = b.claim(id).end?.refusal ?? {};
       return [reason, availableAt];
     };
-    // All three hand-backs last until the lease that was current when the holds ended.
+    // All three hand-backs last until the end of the lease that was current when the holds ended.
     expect(whenFree(1)).toEqual(["hand-back", 60_000]);
     b.keepAlive("s");
     b.keepAlive("s", b.state.revision);
@@ -112,7 +115,7 @@ describe("the availableAt of a semaphore rejection", () => {
 });
 
 describe("a permanently rejected acquire is remembered, so a late duplicate is not granted", () => {
-  it("after already-waiting: it repeats that error while the wait lasts, then returns claim-ended", () => {
+  it("after already-waiting: a retry gets the same error while the other claim is waiting, and claim-ended afterward", () => {
     const b = new Bench();
     for (const id of ["s", "t"]) b.open(id);
     b.acquire("t", "theirs");

@@ -15,8 +15,8 @@ import { type AcquireOptions, Bench } from "./bench.ts";
 
 export type Step =
   /**
-   * Only as the first step. The remaining steps then run at the newest version, where some sessions belong to
-   * tokens.
+   * Valid only as the first step. The remaining steps then run at the newest version, where some sessions
+   * belong to tokens.
    */
   | { readonly kind: "raise" }
   | { readonly kind: "pass"; readonly ms: number; readonly logged: boolean }
@@ -56,7 +56,7 @@ export type Step =
 
 const session = fc.nat(4);
 const claim = fc.nat(25);
-/** 0 stands for a fresh ID. */
+/** The value 0 means a fresh ID. */
 const newClaim = fc.oneof({ weight: 4, arbitrary: fc.constant(0) }, { weight: 1, arbitrary: claim });
 const step: fc.Arbitrary<Step> = fc.oneof(
   {
@@ -158,9 +158,9 @@ export function play(
       case "raise":
         break;
       case "pass":
-        // Finish the sweep before advancing time, as the leader does. Otherwise a wait could time out or a
-        // grant could move while the sweep is behind, and those timings legitimately differ between budgets
-        // (see `budget.test.ts`).
+        // Finish the sweep before advancing time, as the leader does. Otherwise a waiter could time out or a
+        // grant could be delayed while the sweep is lagging, and those timings legitimately differ between
+        // budgets (see `budget.test.ts`).
         finishSweep(bench);
         bench.time += s.ms;
         if (s.logged) bench.do({ kind: "advance-time" });
@@ -175,7 +175,8 @@ export function play(
         outcomes.push(...renewals(bench.keepAlive(idOf(s.session))));
         break;
       case "seen": {
-        // Acknowledges the previous renewal response. Ends after that response are reported again.
+        // Acknowledges the previous renewal response. Holds that ended after that response are reported
+        // again.
         const seen = bench.state.sessions.get(idOf(s.session))?.lastRenewal ?? 0;
         outcomes.push(...renewals(bench.keepAlive(idOf(s.session), seen)));
         break;
@@ -306,8 +307,8 @@ function renewals(outcome: Outcome): readonly string[] {
 }
 
 /**
- * Up to 120 steps, with evenly distributed lengths. With fast-check's default of about ten, waits would
- * rarely reach their deadline.
+ * Up to 120 steps, with evenly distributed history lengths. With fast-check's default of about ten steps,
+ * waiters would rarely reach their deadlines.
  */
 export const history: fc.Arbitrary<readonly Step[]> = fc
   .tuple(fc.boolean(), fc.array(step, { minLength: 1, maxLength: 120, size: "max" }))

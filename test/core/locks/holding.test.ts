@@ -1,4 +1,4 @@
-/** Guarantees §2–§4: involuntary ends of holds, hand-back, max-hold, kill and owners. One test per rule. */
+/** Guarantees §2–§4: lost holds, hand-back, max-hold, kill and owners. One test per rule. */
 import { describe, expect, it } from "vitest";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { Bench } from "./bench.ts";
@@ -43,7 +43,7 @@ describe("min-hold", () => {
     expect(b.stateOf("d")).toBe("held");
   });
 
-  it("has no effect after a longer hold, and does not shorten a longer lock-delay", () => {
+  it("has no effect if the lock was held for longer, and does not shorten a longer lock-delay", () => {
     const b = bench();
     b.acquire("s", "c", { minHoldMs: 3_000 });
     b.advance(3_000);
@@ -87,7 +87,7 @@ describe("max-hold", () => {
     expect(b.claim("c").end?.at).toBe(3_000);
   });
 
-  it("is measured from the grant, not from the start of the wait", () => {
+  it("is measured from the grant, not from when the claim started waiting", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { ...wait, maxHoldMs: 3_000 });
@@ -143,7 +143,7 @@ describe("max-hold", () => {
     expect(b.acquire("s", "c3", { lock: "l3" })).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("is the end reason only if it precedes the session's deadline, when one entry passes both", () => {
+  it("is the end reason only if it elapses before the session expires, when one entry passes both deadlines", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
     b.acquire("dead", "first", { lock: "l1", maxHoldMs: 5_000 });
@@ -153,7 +153,7 @@ describe("max-hold", () => {
 
     expect(b.stateOf("first")).toBe("ended: max-hold");
     expect(b.stateOf("later")).toBe("ended: session-expired");
-    // For equal deadlines, the session's is handled first.
+    // If the deadlines are equal, the session's deadline is handled first.
     expect(b.stateOf("same")).toBe("ended: session-expired");
   });
 });
@@ -188,7 +188,7 @@ describe("hand-back", () => {
     expect(b.stateOf("d")).toBe("held");
   });
 
-  it("ends with the lease that was current at the loss, even if the session was renewed since", () => {
+  it("ends when the lease that was current at the time of the loss expires, even if the session was renewed since", () => {
     const b = afterMaxHold();
     b.advance(10_000);
     b.keepAlive("s");
@@ -293,7 +293,7 @@ describe("killing a session", () => {
     expect([b.stateOf("w"), b.stateOf("r")]).toEqual(["ended: session-killed", "held"]);
   });
 
-  it("is idempotent, and reports a session that already ended otherwise or is unknown", () => {
+  it("is idempotent, and reports if the session is unknown or has already ended for another reason", () => {
     const b = bench();
     b.kill("s");
     b.close("t");
@@ -357,7 +357,7 @@ describe("killing a session", () => {
     expect(b.stateOf("d")).toBe("held");
   });
 
-  it("past its deadline ends it as expired, with lock-delay and no hand-back", () => {
+  it("that is past its deadline ends it as expired, with lock-delay and no hand-back", () => {
     const b = bench({ sweepBudget: 1 });
     b.acquire("s", "c");
     b.time += 20_000;
@@ -470,7 +470,7 @@ describe("cluster settings", () => {
     expect(stateHash(b.state)).not.toBe(before);
   });
 
-  it("lowered below current usage reject new requests, end nothing, and are reached gradually", () => {
+  it("that are lowered below current usage reject new requests, but end nothing, so usage falls to the limit gradually", () => {
     const b = bench();
     for (let i = 0; i < 40; i++) {
       b.acquire("s", `c${i}`);

@@ -108,8 +108,8 @@ describe("a state image", () => {
     b.release("s0", "first");
     const second = restore(copyOf(imageOf(b.state)));
     const { length } = b.log;
-    // Expiring s2 uses up the budget. Only the original state still has a deadline for the wait that was
-    // granted.
+    // Expiring s2 uses up the budget. Only the original state still has a deadline for the waiter that was
+    // already granted.
     b.advance(8_000);
 
     b.startTerm();
@@ -204,7 +204,7 @@ describe("a state image", () => {
       expect(() => restore(withFences(fences))).toThrow(/duplicate fencing token/);
   });
 
-  it("accepts unusual ended claims, but rejects a live state or a duplicate fencing token among them", () => {
+  it("accepts unusual ended claims, but rejects one that is marked as live or has a duplicate fencing token", () => {
     const b = new Bench();
     b.open("s0", {});
     b.acquire("s0", "held");
@@ -234,7 +234,7 @@ describe("a state image", () => {
     expect(() => restore(withFence(b.claim("held").grant?.fence ?? 0))).toThrow(/duplicate fencing token/);
   });
 
-  it("is rejected if a claim's revision precedes its enqueue or exceeds the latest entry", () => {
+  it("is rejected if a claim's revision is below its enqueue revision or above the latest entry", () => {
     const b = new Bench();
     b.open("s0", {});
     b.acquire("s0", "is packed", { lock: "a" });
@@ -257,7 +257,7 @@ describe("a state image", () => {
     }
   });
 
-  it("with a missing, duplicated or reordered record either restores or throws ImageError", () => {
+  it("with a missing, duplicated or reordered record is either restored or rejected with ImageError", () => {
     const state = busy();
     const records = copyOf(imageOf(state));
     expect(new Set(records.map(({ kind }) => kind))).toEqual(

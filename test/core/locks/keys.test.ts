@@ -105,7 +105,7 @@ describe("a Redis key", () => {
     expect(holdOf(bench, "a")?.state).toBe("held");
   });
 
-  it("makes the leader log time often enough to expire its lease", () => {
+  it("makes the leader log the cluster time often enough for the key's lease to expire", () => {
     const bench = new Bench();
     change(bench, { name: "a", ...taken });
 

@@ -44,7 +44,7 @@ interface ModelClaim {
   /** Empty for an ID that was canceled before its acquire arrived. */
   readonly parts: readonly ModelPart[];
   readonly order: number;
-  /** Queue position: the claim's own `order`, or that of the claim it superseded. */
+  /** Queue position: the claim's own `order`, or the `order` of the claim that it superseded. */
   turn: number;
   readonly latest: string | undefined;
   /** The revision that determines how new the request is, for `latest`. */
@@ -201,7 +201,9 @@ export class Model {
     this.#endSession(s, "expired", s.expiresAt);
   }
 
-  /** Ends the claim if its own deadline or its session's has passed, whichever is earlier. */
+  /**
+   * Ends the claim if its own deadline or its session's deadline has passed. The earlier of the two applies.
+   */
   #settle(c: ModelClaim): void {
     const own = c.state === "waiting" ? c.waitUntil : maxHoldEnd(c);
     if (c.session.expiresAt <= Math.min(own, this.now)) this.#sessionDue(c.session);
@@ -298,8 +300,8 @@ export class Model {
   }
 
   /**
-   * Repeats until nothing is grantable: ends a grantable claim that has expired, or else grants the oldest
-   * one.
+   * Loops until no claim is grantable. Each iteration ends a grantable claim that has expired, or else grants
+   * the oldest grantable claim.
    */
   #grantAll(): void {
     for (;;) {
@@ -407,7 +409,8 @@ export class Model {
     if (seen > s.lastRenewal) return "seen-ahead";
     if (seen > s.seen) {
       s.seen = seen;
-      // When a named holder's hold is revoked, one acknowledgment does not mean that all of its clients know.
+      // When a named holder's hold is revoked, one acknowledgment does not mean that all of its clients know
+      // about the revocation.
       for (const end of s.unseen)
         if (end.revision <= seen && !(isNamedHolder(s.id) && end.reason === "revoked"))
           this.#handBack(end.fence);
@@ -553,8 +556,8 @@ export class Model {
   }
 
   /**
-   * Returns true if the claim would wait forever even after all other owners release what they can, but not
-   * if its own owner released too.
+   * Returns true if the claim is blocked by its own owner: it would still be waiting after all other owners
+   * had released what they can, but would be granted if its own owner also released its holds.
    */
   #isDeadlock(claim: ModelClaim): boolean {
     if (claim.owner === undefined && !isNamedHolder(claim.session.id)) return false;
@@ -639,7 +642,8 @@ export class Model {
     if (c.denial !== undefined) {
       const [what, id] = c.denial.split(" ");
       if (id === undefined) return c.denial;
-      // The claim that the rejection referred to may have changed state, so do not refer callers to it.
+      // The claim that the rejection referred to may have changed state. If it has, return claim-ended
+      // instead of referring the caller to it.
       const state = what === "already-held" ? "held" : "waiting";
       return this.claims.some((other) => other.id === id && other.state === state) ? c.denial : "claim-ended";
     }
@@ -826,7 +830,7 @@ function isSharedByNamedHolder({ session, owner, parts }: ModelClaim): boolean {
   return isNamedHolder(session.id) && (owner === undefined || parts.some(({ mode }) => mode !== "permits"));
 }
 
-/** Returns true if `hold` will not be released while `waiting` waits. */
+/** Returns true if `hold` will not be released as long as the claim `waiting` is queued. */
 function blocksRelease(waiting: ModelClaim, hold: ModelClaim): boolean {
   if (waiting.session !== hold.session) return false;
   return isSharedByNamedHolder(hold) || (waiting.owner !== undefined && waiting.owner === hold.owner);
@@ -858,7 +862,7 @@ function isNewer(claim: ModelClaim, older: ModelClaim): boolean {
   return claim.since > older.since;
 }
 
-/** Returns when the hold ends by its max-hold or by a revoke, whichever is earlier. */
+/** Returns the time at which the hold ends because of its max-hold or a revocation, whichever is earlier. */
 function maxHoldEnd(c: ModelClaim): number {
   return Math.min(c.grantedAt + (c.maxHold ?? Infinity), c.revoked?.until ?? Infinity);
 }

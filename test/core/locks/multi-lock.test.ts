@@ -68,7 +68,7 @@ it("a waiting multi-lock claim reserves its free locks, and try-locks get queue-
   expect(b.state.resources.get("c")).toBeUndefined();
 });
 
-it("a waiting multi-lock claim lets readers, but not writers, take a lock it wants shared", () => {
+it("a multi-lock claim that is waiting for a shared lock lets readers, but not writers, acquire that lock", () => {
   const b = bench();
   b.acquire("s", "first", { lock: "b" });
   b.acquire("t", "reader", all(lock("a", "shared"), lock("b")));
@@ -104,13 +104,13 @@ it("a reader bypasses a multi-lock reader that is blocked on another lock by an 
   expect([b.stateOf("old"), b.stateOf("both"), b.stateOf("reader")]).toEqual(["held", "waiting", "held"]);
 });
 
-it("an expired wait is not granted when the multi-lock claim ahead of it leaves the queue", () => {
+it("an expired waiter is not granted when the multi-lock claim ahead of it leaves the queue", () => {
   const b = bench();
   b.acquire("u", "x", { lock: "a", lockDelayMs: 100 });
   b.kill("u", true);
   b.acquire("s", "both", all(lock("a"), permits("p", 1)));
   b.acquire("t", "due", { semaphore: "p", waitMs: 150 });
-  // The lock-delay ends before the wait's deadline and unblocks `both`.
+  // The lock-delay ends before the waiter's deadline and unblocks the claim `both`.
   b.advance(200);
 
   expect([b.stateOf("both"), b.stateOf("due")]).toEqual(["held", "ended: wait-timeout"]);
@@ -173,7 +173,7 @@ it("a claim with `beside` joins its session's shared lock ahead of waiters block
   expect(b.stateOf("whole")).toBe("held");
 });
 
-it("a claim with `beside` still bypasses the queue after that hold ends, if its session shares the lock", () => {
+it("a claim with `beside` still bypasses the queue after the referenced hold ends, if its session still shares the lock", () => {
   const b = bench();
   b.acquire("s", "one", { resources: [lock("dir", "shared"), lock("dir/1")] });
   b.acquire("s", "two", { resources: [lock("dir", "shared"), lock("dir/2")] });
@@ -201,7 +201,7 @@ it("an ended multi-lock claim counts once per resource toward the remembered-cla
   ]);
 });
 
-it("the extra names of a multi-lock claim count toward string memory, also in its barrier", () => {
+it("the additional names in a multi-lock claim count toward string memory, as do those in its barrier", () => {
   const b = bench();
   const before = b.state.textLength;
   b.acquire("s", "c", { resources: [lock("a"), lock("bcd")], maxHoldMs: 1_000 });

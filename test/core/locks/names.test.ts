@@ -1,4 +1,4 @@
-/** Guarantees §9: sessions of named holders. `model.test.ts` covers random cases against the naive model. */
+/** Guarantees §9: named holder sessions. `model.test.ts` covers random cases against the naive model. */
 import { expect, it } from "vitest";
 import type { Session } from "../../../src/core/locks/records.ts";
 import { Bench } from "./bench.ts";
@@ -20,7 +20,7 @@ function ended(b: Bench): Session["end"] {
   return b.session(name).end;
 }
 
-it("reopening a named holder's session that has claims only renews it, ignoring the new options", () => {
+it("reopening a named holder's session only renews it and ignores the new options, if the session has claims", () => {
   const b = bench();
   b.acquire(name, "c");
   b.advance(30_000);
@@ -115,7 +115,7 @@ it("a named holder can reacquire a lost lock only after acknowledging the loss",
   expect(b.acquire(name, "d")).toMatchObject({ kind: "claim", claim: { state: "held" } });
 });
 
-it("a delayed close of an earlier incarnation does not end a reopened named holder", () => {
+it("a delayed close request for an earlier incarnation does not end a reopened named holder", () => {
   const b = bench();
   b.acquire(name, "c");
   const { createdWallMs } = b.session(name);
@@ -174,8 +174,8 @@ it("a named holder's multi-lock request that overlaps an existing hold gets alre
   expect(b.acquire(name, "d", { ...waits, resources: [lock("a"), lock("b")] })).toMatchObject(
     alreadyHeld("c"),
   );
-  // The client would mistake a hold that has both names for the one it requested, so this is a deadlock
-  // instead.
+  // This is rejected as a deadlock instead. With already-held, the client would mistake the existing hold on
+  // both names for the one that it requested.
   expect(b.acquire(name, "e", { ...waits, resources: [lock("x"), lock("y")] })).toMatchObject({
     claim: { end: { refusal: { reason: "deadlock" } } },
   });
@@ -219,7 +219,7 @@ it("a named holder's session uses the longest TTL that any of its clients reques
   expect(b.session(name)).toMatchObject({ ttlMs: 7_200_000, expiresAt: 7_200_000 });
 });
 
-it("a named holder's owners are limited to one wait in version 5, but not after the version is raised", () => {
+it("each owner of a named holder is limited to one waiting claim in version 5, but not after the version is raised", () => {
   const b = new Bench();
   b.do({ kind: "raise-version", version: 5 });
   b.open("other", { ttlMs: 90_000 });

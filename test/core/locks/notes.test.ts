@@ -34,7 +34,7 @@ it("a delayed duplicate of a note write changes nothing, even if the note was cl
   expect(noteOf(b)).toBeUndefined();
 });
 
-it("a no-op note write still makes a delayed write with the same `seen` revision conflict", () => {
+it("a no-op note write still causes a conflict for a delayed write with the same `seen` revision", () => {
   const b = held();
   b.note("s", "c", "a");
   const seen = b.claim("c").revision;
@@ -42,7 +42,7 @@ it("a no-op note write still makes a delayed write with the same `seen` revision
   expect(b.note("s", "c", "b", { seen }).kind).toBe("note-conflict");
 });
 
-it("a note write must name the lock in a multi-lock hold, and is rejected for a shared hold", () => {
+it("a note write must specify the lock if the hold has several, and is rejected for a shared hold", () => {
   const b = held();
   const mode = "exclusive" as const;
   b.acquire("s", "two", { resources: ["x", "y"].map((name) => ({ kind: "lock", name, mode })) });
@@ -125,7 +125,7 @@ describe("a run-once job", () => {
     expect([job(b, "tuesday"), job(b, "monday")]).toEqual([true, false]);
   });
 
-  it("keeps its keys when it clears its progress, but an empty note outside a job clears them", () => {
+  it("keeps its recorded keys when it clears its progress note, but writing an empty note outside a job clears them", () => {
     const b = held();
     job(b, "monday");
     job(b, "tuesday", (id) => b.note("s", id, "").kind !== "noted");
@@ -179,7 +179,7 @@ describe("the memory budget for notes", () => {
     return b;
   }
 
-  it("limits each token to half, and all tokens together to the whole", () => {
+  it("allows each token half of the budget, and all tokens together the whole budget", () => {
     const b = tokens();
     const write = (id: string, lock: string) => b.note(id, `${id}/${lock}`, long, { bytesMax });
 
@@ -199,7 +199,7 @@ describe("the memory budget for notes", () => {
   });
 });
 
-it("an operator's note removal skips a note that was written after it was selected", () => {
+it("an operator's removal skips a note that was rewritten after being selected for removal", () => {
   const b = held();
   b.note("s", "c", "new");
   const { wallMs = 0 } = b.state.notes.get("a") ?? {};
@@ -225,7 +225,7 @@ it("the note of a lock with whitespace in its name moves to the trimmed name on 
   expect([moved, noteOf(b, "job"), b.state.notes.size]).toEqual(["before", "after", 1]);
 });
 
-it("among waiters with the same `latest`, the highest number wins, regardless of arrival order", () => {
+it("among waiters with the same `latest` key, the highest number wins, regardless of arrival order", () => {
   const b = held();
   const wait = { waitMs: 9_000, latest: "web" };
   b.acquire("s", "two", { ...wait, latestNumber: 2 });

@@ -15,7 +15,7 @@ it("the list of resources blocked by a lost hold matches a full scan", () => {
     fc.property(history, (steps) => {
       const state = createLockState({ idleEntries: 0 });
       for (const entry of play(steps, {}).bench.log) apply(state, entry);
-      // Exclude barriers from `minHoldMs`, which also follow a clean release.
+      // Exclude barriers caused by `minHoldMs`, because those are created even after a clean release.
       const isLost = ({ fence }: Barrier): boolean => {
         const claim = [...state.claims.values()].find(({ grant }) => grant?.fence === fence);
         return claim?.end?.reason !== "released" && claim?.end?.reason !== "session-closed";
@@ -37,7 +37,7 @@ it("the list of resources blocked by a lost hold matches a full scan", () => {
   expect(compared).toBeGreaterThan(10);
 });
 
-it("the oldest holds and waits match a full scan of all claims, packed or not", () => {
+it("the oldest holds and waiters match a full scan of all claims, packed or not", () => {
   let compared = 0;
   check(
     fc.property(history, fc.integer({ min: 1, max: 3 }), fc.boolean(), (steps, count, isAll) => {

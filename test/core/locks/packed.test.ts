@@ -1,4 +1,4 @@
-/** Packing a hold must not be observable, whatever happens to the hold. */
+/** Packing a hold must not be observable, regardless of what happens to the hold. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { apply } from "../../../src/core/locks/machine.ts";
@@ -86,7 +86,7 @@ describe("a packed hold", () => {
     expect(b.stateOf("next")).toBe("ended: refused");
   });
 
-  it("ends with its session in age order, even if some holds were unpacked", () => {
+  it("ends when its session does, oldest first, even if some holds were unpacked", () => {
     const b = packed(8);
     for (const id of ["c6", "c2"]) b.state.table.claim(id);
 

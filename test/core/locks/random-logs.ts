@@ -28,7 +28,7 @@ const entriesMax = 120;
 const named = [`as.${"0".repeat(40)}`, `as.${"1".repeat(40)}`];
 const names = ["a", "b", "c", "p", "q"];
 
-/** Plays the log for a seed. Returns a hash over the state after each entry. */
+/** Replays the log for the given seed. Returns one hash that covers the state after every entry. */
 export function playRandomLog(seed: number, version: number): string {
   const log = new RandomLog(createPrng(seed, `log of version ${version}`), version);
   const hasher = createHasher();

@@ -1,6 +1,6 @@
 /**
- * Every lock machine version must still reach the states that were recorded for it. Members on different
- * releases apply the same log, and a member whose state diverges exits. Recorded states therefore never
+ * Every lock machine version must still reach the states that were recorded for it. Members running different
+ * releases apply the same log, and a member exits if its state diverges. Recorded states therefore never
  * change: `UPDATE=1` only adds new versions.
  */
 import { readFileSync, writeFileSync } from "node:fs";

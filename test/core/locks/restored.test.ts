@@ -30,7 +30,7 @@ it("a restore ends all sessions, holds and waits, but keeps settings and semapho
   expect(state.resources.get("gpu")).toMatchObject({ capacity: 3 });
 });
 
-it("after a restore, a held lock is granted only after the old lease, with a higher fencing token", () => {
+it("after a restore, a previously held lock is granted only once the old lease has expired, with a higher fencing token", () => {
   const bench = backedUp();
   const before = bench.state.fence;
   prepareRestore(bench.state);

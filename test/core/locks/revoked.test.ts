@@ -1,4 +1,4 @@
-/** How renewals report holds that an operator has revoked with a grace period. */
+/** Tests how renewals report holds that an operator has revoked with a grace period. */
 import { expect, it } from "vitest";
 import { Source } from "../../../src/core/codec/fields.ts";
 import { decodeImageRecord, encodeImageRecord } from "../../../src/core/codec/image.ts";
@@ -35,7 +35,7 @@ it("a renewal does not read the revoked holds of other sessions", () => {
   expect([revokes, reads]).toEqual([[], 0]);
 });
 
-it("a renewal lists every pending revoke, but bounds the response size if the reasons are long", () => {
+it("a renewal lists every pending revocation, but bounds the response size if the reasons are long", () => {
   const b = revoked(5_000, "x".repeat(1_000));
 
   const revokes = revokesOf(b.session("s"), { state: b.state, clusterTimeMs: 0, revision: 1 });
@@ -45,7 +45,7 @@ it("a renewal lists every pending revoke, but bounds the response size if the re
   expect(JSON.stringify(revokes).length).toBeLessThan(1_500_000);
 });
 
-it("a named holder learns of a revoke after a restart from a snapshot, even if the claim is forgotten", () => {
+it("a named holder is notified of a revocation after a restart from a snapshot, even if the claim is forgotten", () => {
   const b = new Bench({ rememberedClaimsPerSession: 1 });
   const name = `as.${"0".repeat(40)}`;
   b.raiseVersion();

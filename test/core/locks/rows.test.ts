@@ -10,7 +10,9 @@ import { check } from "../../support/prop.ts";
 import { Bench } from "./bench.ts";
 
 describe("heap usage per packed row", () => {
-  /** Enough bytes for two short strings and their keys in two maps. An unpacked hold takes about 1,000. */
+  /**
+   * Enough bytes for two short strings and their keys in two maps. An unpacked hold takes about 1,000 bytes.
+   */
   const bytesMax = 250;
 
   /** Returns the heap bytes retained per call of `create`, over `count` calls. */
@@ -106,7 +108,7 @@ it("adding and removing a row at a page boundary reuses the page", () => {
   expect(rows.record(257)).toBe(258);
 });
 
-it("a row chain stays ordered from its oldest row across removals and row moves", () => {
+it("a row chain stays in oldest-first order when rows are removed or moved", () => {
   const push = { weight: 3, arbitrary: fc.constant(undefined) };
   const steps = fc.array(fc.oneof(push, { weight: 1, arbitrary: fc.nat() }), {
     minLength: 300,

@@ -202,7 +202,7 @@ describe("shrinking a claim", () => {
     return b;
   }
 
-  it("sets how many permits it keeps, and grants the rest in the same entry", () => {
+  it("sets how many permits it keeps, and grants the freed permits to waiters in the same entry", () => {
     const b = held();
 
     expect(b.shrink("s", "c", 1)).toMatchObject({ kind: "shrunk" });
@@ -243,7 +243,7 @@ describe("shrinking a claim", () => {
 });
 
 describe("resizing a semaphore", () => {
-  it("up grants the waiters that now fit, in the same entry", () => {
+  it("to a higher capacity grants permits to the waiters that now fit, in the same entry", () => {
     const b = bench();
     b.semaphore("p", 1);
     b.acquire("s", "c", pool);
@@ -268,7 +268,7 @@ describe("resizing a semaphore", () => {
     expect(b.stateOf("d")).toBe("held");
   });
 
-  it("down ends waits that exceed the new capacity, and grants the waiters behind them", () => {
+  it("to a lower capacity ends waiting claims that exceed it, and grants permits to the waiters behind them", () => {
     const b = bench();
     b.semaphore("p", 4);
     b.acquire("s", "c", pool);

@@ -1,5 +1,6 @@
 /**
- * Guarantees §1 and §2: cluster time, sessions, keepalives, grace periods and session ends. One test per rule.
+ * Guarantees §1 and §2: cluster time, sessions, keepalives, grace periods and session termination. One test
+ * per rule.
  */
 import { describe, expect, it } from "vitest";
 import { nextDeadline } from "../../../src/core/locks/expiry.ts";
@@ -124,7 +125,7 @@ describe("keepalives", () => {
     expect(bench.keepAlive("s")).toMatchObject({ items: [{ kind: "session-ended" }] });
   });
 
-  it("keep reporting an involuntary end of a hold until it is acknowledged", () => {
+  it("keep reporting a lost hold until the loss is acknowledged", () => {
     const bench = new Bench();
     bench.open("s");
     bench.acquire("s", "c");
@@ -138,7 +139,7 @@ describe("keepalives", () => {
     expect(bench.keepAlive("s", lastRenewal)).toMatchObject({ items: [{ unseenEnds: [] }] });
   });
 
-  it("with a `seen` beyond the last renewal are rejected and do not renew", () => {
+  it("with a `seen` revision later than the last renewal are rejected and do not renew the session", () => {
     const bench = new Bench();
     bench.open("s");
     const { lastRenewal, expiresAt } = bench.session("s");
@@ -152,7 +153,7 @@ describe("keepalives", () => {
 });
 
 describe("a session", () => {
-  it("that expires is recorded as ending at its deadline, however late the entry", () => {
+  it("that expires is recorded as ending at its deadline, even if the entry that expires it comes much later", () => {
     const bench = new Bench();
     bench.open("s");
     bench.advance(60_000);
@@ -195,7 +196,7 @@ describe("a session", () => {
     expect(bench.state.tombstones.size + bench.state.sessionsByRef.size + bench.state.claims.size).toBe(0);
   });
 
-  it("tombstone is evicted oldest first beyond the tombstone limit", () => {
+  it("tombstone is evicted, oldest first, when the tombstone limit is exceeded", () => {
     const bench = new Bench({ tombstones: 2 });
     for (const id of ["s", "t", "u"]) {
       bench.open(id);
@@ -280,7 +281,7 @@ describe("cluster time", () => {
     expect(nextDeadline(bench.state)).toBeUndefined();
   });
 
-  it("is logged every quarter of the shortest TTL, clamped between 1 s and 60 s", () => {
+  it("is logged at an interval of a quarter of the shortest TTL, clamped between 1 s and 60 s", () => {
     const bench = new Bench();
     bench.open("long", { ttlMs: 86_400_000 });
     expect(timeLogIntervalMs(bench.state)).toBe(60_000);
@@ -299,7 +300,8 @@ describe("cluster time", () => {
     bench.acquire("short", "first", { waitMs: 60_000 });
     bench.open("late", { ttlMs: 60_000 });
     bench.acquire("late", "second", { waitMs: 60_000 });
-    // Both sessions have expired. The first waiter's expired before the holder's, so it must not be granted.
+    // Both sessions have expired. The first waiter's session expired before the holder's, so that waiter must
+    // not get the lock.
     bench.advance(26_000);
 
     expect(bench.stateOf("first")).toBe("ended: session-expired");

@@ -138,7 +138,7 @@ describe("lock-delay after a lost shared hold", () => {
     expect([b.stateOf("w"), b.stateOf("r2")]).toEqual(["held", "waiting"]);
   });
 
-  it("lasts until the longest delay ends if several readers were lost", () => {
+  it("lasts until the longest delay ends if several shared holds were lost", () => {
     const b = bench();
     for (const [id, lockDelayMs] of [
       ["d1", 3_000],

@@ -40,7 +40,7 @@ describe("a token's sessions", () => {
     expect(b.open("three", { realm })).toMatchObject({ kind: "session" });
   });
 
-  it("stop counting once they expire, even before the sweep", () => {
+  it("stop counting toward the limit once they expire, even before the sweep", () => {
     const b = bench({ sweepBudget: 1 });
     const realm = b.token("ci", { sessionsMax: 3 });
     for (const id of ["a", "b", "c"]) b.open(id, { realm });
@@ -65,7 +65,7 @@ describe("a token's sessions", () => {
 });
 
 describe("a token's claims", () => {
-  it("are limited to 90% of the cluster limit, counting holds and waits across all its sessions", () => {
+  it("are limited to 90% of the cluster limit, counting held and waiting claims across all its sessions", () => {
     const b = bench({ claims: 10, claimsPerSession: 10 });
     const realm = b.token("greedy");
     for (const id of ["a", "b"]) b.open(id, { realm });
@@ -97,7 +97,7 @@ describe("a token's claims", () => {
   });
 });
 
-it("all Redis keys together have the quota of one token", () => {
+it("all Redis keys share a single quota, equal to that of one token", () => {
   const b = bench({ claims: 10, claimsPerSession: 10 });
   b.open("s", { realm: b.token("ci") });
   const key = (name: string) => ({ name, seen: 0, fate: "new", value: [], leaseMs: undefined }) as const;
@@ -109,7 +109,7 @@ it("all Redis keys together have the quota of one token", () => {
   expect(b.do({ kind: "change-keys", keys: [key("k9")] })).toMatchObject({ kind: "quota" });
 });
 
-it("a token's usage record is dropped when it reaches zero, so deleted tokens use no memory", () => {
+it("a token's usage record is dropped when its usage reaches zero, so deleted tokens use no memory", () => {
   const b = bench();
   const realm = b.token("ci");
   b.open("a", { realm });

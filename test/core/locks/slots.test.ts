@@ -35,7 +35,7 @@ it("a semaphore assigns the lowest free slots, even alongside claims without slo
   expect(slots(b, "waits")).toEqual([0]);
 });
 
-it("a lost slot stays unavailable for the lock-delay of its permit", () => {
+it("a lost slot stays unavailable until its permit's lock-delay ends", () => {
   const b = bench(2);
   b.acquire("t", "gone", numbered(1));
   b.advance(10_000);

@@ -1,6 +1,6 @@
 /**
- * The lock machine version as part of the state: how it is raised, and that version 1 does not affect the
- * state hash.
+ * Tests the lock machine version as part of the state, including how it is raised. Version 1 must not affect
+ * the state hash.
  */
 import { expect, it } from "vitest";
 import { Source } from "../../../src/core/codec/fields.ts";
@@ -49,7 +49,7 @@ it("raising to an unsupported version throws and leaves the state unchanged", ()
   expect(bench.state.version).toBe(1);
 });
 
-it("a membership change starts a grace period in version 2, but not from version 3", () => {
+it("a membership change starts a grace period in version 2, but not in version 3 or later", () => {
   const termStartAfter = (version: number): number => {
     const bench = new Bench();
     bench.state.version = version;

@@ -1,4 +1,7 @@
-/** Checks joint-consensus quorums against brute force, and the encoding of configurations (Raft §4.3; M3). */
+/**
+ * Tests joint-consensus quorums against a brute-force implementation, and tests configuration encoding
+ * (Raft §4.3; M3).
+ */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
@@ -96,7 +99,7 @@ it("a configuration accepts the maximum cluster size and rejects anything larger
 });
 
 describe("member roles", () => {
-  it("vote requests go to voters and replication to voters and learners, once each and excluding self", () => {
+  it("vote requests go to the other voters, and replication goes to the other voters and learners, without duplicates", () => {
     check(
       fc.property(configuration, (one) => {
         const self = "a@1";
@@ -126,7 +129,7 @@ describe("configuration encoding", () => {
     );
   });
 
-  it("stores the addresses of members only, ordered by ID", () => {
+  it("stores only the addresses of members, ordered by ID", () => {
     const [a, b] = [addressFor("a"), addressFor("b")];
     const one = createConfiguration(["b@1", "a@1"], { "c@1": addressFor("c"), "b@1": b, "a@1": a });
 

@@ -138,7 +138,7 @@ export class Group {
   readonly members = new Map<string, Member>();
   /** Messages in flight, in send order. */
   wire: Packet[] = [];
-  /** Links, as `a>b`, that drop all messages. */
+  /** The links that drop all messages, each written as `a>b`. */
   readonly cuts = new Set<string>();
   /** Members whose writes complete only when the test calls `finishWrite`. */
   readonly slowDisks = new Set<string>();

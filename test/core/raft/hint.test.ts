@@ -27,7 +27,7 @@ it("two followers that both lost the leader elect a new one without waiting for 
   expect(group.raft(others[0] as string).status()).toMatchObject({ role: "leader", currentTerm: term + 1 });
 });
 
-it("a voter probes the leader on a leader-lost hint, and grants its vote once it loses the leader too", () => {
+it("a voter probes the leader on a leader-lost hint, and grants its vote once it has also detected the loss", () => {
   const { group, leader, others } = groupWithLeader();
   const [first, second] = others as [string, string];
   kill(group, leader);
@@ -71,7 +71,7 @@ it("the leader ignores a vote request with a leader-lost hint about itself", () 
   expect(group.raft(leader).status()).toMatchObject({ role: "leader", currentTerm: term });
 });
 
-it("a leader-lost hint for another term is not accepted, in pre-vote or vote", () => {
+it("a leader-lost hint for another term is not accepted in either a pre-vote or a vote", () => {
   for (const kind of ["pre-vote", "vote"] as const) {
     const { group, leader, others, term } = groupWithLeader();
     const [candidate, voter] = others as [string, string];

@@ -1,6 +1,7 @@
 /**
- * Membership changes (Raft §4, fault codes M1 to M12): which are rejected, which steps follow automatically,
- * which members learn of them, and the effect of a crash, partition or leader change midway.
+ * Tests membership changes (Raft §4, fault codes M1 to M12): which changes are rejected, which steps follow
+ * automatically, which members learn of a change, and the effect of a crash, partition or leader change
+ * partway through.
  */
 import { describe, expect, it } from "vitest";
 import { createPrng } from "../../../src/base/prng.ts";
@@ -28,8 +29,8 @@ function configurationOf(group: Group, id: string): Configuration {
 }
 
 /**
- * Runs until one of these members is elected, and returns it. None of its messages as leader has been
- * delivered.
+ * Runs until one of these members is elected, and returns it before any message that it sent as leader has
+ * been delivered.
  */
 function justElected(group: Group, among: readonly string[]): string {
   for (let i = 1; i < 1_000; i++) {
@@ -73,7 +74,7 @@ describe("a membership change", () => {
     expect(group.commitIndex("n1")).toBe(5);
   });
 
-  it("carries member addresses through every step, and drops them with the member", () => {
+  it("carries member addresses through every step, and drops an address when its member is removed", () => {
     const group = groupWithLeader({ size: 2, joiners: 1 });
     const addresses = { n3: { peer: "h3:1", http: "h3:2" } };
     const raft = group.raft("n1");
@@ -88,7 +89,7 @@ describe("a membership change", () => {
     expect(configurationOf(group, "n2")).toStrictEqual(stable("n1", "n2"));
   });
 
-  it("of addresses only leaves the voters unchanged, and is validated like any other change", () => {
+  it("that changes only addresses leaves the voters unchanged, and is validated like any other change", () => {
     const group = groupWithLeader({ size: 3 });
     const raft = group.raft("n1");
     const addresses = { n2: { peer: "h2:1", http: "h2:2" } };
@@ -139,7 +140,7 @@ describe("a membership change", () => {
     expect(configurationOf(group, "n5")).toStrictEqual(stable("n1", "n2", "n5"));
   });
 
-  it("that replaces a dead member of three needs only the two survivors and the new member", () => {
+  it("that replaces a dead member in a three-member cluster needs only the two survivors and the new member", () => {
     const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n3");
     group.run(3);
@@ -162,7 +163,7 @@ describe("a membership change", () => {
     expect(configurationOf(group, "n2")).toStrictEqual(stable("n1", "n2"));
   });
 
-  it("can grow one member to three and shrink back to a different single member", () => {
+  it("can grow a cluster from one member to three, and shrink it back to a different single member", () => {
     const group = groupWithLeader({ size: 1, joiners: 2 });
     changeMembers(group, "n1", ["n1", "n2", "n3"]);
     group.run(6);
@@ -313,7 +314,7 @@ describe("a removed member", () => {
     group.raft("n1").changeMembers(["n1", "n2"], 0);
     for (let i = 0; i < 50 && group.raft("n3").status().configuration.index < 3; i++) {
       group.work(["n1", "n2", "n3"]);
-      // The configuration that ends the joint phase reaches only n3.
+      // The configuration that ends the joint phase is delivered only to n3.
       group.take(
         ({ to, message }) =>
           to === "n2" && message.kind === "append" && message.entries.some(({ index }) => index === 3),
@@ -325,7 +326,7 @@ describe("a removed member", () => {
     expect(group.raft("n3").isRemoved).toBe(false);
   });
 
-  it("that was partitioned does not disrupt the leader on return, and is notified by the next leader", () => {
+  it("that was partitioned does not disrupt the leader when it reconnects, and is notified by the next leader", () => {
     const group = groupWithLeader({ size: 3 });
     group.isolate("n3");
     group.run(12);
@@ -388,7 +389,7 @@ describe("a removed member", () => {
 });
 
 describe("during a membership change", () => {
-  it("the old voters stay in charge while the target has no quorum, even if the learner caught up (M9)", () => {
+  it("the old configuration stays in effect while the target configuration has no quorum, even if the learner has caught up (M9)", () => {
     const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n3");
     group.run(12);
@@ -470,7 +471,7 @@ describe("during a membership change", () => {
     expect(group.raft("n1").isRemoved).toBe(true);
   });
 
-  it("a learner from an uncommitted configuration is not marked removed when that is rolled back", () => {
+  it("a learner from an uncommitted configuration is not marked as removed when that configuration is rolled back", () => {
     const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n1");
     for (const link of ["n1>n4", "n4>n1"]) group.cuts.delete(link);
@@ -505,7 +506,7 @@ describe("during a membership change", () => {
       expect(configurationOf(group, id)).toStrictEqual(stable("n2", "n3", "n4"));
   });
 
-  it("a member removed in its own log leads again if no other member can be elected (Raft §4.2.2)", () => {
+  it("a member whose own log records its removal becomes leader again if no other member can be elected (Raft §4.2.2)", () => {
     const group = groupWithLeader({ size: 1, joiners: 1 });
     changeMembers(group, "n1", ["n2"]);
     const isOut = (): boolean => configurationOf(group, "n1").voters.join() === "n2" && !isJoint("n1");
@@ -628,7 +629,7 @@ describe("membership changes with dead learners, full logs and slow members", ()
     expect(group.commitIndex("n1")).toBe(group.raft("n1").status().lastIndex);
   });
 
-  it("a lagging learner re-added within an election timeout is not promoted before it has that entry", () => {
+  it("a lagging learner that is re-added within an election timeout is not promoted until it has the entry that re-added it", () => {
     const group = groupWithLeader({ size: 1, joiners: 2 });
     group.isolate("n3");
     changeMembers(group, "n1", ["n1", "n2", "n3"]);
@@ -648,7 +649,7 @@ describe("membership changes with dead learners, full logs and slow members", ()
   it("the joint phase ends with only the new voters, even if the uncommitted-entry limit is reached", () => {
     const group = groupWithLeader({ size: 3, joiners: 2, config: { uncommittedEntriesMax: 3 } });
     changeMembers(group, "n1", ["n1", "n4", "n5"]);
-    // Like the driver: proposals fill the log before the output is taken.
+    // As in the driver, proposals fill the log before the output is taken.
     const turn = (): void => {
       while (configurationOf(group, "n1").outgoing.length > 0 && group.raft("n1").proposalCapacity() > 0)
         group.propose("n1", "x");
@@ -692,7 +693,7 @@ describe("membership changes with dead learners, full logs and slow members", ()
     changeMembers(group, "n1", ["n2", "n3"]);
     let committed = 0;
     for (let i = 0; i < 500; i++) {
-      // Like the driver: proposals fill the log unless a write is in flight, then the output is taken.
+      // As in the driver, proposals fill the log unless a write is in flight, and then the output is taken.
       if (group.at("n1").job === undefined)
         while (group.raft("n1").proposalCapacity() > 0) group.propose("n1", "x");
       group.drain("n1");
@@ -713,7 +714,7 @@ describe("membership changes with dead learners, full logs and slow members", ()
     expect(group.raft("n1").role).toBe("follower");
   });
 
-  it("a removed learner that needs a snapshot either learns of its removal or stops being replicated to", () => {
+  it("a removed learner that needs a snapshot either learns of its removal or is dropped from replication", () => {
     const group = groupWithLeader({ size: 3, joiners: 2 });
     group.isolate("n5");
     group.cuts.add("n1>n4");
@@ -746,7 +747,7 @@ describe("membership changes with dead learners, full logs and slow members", ()
     }).not.toStrictEqual({ knows: false, fed: true });
   });
 
-  it("a learner's snapshot progress does not keep a leader in office when its quorum makes no progress", () => {
+  it("a learner's snapshot progress does not prevent a leader from stepping down when its quorum makes no progress", () => {
     const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n2");
     group.isolate("n3");
@@ -801,7 +802,7 @@ describe("membership changes with dead learners, full logs and slow members", ()
     expect(configurationOf(group, "n1").voters).not.toContain("n4");
   });
 
-  it("a leader whose removal is committed does not accept another change and keep leading", () => {
+  it("a leader whose removal is committed cannot remain leader by accepting another change", () => {
     const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n4");
     changeMembers(group, "n1", ["n2", "n3"]);
@@ -876,7 +877,8 @@ describe("under random membership changes, crashes, partitions and slow disks", 
       const dice = random.next();
       if (dice < 0.25) {
         const leader = group.leader();
-        // A removed member may be added again with its old log. The node prevents that, not the Raft core.
+        // A removed member may be added again with its old log, because it is the node, not the Raft core,
+        // that prevents this.
         const wished = ids.filter(() => random.chance(0.5));
         if (leader !== undefined) changeMembers(group, leader, wished);
       } else if (dice < 0.5) {

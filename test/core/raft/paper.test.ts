@@ -79,7 +79,7 @@ describe("elections (§3.4)", () => {
     expect(group.raft(leader).status()).toMatchObject({ role: "leader", currentTerm });
   });
 
-  it("the timeout is randomized again for every campaign, between one and two base timeouts (E14)", () => {
+  it("the timeout is randomized for each campaign, between one and two times the base timeout (E14)", () => {
     const group = new Group({ size: 3 });
     group.isolate("n1");
     const gaps: number[] = [];
@@ -349,7 +349,7 @@ describe("pre-vote and leader stickiness (§9.6, §4.2.3)", () => {
     expect(group.leader()).toMatch(/n1|n2/);
   });
 
-  it("a leader without replies from a quorum steps down within an election timeout (check-quorum)", () => {
+  it("a leader that gets no replies from a quorum steps down within an election timeout (check-quorum)", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
     group.run(5);
@@ -418,7 +418,7 @@ describe("replication (§3.5)", () => {
     expect(group.raft(leader).status().durableIndex).toBe(1);
   });
 
-  /** The follower logs (a) to (f) of RaftPaper Fig. 7. The leader's log is in the test. */
+  /** The follower logs (a) to (f) from RaftPaper Fig. 7. The leader's log is defined in the test below. */
   const figure7: Readonly<Record<string, readonly number[]>> = {
     a: [1, 1, 1, 4, 4, 5, 5, 6, 6],
     b: [1, 1, 1, 4],
@@ -469,7 +469,8 @@ describe("replication (§3.5)", () => {
     }
 
     expect(group.commitIndex(leader)).toBe(65);
-    // Currently 1,722. It was 4,956 when every late mismatch resent the window.
+    // The count is currently 1,722. It was 4,956 when every late mismatch reply caused the window to be
+    // resent.
     expect(sent).toBeLessThan(2500);
   });
 
@@ -790,7 +791,7 @@ describe("slow or hung storage", () => {
     expect(group.raft("n1").role).toBe("leader");
   });
 
-  it("a leader stays while a lagging quorum catches up, and steps down when progress stops", () => {
+  it("a leader remains leader while a lagging quorum catches up, and steps down when progress stops", () => {
     const group = new Group({
       size: 3,
       config: { appendBytesMax: 1, inflightMessagesMax: 1 },
@@ -821,7 +822,7 @@ describe("slow or hung storage", () => {
     expect(group.raft("n1").role).not.toBe("leader");
   });
 
-  it("a leader stays while a lagging follower catches up after the up-to-date follower has died", () => {
+  it("a leader remains leader while a lagging follower catches up after the up-to-date follower has died", () => {
     const group = new Group({ size: 3, config: { inflightMessagesMax: 1, appendBytesMax: 1 } });
     group.campaign("n1");
     group.settle();

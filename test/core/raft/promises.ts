@@ -1,6 +1,6 @@
 /**
- * Whatever a message promises must be on the sender's disk before the message is sent (Raft §3.8, invariant
- * 9).
+ * Any state that a message promises must be on the sender's disk before the message is sent (Raft §3.8,
+ * invariant 9).
  */
 import type { HardState, LogIndex, MemberId, Message } from "../../../src/core/raft/types.ts";
 
@@ -10,7 +10,7 @@ export interface DurableRaftState {
   readonly lastIndex: LogIndex;
 }
 
-/** Returns why the message must not be sent yet, or undefined if it may be sent. */
+/** Returns the reason why the message must not be sent yet, or undefined if it may be sent. */
 export function durabilityViolationOf(
   sender: MemberId,
   { hardState: { currentTerm, votedFor }, lastIndex }: DurableRaftState,

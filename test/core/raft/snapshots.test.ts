@@ -1,7 +1,7 @@
 /**
- * Log compaction and snapshot installation in the Raft core: the known bugs S1, S4, S5, S8, S10 and S11, and
- * random schedules in which members compact, fall behind, are offered snapshots, lose them, crash and
- * restart.
+ * Tests log compaction and snapshot installation in the Raft core. Covers the known bugs S1, S4, S5, S8, S10
+ * and S11, and random schedules in which members compact their logs, fall behind, are offered snapshots, lose
+ * snapshots, crash and restart.
  */
 import { describe, expect, it } from "vitest";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
@@ -80,7 +80,7 @@ describe("a follower that needs compacted entries", () => {
     );
   });
 
-  it("is offered the snapshot repeatedly until it has it", () => {
+  it("is offered the snapshot repeatedly until it has received it", () => {
     const group = offered();
     for (let round = 0; round < 5; round++) {
       group.at("n3").fetch = undefined;
@@ -116,7 +116,7 @@ describe("a follower that needs compacted entries", () => {
     );
   });
 
-  it("restarts from its old log before the snapshot is durable, and from the snapshot afterward (S8)", () => {
+  it("restarts from its old log if the snapshot is not durable yet, and from the snapshot once it is (S8)", () => {
     const group = offered();
     group.slowDisks.add("n3");
     group.finishFetch("n3");
@@ -160,7 +160,7 @@ describe("a follower that needs compacted entries", () => {
     expect(group.terms("n3")).toStrictEqual([4]);
   });
 
-  it("only advances its commit index if its log already contains the snapshot's last entry", () => {
+  it("merely advances its commit index if its log already contains the snapshot's last entry", () => {
     const group = new Group({
       size: 3,
       start: {
@@ -279,7 +279,10 @@ describe("while a follower fetches a snapshot", () => {
     expect(group.raft("n3").status()).toMatchObject({ role: "leader", commitIndex: 0, lastIndex: 5 });
   });
 
-  /** Sends n3 a vote request for the next term, so that it has a vote to write. Returns the previous term. */
+  /**
+   * Sends n3 a vote request for the next term, so that n3 must write its vote to disk. Returns the previous
+   * term.
+   */
   function campaignOfN2(group: Group): number {
     const { currentTerm } = group.raft("n3").status();
     group.raft("n3").message("n2", {
@@ -388,7 +391,7 @@ describe("while a follower fetches a snapshot", () => {
 });
 
 describe("a delayed append", () => {
-  it("from before the compacted prefix is acknowledged with the commit index", () => {
+  it("for entries that were already compacted is acknowledged with the commit index", () => {
     const group = new Group({ size: 3, start: { n1: { log: [1] }, n2: { log: [1] }, n3: { log: [1] } } });
     group.campaign("n1");
     group.settle();
@@ -440,7 +443,7 @@ describe("log compaction", () => {
     expect(group.commitIndex("n3")).toBe(8);
   });
 
-  it("offers the newest snapshot to a follower that keeps restarting an older, presumably corrupt one", () => {
+  it("offers the newest snapshot to a follower that keeps restarting its fetch of an older, presumably corrupt one", () => {
     const group = overtaken();
     const again = (): number | undefined => {
       for (const offset of [0, 100, 200]) group.raft("n1").snapshotRequested("n3", 6, offset);
@@ -466,7 +469,7 @@ describe("log compaction", () => {
     expect(group.at("n3").fetch?.last.index).toBe(7);
   });
 
-  it("a leader stays while its quorum fetches a snapshot, and steps down when the quorum stalls", () => {
+  it("a leader remains leader while its quorum fetches a snapshot, and steps down when the quorum stalls", () => {
     const group = offered();
     group.isolate("n2");
     group.propose("n1", "d");
@@ -491,7 +494,7 @@ describe("log compaction", () => {
     expect(group.raft("n1").role).not.toBe("leader");
   });
 
-  it("a leader stays after its quorum has installed a snapshot, while the later entries are in flight", () => {
+  it("a leader remains leader while the entries after a snapshot that its quorum installed are in flight", () => {
     const group = offered();
     group.isolate("n2");
     group.propose("n1", "d");
@@ -524,7 +527,7 @@ describe("log compaction", () => {
     expect(group.raft("n1").role).toBe("leader");
   });
 
-  it("a leader stays while its quorum's snapshot fetch progresses, and steps down when it stalls", () => {
+  it("a leader remains leader while its quorum's snapshot fetch progresses, and steps down when the fetch stalls", () => {
     const group = offered();
     // Only the link between n1 and n2 is broken. n2 has all committed entries and can reach n3, which follows
     // n1.
@@ -624,7 +627,7 @@ describe("log compaction", () => {
     expect(group.commitIndex("n1")).toBeGreaterThanOrEqual(6);
   });
 
-  it("rejects a snapshot of unapplied entries or of a different log", () => {
+  it("rejects a snapshot that covers unapplied entries or belongs to a different log", () => {
     const group = farBehind();
     const { raft } = group.at("n1");
     const at = raft.boundaryAt(6);
@@ -644,8 +647,8 @@ class Chaos {
   /** The chain hash of every committed entry. */
   readonly #chains = new Map<LogIndex, number>();
   /**
-   * Per member: the last applied index, and how many entries and installs have been checked since its last
-   * start.
+   * Per member: the last applied index, and how many entries and snapshot installs have been checked since it
+   * last started.
    */
   readonly #applied = new Map<string, LogIndex>();
   readonly #handed = new Map<string, number>();
@@ -757,8 +760,8 @@ class Chaos {
   }
 
   /**
-   * Checks that the member's new entries and installs continue what it has applied, and equal those of all
-   * other members.
+   * Checks that the member's new entries and installed snapshots follow on from what it has already applied,
+   * and match those of all other members.
    */
   #note(id: string): void {
     const member = this.#group.at(id);

@@ -79,7 +79,7 @@ function describeEvent(event: TraceEvent): string {
 class Player {
   #group = new Group({ size: 1 });
   readonly #shown = new Map<string, number>();
-  /** The messages delivered last, per link. */
+  /** The most recently delivered messages on each link. */
   readonly #delivered = new Map<string, ReturnType<Group["take"]>>();
 
   play(line: string): string {

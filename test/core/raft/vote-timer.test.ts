@@ -1,4 +1,4 @@
-/** The election timer of a member that has voted. */
+/** Tests the election timer of a member that has voted. */
 import { expect, it } from "vitest";
 import { Group } from "./group.ts";
 

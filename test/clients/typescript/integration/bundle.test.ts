@@ -1,7 +1,7 @@
 /**
- * Tests the library bundled into a single file, as for serverless functions and containers. In CommonJS
- * output, some bundlers leave `import.meta` empty (esbuild, and so the usual Lambda tools). A bundle never
- * has the library's other files next to it.
+ * Tests the library bundled into a single file, as is common for serverless functions and containers. In
+ * CommonJS output, some bundlers leave `import.meta` empty (including esbuild, which the usual Lambda tools
+ * use). The library's other files are never available next to a bundle.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";

@@ -1,4 +1,4 @@
-/** Tests elections, retries of lost work, hooks and health checks on a cluster in virtual time. */
+/** Tests elections, retries after a lost lock, hooks and health checks on a cluster in virtual time. */
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { lockNameErrorOf } from "../../../../src/api/names.ts";
 import {
@@ -63,8 +63,8 @@ describe("an election", () => {
 
   it("keeps retrying and warns while no node is reachable, in both elect and observe", async () => {
     const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-    // Each warning is emitted once per process. It includes the endpoints, so a different cluster makes it
-    // unique.
+    // Each distinct warning is emitted only once per process. The warning includes the endpoints, so use a
+    // different cluster to get a new one.
     cluster = await createTestCluster({ members: 1 });
     const [lost, stop] = [connect("a"), new AbortController()];
     cluster.partition(lost);
@@ -133,7 +133,7 @@ describe("the client", () => {
     expect(events).toEqual(["waiting a first", "granted a", "lost a"]);
   });
 
-  it("reruns work that lost its lock up to `attempts` times, but not work that threw", async () => {
+  it("reruns a callback that lost its lock up to `attempts` times, but does not rerun one that threw", async () => {
     const holdfast = connect("worker");
     const slots = holdfast.semaphore("jobs", { capacity: 1 });
     let runs = 0;

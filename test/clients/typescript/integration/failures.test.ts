@@ -1,7 +1,7 @@
 /**
- * Regression tests for the client library with late or malformed responses, responses from servers that are
- * not nodes, and unusual usage. Each case once caused two holders, a leaked lock, a call that hung, or the
- * wrong error.
+ * Regression tests for how the client library handles late or malformed responses, responses from servers
+ * that are not nodes, and unusual usage. Each case once caused two simultaneous holders, a leaked lock, a
+ * hung call, or the wrong error.
  */
 import { createServer } from "node:http";
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
@@ -145,7 +145,7 @@ describe("mutual exclusion", () => {
 });
 
 describe("no claim is leaked", () => {
-  it("when a poll fails, and the waiter keeps its queue position", async () => {
+  it("when a poll fails; the waiter also keeps its queue position", async () => {
     let polls = 0;
     const url = await startProxy((requestLine) => {
       if (!requestLine.includes("?pollMs=") || polls++ > 1) return undefined;
@@ -197,7 +197,7 @@ describe("no claim is leaked", () => {
     it.each<[string, Interception]>([
       ["the cluster", forbidden],
       ["a proxy", { instead: [405, {}], isForeign: true }],
-    ])("the client ends the session after its last use (rejected by %s)", async (_what, interception) => {
+    ])("the client ends the session once no lock uses it (release rejected by %s)", async (_what, interception) => {
       const one = client({ endpoints: [await rejectingProxy(interception)], ttlMs: 1_500, lockDelayMs: 0 });
       const [done, inUse] = [await one.lock("done"), await one.lock("in-use")];
 
@@ -339,7 +339,7 @@ describe("withLock", () => {
 });
 
 describe("releasing a lost lock", () => {
-  it("unblocks waiters even while another hold's end is being acknowledged or is still unacknowledged", async () => {
+  it("unblocks waiters even if the acknowledgment for another lost lock is in flight or not yet sent", async () => {
     const one = client({ ttlMs: 600_000, lockDelayMs: 0 });
     const [a, b] = [await one.lock("a", { maxHoldMs: 700 }), await one.lock("b", { maxHoldMs: 700 })];
     await until(() => a.signal.aborted && b.signal.aborted);
@@ -457,7 +457,7 @@ async function lockOf(name: string): Promise<Readonly<Record<string, unknown>>> 
   return (await setup.server.request("GET", `/v1/locks/${name}`)).body;
 }
 
-it("a lock kept unavailable by minHoldMs is not reported as a crashed holder", async () => {
+it("a lock that is unavailable because of minHoldMs is not attributed to a crashed holder", async () => {
   await client({ label: "ann" }).withLock("nightly", { minHoldMs: 60_000 }, () => undefined);
 
   await expect(client({}).lock("nightly", { waitMs: 0 })).rejects.toThrow(

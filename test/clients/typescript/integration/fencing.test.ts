@@ -112,7 +112,7 @@ describe("a fence guard", () => {
     expect(await codeOf(guard.use("ledger", { fence: 3 }, () => undefined))).toBe("done");
   });
 
-  it("never accepts a use after a conflicting use with a newer fencing token (Guarantees §6)", () => {
+  it("never accepts a use once a conflicting use with a newer fencing token has been accepted (Guarantees §6)", () => {
     const uses = fc.array(
       fc.record({ fence: fc.integer({ min: 1, max: 20 }), mode: fc.constantFrom("exclusive", "shared") }),
       { maxLength: 30 },

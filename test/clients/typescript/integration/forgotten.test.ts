@@ -1,4 +1,7 @@
-/** The client reports a failed wait correctly, whether or not the cluster still remembers the claim. */
+/**
+ * Checks that the client correctly reports a failure while waiting for a lock, whether or not the cluster
+ * still remembers the claim.
+ */
 import { expect, it } from "vitest";
 import { createTestCluster } from "../../../../src/testing.ts";
 

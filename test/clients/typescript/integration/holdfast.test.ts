@@ -41,7 +41,7 @@ describe("a lock", () => {
     await until(() => state().heldCount === 0);
   });
 
-  it("held by another call of the same client fails with an error that says so", async () => {
+  it("that is held by another call on the same client is rejected with an error that explains the conflict", async () => {
     const one = client();
     await one.lock("twice");
 
@@ -56,7 +56,7 @@ describe("a lock", () => {
     ]);
   });
 
-  it("that is held makes tryLock return undefined, and a timed-out wait names the holder", async () => {
+  it("that is already held makes tryLock return undefined, and the timeout error names the holder", async () => {
     const holder = await client({ label: "billing@host7" }).lock("taken");
 
     const tried = await client().tryLock("taken");
@@ -98,7 +98,7 @@ describe("a lock", () => {
     expect(readers.map(({ state: lockState }) => lockState)).toEqual(["healthy", "healthy", "healthy"]);
   });
 
-  it("is removed from the cluster's queue when its wait is aborted", async () => {
+  it("has its waiter removed from the cluster's queue when the acquire is aborted", async () => {
     const holder = await client().lock("given-up");
     const controller = new AbortController();
     const waiting = failureOf(client().lock("given-up", { signal: controller.signal }));
@@ -164,7 +164,7 @@ it("aborting one queued acquire in a withLock callback preserves the order of th
 });
 
 describe("a hold", () => {
-  it("is reported as certainly lost when an operator kills the session, and later calls use a new session", async () => {
+  it("is reported as definitely lost when an operator kills the session, and later calls use a new session", async () => {
     const one = client({ ttlMs: 6_000 });
     const lock = await one.lock("killed");
     const [session] = [...state().sessions.values()];
@@ -186,7 +186,7 @@ describe("a hold", () => {
     expect((await one.lock("another")).state).toBe("healthy");
   });
 
-  it("lapses on the client before the next grant when renewals get no response", async () => {
+  it("expires on the client before the lock is granted again, if renewals get no response", async () => {
     const states: string[] = [];
     const one = client({ ttlMs: 6_000, lockDelayMs: 0, onState: (phase) => states.push(phase) });
     const lock = await one.lock("silent");
@@ -215,7 +215,7 @@ describe("a hold", () => {
     expect(lock.signal.aborted).toBe(true);
   });
 
-  it("with maxHoldMs ends on the client first, and the next waiter need not wait for the lease", async () => {
+  it("with maxHoldMs ends on the client first, and the next waiter need not wait for the lease to expire", async () => {
     const one = client({ ttlMs: 600_000 });
     const lock = await one.lock("limited", { maxHoldMs: 1_000 });
     const next = client().lock("limited");
@@ -231,7 +231,7 @@ describe("a hold", () => {
     expect((await next).fence).toBeGreaterThan(lock.fence);
   });
 
-  it("lost during withLock makes the call fail, whatever the callback returned", async () => {
+  it("that is lost during withLock makes the call fail, regardless of what the callback returned", async () => {
     const one = client();
 
     const outcome = await failureOf(
@@ -248,7 +248,7 @@ describe("a hold", () => {
 });
 
 describe("a semaphore", () => {
-  it("grants permits up to its capacity, and again after they are released", async () => {
+  it("grants permits up to its capacity, and grants them again after they are released", async () => {
     const pool = client().semaphore("pool");
     const two = await pool.acquire({ permits: 2, capacity: 3 });
 
@@ -272,7 +272,7 @@ describe("an acquire", () => {
     expect(await failureOf(lost.tryLock("x"))).toBeInstanceOf(UnavailableError);
   });
 
-  it("opens a new session if the open was indeterminate and that session has since ended", async () => {
+  it("opens a new session if opening the first one had an indeterminate outcome and that session has since ended", async () => {
     setup.doubts = 1;
     const locking = client().lock("after-a-while");
     await until(() => state().sessions.size === 1);
@@ -331,7 +331,7 @@ describe("closing a client", () => {
   });
 });
 
-it("many waiters in one process share one connection, need two requests each and are granted in order", async () => {
+it("many waiters in one process share one connection, need two requests each and get the lock in order", async () => {
   const connected = channel("net.client.socket");
   let sockets = 0;
   const count = (): void => void sockets++;

@@ -34,7 +34,7 @@ function connect(options: HoldfastOptions = {}): Holdfast {
 const partsAfter = (note: string): readonly string[] =>
   ["1", "2", "3", "4", "5"].filter((part) => part > note);
 
-it("a job resumes from the previous holder's note, whether that holder released or expired", async () => {
+it("a job resumes from the previous holder's note, whether the lock was released or expired", async () => {
   const [one, two, three] = [connect(), connect(), connect()];
   const done: string[] = [];
   const work = (holdfast: Holdfast, upTo: string): Promise<string> =>
@@ -113,7 +113,7 @@ it("a note write is retried on the new leader and is idempotent", async () => {
   expect((await cluster.until(two.lock("job"))).note).toBe("4");
 });
 
-it("a note write without a response throws IndeterminateError, and a later write wins", async () => {
+it("a note write that gets no response throws IndeterminateError, and a later write takes precedence", async () => {
   const [one, two] = [connect({ ttlMs: 60_000, timeoutMs: 2_000 }), connect()];
   const lock = await one.lock("job");
   const sent = lock.write("in doubt");
@@ -127,7 +127,7 @@ it("a note write without a response throws IndeterminateError, and a later write
   expect((await two.lock("job")).note).toBe("sure");
 });
 
-it("pending note writes do not delay a release beyond the lease during a partition", async () => {
+it("during a partition, pending note writes do not delay a release past lease expiry", async () => {
   const one = connect({ timeoutMs: 2_000 });
   const lock = await one.lock("job");
   cluster.partition(one);
@@ -175,7 +175,7 @@ it("a note write is rejected without an exclusive lock, or if the note is too lo
   await alone.write("x");
 });
 
-it("a note write is rejected while a member runs an older release, and the lock stays held", async () => {
+it("a note write is rejected while a member is running an older version, and the lock stays held", async () => {
   const server = await startServer({
     http: { urlOf: () => undefined },
     wrap: (node) =>
@@ -196,7 +196,7 @@ it("a note write is rejected while a member runs an older release, and the lock 
   await server.close();
 });
 
-it("a note write fails with the same error if the leader itself runs an older release", async () => {
+it("a note write fails with the same error if the leader itself is running an older version", async () => {
   const old = { status: 404, text: "", body: { code: "not-found", verbs: ["shrink", "revoke", "sign"] } };
   const note = { sessionId: "s", claimId: "c", note: "x", seen: 0 };
 
@@ -233,7 +233,7 @@ it("a newly elected leader reads the previous leader's note", async () => {
   expect(notes).toEqual(["", "epoch 1", "epoch 1", "epoch 2"]);
 });
 
-it("among calls with the same `latest`, the highest number keeps waiting, regardless of arrival order", async () => {
+it("among calls with the same `latest` key, the one with the highest number keeps waiting, regardless of arrival order", async () => {
   const [holder, older, newer] = [connect(), connect(), connect({ label: "build 12" })];
   const held = await holder.lock("deploy");
   const twelve = newer.lock("deploy", { latest: "web", latestNumber: 12 });

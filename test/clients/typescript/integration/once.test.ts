@@ -41,7 +41,7 @@ function slowWork() {
   return { work, started, finish: () => finish() };
 }
 
-it("once() runs each key once across clients, and leaves a failed job to the next caller", async () => {
+it("once() runs the job for each key once across all clients, and lets the next caller retry a failed job", async () => {
   const [one, two] = [connect(), connect()];
   await expect(one.once("report", "monday", () => Promise.reject(new Error("no data")))).rejects.toThrow(
     "no data",
@@ -75,7 +75,7 @@ it.each(["", 7, { newer: -1 }, undefined])("once() rejects the key %j", async (k
 });
 
 it.each(["\ud800", "a\0b", "x".repeat(5_000)])(
-  "once() does not start work whose key cannot be stored unchanged",
+  "once() does not start a job if its key cannot be stored verbatim",
   async (key) => {
     let isStarted = false;
 
@@ -86,7 +86,7 @@ it.each(["\ud800", "a\0b", "x".repeat(5_000)])(
   },
 );
 
-it("once() is mutually exclusive between clients and calls of one named holder", async () => {
+it("once() is mutually exclusive across clients and calls that share one named holder", async () => {
   const [one, two] = [connect({ as: "pipeline" }), connect({ as: "pipeline" })];
   const slow = slowWork();
   const first = one.once("migrate", "v7", slow.work);
@@ -119,7 +119,7 @@ it("once() aborts a named holder's work when its guard lock is lost, and records
   await server.close();
 });
 
-it("once() remembers only the last key while a member runs an older release", async () => {
+it("once() remembers only the last key while a member is running an older version", async () => {
   const old = await startServer({
     wrap: (node) =>
       delegate(node, {

@@ -5,7 +5,7 @@ import { createTestCluster } from "../../../../src/testing.ts";
 
 const ttlMs = 20_000;
 
-it("a lock that lapsed during an outage is released on recovery, without waiting for the lease", async () => {
+it("a lock that lapsed during an outage is released on recovery, without waiting for server-side lease expiry", async () => {
   const cluster = await createTestCluster();
   const [one, two] = [cluster.connect({ ttlMs }), cluster.connect({ ttlMs })];
   const held = await cluster.until(one.lock("job"));

@@ -118,8 +118,8 @@ it("a stale write causes a lost update without fencing, and is rejected with fen
   await cluster.until(update);
   cluster.resume(one);
 
-  // The holder does not check that it still holds the lock: it could just as well pause between that check
-  // and the write.
+  // The holder does not check that it still holds the lock. Checking would not help, because the holder could
+  // pause between the check and the write.
   plain.count = read[0] + 1;
   const write = guard.use("counter", late.sequencer, () => (fenced.count = read[1] + 1));
   await expect(write).rejects.toBeInstanceOf(FenceError);

@@ -7,7 +7,10 @@ import { createHoldfast, type Holdfast, type HoldfastOptions } from "../../../..
 import { delegate, type ServerFixture, startServer } from "../../../server/frontend/http/harness.ts";
 
 export interface Delays {
-  /** Delays in ms: `before` a proposal reaches the node, and `after` it, before the response is sent. */
+  /**
+   * Delays in ms. `before` applies before a proposal reaches the node, and `after` applies before the
+   * response is sent.
+   */
   readonly before?: number;
   readonly after?: number;
 }
@@ -15,7 +18,7 @@ export interface Delays {
 export interface LibrarySetup {
   server: ServerFixture;
   proposals: Delays;
-  /** How many of the next proposals are applied but reported as indeterminate. */
+  /** The number of upcoming proposals to apply but report as indeterminate. */
   doubts: number;
   renewals: Delays & { readonly isDropped?: boolean };
   /** Number of requests handled so far. */

@@ -101,7 +101,7 @@ describe("the test cluster", () => {
     await held.release();
   });
 
-  it("does not leave a waiter waiting for a response from a killed leader", async () => {
+  it("does not let a waiter hang on a response from a killed leader", async () => {
     const [one, two] = [connect(), connect()];
     const held = await one.lock("job");
     const waiting = two.lock("job");
@@ -144,7 +144,7 @@ describe("the test cluster", () => {
     await expect(lone.until(new Promise(() => undefined))).rejects.toThrow("an hour");
   });
 
-  it("warns how to advance time when a call waits and the test does not advance it", async () => {
+  it("prints a warning that explains how to advance time if a call is waiting and the clock is not advancing", async () => {
     const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     const held = await connect().lock("taken");
 
@@ -202,7 +202,7 @@ describe("the Web Locks API adapter", () => {
     await held.release();
   });
 
-  it("aborts a wait with a signal, and rejects the `steal` option", async () => {
+  it("cancels a pending request when its signal is aborted, and rejects the `steal` option", async () => {
     const [one, two] = [connect(), connect()];
     const held = await one.lock("tab");
     const controller = new AbortController();
@@ -215,7 +215,7 @@ describe("the Web Locks API adapter", () => {
     await held.release();
   });
 
-  it("lists holders and waiters of the whole cluster in query()", async () => {
+  it("lists holders and waiters across the whole cluster in query()", async () => {
     const [one, two] = [connect(), connect()];
     const held = await one.lock("tab/1");
     await one.lock("other");

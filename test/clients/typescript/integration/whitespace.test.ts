@@ -1,6 +1,6 @@
 /**
- * Lock names with leading or trailing whitespace in the clients: a hold uses the trimmed name, as the cluster
- * does.
+ * Tests how the clients handle lock names with leading or trailing whitespace: a hold uses the trimmed name,
+ * as the cluster does.
  */
 import { expect, it } from "vitest";
 import { hasPython, Program } from "../../python/python-program.ts";
