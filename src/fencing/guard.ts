@@ -1,7 +1,7 @@
 /**
  * Guards a lock-protected resource by rejecting holders whose fencing token is lower than one already seen. A
- * process that was paused beyond its lease may act too late, and only the resource can stop it (Guarantees §6;
- * Chubby §2.4). The guard needs only the fencing token, and never contacts the cluster.
+ * process that was paused beyond its lease may act too late, and only the resource can stop it (Guarantees
+ * §6; Chubby §2.4). The guard needs only the fencing token, and never contacts the cluster.
  */
 import { parseSequencer } from "../api/sequencer.ts";
 import { createVerifier } from "./signature.ts";
@@ -13,8 +13,8 @@ export interface FenceMarks {
 }
 
 /**
- * Storage for the marks. They must persist at least as long as the protected data, because losing a mark lets
- * a stale holder in.
+ * Storage for the marks (the highest fencing tokens seen). They must persist at least as long as the
+ * protected data, because losing a mark would give a stale holder access.
  */
 export interface FenceStore {
   read(name: string): Promise<FenceMarks | undefined>;
@@ -23,7 +23,8 @@ export interface FenceStore {
 }
 
 /**
- * A holder's proof: its lock's sequencer, or its fencing token and mode. Undefined if it presented nothing.
+ * The proof that a holder presents: its lock's sequencer, or its fencing token and mode. Undefined if the
+ * holder presented nothing.
  */
 export type Presented =
   | string
@@ -117,8 +118,7 @@ export function createFenceGuard(options: FenceGuardOptions = {}): FenceGuard {
 }
 
 /**
- * Returns the marks after this use according to the two rules of Guarantees §6, or undefined if the use is
- * rejected.
+ * Applies the two rules of Guarantees §6. Returns the updated marks, or undefined if the holder is rejected.
  */
 export function marksAfter(
   { exclusive, shared }: FenceMarks,

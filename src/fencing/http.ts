@@ -1,8 +1,8 @@
 /// <reference types="node" preserve="true" />
 /**
- * HTTP middleware for the fence guard. Requests send their lock's sequencer in the `Holdfast-Sequencer`
- * header, and stale ones are rejected with a problem document (RFC 9457). Works with node:http and any
- * framework whose handlers take `(request, response, next)`.
+ * HTTP middleware for the fence guard. Clients send their lock's sequencer in the `Holdfast-Sequencer`
+ * header, and requests with a stale sequencer are rejected with a problem document (RFC 9457). Works with
+ * node:http and any framework whose handlers take `(request, response, next)`.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { FenceError, type FenceGuard, type FenceRefusal } from "./guard.ts";
@@ -11,12 +11,12 @@ import { FenceError, type FenceGuard, type FenceRefusal } from "./guard.ts";
 export type Next = () => unknown;
 
 /**
- * Creates middleware that rejects stale holders. `name` is the lock that protects the data that the request
+ * Creates middleware that rejects stale holders. `name` is the lock protecting the data that the request
  * modifies.
  *
- * The next request for the same name waits until this one's response has ended and the promise returned by
- * `next`, if any, has settled. Return your handler's promise from `next`, because the handler may keep
- * running after its client disconnects.
+ * Requests for the same name are serialized: each waits until the previous response has ended and the promise
+ * returned by `next`, if any, has settled. Return your handler's promise from `next`, because the handler may
+ * keep running after its client disconnects.
  */
 export function fenced<Request extends IncomingMessage>(
   guard: FenceGuard,
@@ -28,7 +28,7 @@ export function fenced<Request extends IncomingMessage>(
     let hasBegun = false;
     const handled = async (): Promise<void> => {
       hasBegun = true;
-      // The client disconnected while it was queued, and may already have retried the request.
+      // The client disconnected while its request was queued, and may already have retried.
       if (response.destroyed) return;
       const over = new Promise((resolve) => response.once("close", resolve));
       await next();

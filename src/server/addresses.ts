@@ -31,8 +31,8 @@ export class AddressBook {
   }
 
   /**
-   * Returns true if clients may use this host name in requests. Includes every member, because redirects
-   * point to them.
+   * Returns true if clients may use this host name in requests. The host names of all members are accepted,
+   * because redirects point to them.
    */
   isKnownHost(name: string): boolean {
     const members = replicasOf(this.configuration).map(
@@ -43,7 +43,7 @@ export class AddressBook {
 
   /**
    * Returns the URL of a member, given its ID or name, or undefined if no address is known. Prefers the
-   * address that the member announced, because it may have moved since it was added.
+   * address that the member announced, because the member may have moved since it was added.
    */
   urlOf(
     idOrName: string,

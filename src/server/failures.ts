@@ -21,14 +21,15 @@ export function diskFailure(error: Error): ServerFailure {
 }
 
 /**
- * Returns the failure for a data directory error that was detected after startup had opened the directory.
+ * Returns the fatal error for a data directory problem that was detected after the directory had been opened
+ * at startup.
  */
 export function directoryFailure(path: string, error: unknown): ServerFailure {
   const { exitCode, message } = asDirectoryError(path, error);
   return { exitCode, text: message };
 }
 
-/** Returns the failure for data, or a cluster, that requires a newer release. */
+/** Returns the fatal error used when the stored data or the cluster requires a newer version of Holdfast. */
 export function newerVersionFailure(path: string, { message }: Error): ServerFailure {
   return directoryFailure(path, new NewerFormatError(message));
 }
@@ -41,7 +42,7 @@ export function divergedFailure(id: string, index: number): ServerFailure {
   return { exitCode: 70, text };
 }
 
-/** Returns the failure for a bug in Holdfast. */
+/** Returns the fatal error for a bug in Holdfast. */
 export function bugFailure(error: unknown): ServerFailure {
   const what = error instanceof InvariantError ? "invariant violated" : "internal error";
   return {

@@ -1,7 +1,7 @@
 /**
- * Grants waiting claims. The sweep may have stopped before processing all due deadlines, so scanning a queue
- * first ends its due claims: nothing is granted to an expired session, to a timed-out wait, or through a
- * barrier. Guarantees §1 rule 4, §3–5.
+ * Grants waiting claims. The deadline sweep may have stopped before processing all due deadlines, so every
+ * queue scan first ends the claims that are due. As a result, nothing is granted to an expired session, to a
+ * waiter that has timed out, or while a barrier blocks the resource. Guarantees §1 rule 4, §3–5.
  */
 import { assert } from "../../base/assert.ts";
 import { barrierMode, freePermits } from "./barriers.ts";
@@ -33,7 +33,7 @@ export function enqueue(state: LockState, claim: Claim, before: readonly (Claim 
     joinQueue(claim, claimed, before[at++]);
     claimed.resource.revision = state.revision;
   }
-  // The claim may have been inserted among skipped waiters without ever having been checked.
+  // The claim may have been inserted among the skipped waiters, so make sure that it gets checked.
   if (before.length > 0) wake(state, claim);
   state.changes.push({ claim, state: "waiting" });
 }
@@ -73,8 +73,8 @@ export function maybeGrant(state: LockState, claim: Claim): boolean {
 }
 
 /**
- * Ends a named holder's waiting claims that this new hold satisfies; their clients continue under the hold.
- * Returns true if any ended, in which case other waiters may have become grantable.
+ * Ends a named holder's waiting claims that this new hold satisfies; their clients use the new hold instead.
+ * Returns true if any claim ended, in which case other waiters may have become grantable.
  */
 export function endServed(state: LockState, hold: Claim, touched: Touched): boolean {
   const denial = { kind: "already-held", claimId: hold.id } as const;
@@ -86,7 +86,8 @@ export function endServed(state: LockState, hold: Claim, touched: Touched): bool
 }
 
 /**
- * Asserts that no holder or barrier conflicts with this grant, independently of the logic that decided it.
+ * Asserts that no holder or barrier conflicts with this grant. The check is independent of the logic that
+ * made the grant.
  */
 function assertNoConflict(claimed: ClaimedResource): void {
   const { name } = claimed.resource;
@@ -118,9 +119,9 @@ export function grantAvailable(state: LockState, touched: Touched): void {
 }
 
 /**
- * Grants until nothing more is grantable. Returns false if the caller must run another round, because the
- * next claim (a multi-resource claim or one behind it) is due, or because a grant ended other waits of a
- * named holder.
+ * Grants claims until no more are grantable. Returns false if the caller must run another round. That happens
+ * when the next claim (a multi-resource claim or one behind it) is due, or when a grant has ended a named
+ * holder's other waiting claims.
  */
 function grantUntilDue(state: LockState, touched: Touched): boolean {
   const isBehind = state.deadlines.isBehind(state.now);
@@ -137,8 +138,8 @@ function grantUntilDue(state: LockState, touched: Touched): boolean {
     next.add(claim);
     if (!isBehind || Math.min(claim.session.expiresAt, ownDeadline(claim)) > state.now) return;
     isAnyDue = true;
-    // Earlier versions left grantable claims in the other queues waiting until another command touched the
-    // same resource.
+    // In earlier versions, grantable claims in the other queues kept waiting until another command touched
+    // the same resource.
     if (state.version < allQueuesVersion) touched.add(resource);
   };
   touched.forEach(addNextOf);

@@ -24,8 +24,9 @@ import { sharesVersion, trimmedNamesVersion } from "./versions.ts";
 const neverMs = 2 ** 52;
 
 /**
- * TTL of the session that holds all keys. It never expires a key. But while keys exist, the leader logs the
- * cluster time every quarter of this TTL, so a leader change extends their leases by at most that quarter.
+ * TTL of the session that holds all keys. This TTL never causes a key to expire. However, while keys exist,
+ * the leader logs the cluster time every quarter of this TTL, so a leader change extends key leases by at
+ * most that interval.
  */
 const keysTtlMs = 15_000;
 
@@ -35,7 +36,8 @@ export function changeKeys(state: LockState, { keys }: ChangeKeysCommand, touche
   const added = keys.filter(isNew).length - keys.filter(({ fate }) => fate === "freed").length;
   const quota = quotaAfterSweep(state, () => quotaFor(state, added));
   if (quota !== undefined) return quota;
-  // Expiry on one key can affect another, so process all of them before checking any.
+  // Processing one key's expiry can affect another key, so process the expiries of all keys before checking
+  // any key.
   for (const { name } of keys) endDueIn(state, state.table.resource(name));
   if (!keys.every((key) => isApplicable(state, key))) return { kind: "keys-moved" };
   for (const key of keys) {
@@ -54,7 +56,7 @@ function quotaFor(state: LockState, added: number): Outcome | undefined {
   const settings = present(state.settings, "settings");
   const { claims } = settings;
   const keys = state.sessions.get(keysSessionId)?.claims.size ?? 0;
-  // If tokens exist, all keys together get one token's share of claims, because the lock machine does not
+  // If access tokens exist, all keys share a single token's claim quota, because the lock machine does not
   // know which token created each key.
   const isShared = state.version >= sharesVersion && state.tokens.size > 0;
   const keysMax = isShared ? limitsOf(settings).claims : claims;
@@ -71,8 +73,8 @@ function isApplicable(state: LockState, { name, seen, fate }: KeyChange): boolea
   if ((resource?.revision ?? 0) !== seen) return false;
   const holder = resource?.holders.first();
   if (fate === "same") return true;
-  // The leader may have chosen an untrimmed name just before the version was raised. It then retries with the
-  // escaped name.
+  // The leader may have chosen an untrimmed name just before the version was raised. If so, the change is
+  // rejected and the leader retries with the escaped name.
   if (resource === undefined && fate === "new")
     return state.version < trimmedNamesVersion || trimName(name) === name;
   const isUncontended = resource?.kind === "lock" && resource.queue.size + resource.barriers.size === 0;

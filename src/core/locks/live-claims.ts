@@ -8,7 +8,7 @@ import { indexOwner, unindexOwner } from "./owners.ts";
 import { addTokenUsage } from "./quotas.ts";
 import { type Claim, type LockState, ownDeadline } from "./records.ts";
 
-/** Adds a claim to the indexes. Call after it starts waiting or holding, and after its terms change. */
+/** Adds a claim to the indexes. Call after the claim is enqueued or granted, and after its terms change. */
 export function indexClaim(state: LockState, claim: Claim): void {
   indexOwner(claim);
   markDeadline(state, claim);

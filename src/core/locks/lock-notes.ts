@@ -47,8 +47,8 @@ function noteAfterWrite(
   { text, isKey }: WriteNoteCommand,
 ): LockNote {
   const isReserved = known.reserved !== undefined;
-  // A running job that clears its progress must keep the keys. A removal never changes which token is
-  // charged, so it cannot exceed a quota.
+  // When a running job clears its progress note, the recorded keys must be kept. Clearing a note never
+  // changes which token is charged, so it cannot exceed a quota.
   if (text === "") return { ...erasedNote(known), keys: isReserved ? known.keys : undefined };
   return {
     ...known,
@@ -72,7 +72,8 @@ export function reserveNote(state: LockState, command: ReserveNoteCommand): Outc
   const { text, isKey } = command;
   if (text === known.text || (isKey && hasKey(known.keys, text)))
     return { kind: "note-reserved", claim, isDone: true };
-  // A release 0.2.0 client records its key as a plain note, which this job is about to overwrite.
+  // A 0.2.0 client records its key as a plain note. This job is about to overwrite that note, so add it to
+  // the keys.
   const isPlainKey = isKey && known.text !== "" && known.isProgress !== true;
   const next = {
     ...known,
@@ -106,8 +107,8 @@ interface Target {
 }
 
 /**
- * Resolves the lock that the command refers to, by name or as the claim's only lock. The claim must hold it
- * exclusively.
+ * Resolves the command's target: the lock that it names, or else the claim's only lock. The claim must hold
+ * that lock exclusively.
  */
 function targetOf(state: LockState, command: WriteNoteCommand | ReserveNoteCommand): Target | Outcome {
   const claim = ownLiveClaim(state, command);

@@ -38,8 +38,8 @@ import { deleteToken, setToken } from "./tokens.ts";
 import { allQueuesVersion, oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
 
 /**
- * The newest lock machine version. Any change to the effect of an entry must raise it, and must keep the old
- * behavior while `state.version` is lower (docs/internals/decisions/0007-versions.md).
+ * The newest lock machine version. Any change to the effect of an entry must increment this version, and must
+ * keep the old behavior while `state.version` is lower (docs/internals/decisions/0007-versions.md).
  */
 export const newestVersion = 9;
 
@@ -100,9 +100,9 @@ export function apply(state: LockState, entry: AppliedEntry, known = newestVersi
 
 function applyCommand(state: LockState, command: Command | undefined): Outcome {
   if (command === undefined) {
-    // This no-op starts a term, and failover grace counts from it. It repeats the previous timestamp, so no
-    // time passes. Deadlines left over by the work budget were due in the previous term, so they are
-    // processed first and get no grace.
+    // This no-op entry starts a term, and failover grace is measured from it. The entry repeats the previous
+    // timestamp, so no time passes. Any deadlines still unprocessed because the work budget ran out were due
+    // in the previous term, so they are processed first and get no grace.
     if (state.settings !== undefined) sweepAll(state);
     state.termStart = state.now;
     return { kind: "done" };
@@ -207,7 +207,10 @@ function resourcesWithWaiters({ resources }: LockState): readonly Resource[] {
   return awaited.sort((a, b) => compareStrings(a.name, b.name));
 }
 
-/** Applies the changes atomically, effective from the next entry. Existing grants are unaffected. */
+/**
+ * Applies the setting changes atomically. They take effect with the next entry and do not affect existing
+ * grants.
+ */
 function setSettings(state: LockState, { changes }: SetSettingsCommand): Outcome {
   const settings = { ...present(state.settings, "settings"), ...Object.fromEntries(changes) };
   const errors = settingErrorsOf(settings, state.version);

@@ -29,8 +29,8 @@ type Named = Pick<Resource, "name">;
 const recordLength = 256;
 
 /**
- * Returns the cost of all resources but the first. The settings limit only the number of claims, so a
- * multi-resource claim's additional resources are charged as string length.
+ * Returns the memory cost of all of a claim's resources except the first. The settings limit only the number
+ * of claims, so these additional resources are counted toward the total string length.
  */
 export function extraResourcesLength(resources: readonly Named[]): number {
   let length = 0;
@@ -93,8 +93,8 @@ export function dropMetadata({ version }: LockState, claim: Claim): void {
 }
 
 /**
- * Strips the blockers' metadata from a rejection before it is stored. Responses read the metadata from the
- * blocking claims while those are live.
+ * Strips the blockers' metadata from a rejection before it is stored. Responses read the metadata directly
+ * from the blocking claims, as long as those claims are live.
  */
 export function withoutBlockerMetadata(
   { version }: LockState,

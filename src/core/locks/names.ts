@@ -1,4 +1,6 @@
-/** Resolves a name with surrounding whitespace to its lock or semaphore (docs/reference/http-api.md, Names). */
+/**
+ * Resolves a name with surrounding whitespace to its lock or semaphore (docs/reference/http-api.md, Names).
+ */
 import { trimName } from "../../base/trim-name.ts";
 import type { Command } from "./commands.ts";
 import { isKey, type LockState, type ReadableState } from "./records.ts";
@@ -6,9 +8,10 @@ import { oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
 
 /**
  * Returns the trimmed name, unless a resource with the untrimmed name exists. Earlier versions treated
- * `nightly ` as a separate lock. While that lock has a holder or waiter it stays in use, so that no caller
- * acquires the trimmed lock alongside its holder. A Redis key with that spelling is ignored: it would send
- * one caller to `nightly ` while another holds `nightly` under the same name.
+ * `nightly ` as a separate lock. While that lock has a holder or waiter, the name still resolves to it, so
+ * that no caller acquires the trimmed lock while the untrimmed one is held. A Redis key with the untrimmed
+ * name is ignored. Otherwise one caller could be directed to `nightly ` while another, who requested the same
+ * name, holds `nightly`.
  */
 export function resolveResourceName({ version, resources }: ReadableState, name: string): string {
   const trimmed = trimName(name);

@@ -1,12 +1,12 @@
 /**
  * Finds the waiting claims that can be granted next. Thousands of multi-resource claims may wait in one
- * queue, each able to share that lock but blocked on another resource. Each is skipped once, and is not
- * checked again until a resource that blocked it becomes available, so an entry does not rescan them.
+ * queue, each able to share that lock but blocked on another resource. To avoid rescanning them for every
+ * entry, each is skipped once and is not checked again until a resource that blocked it becomes available.
  *
- *   queue of a lock = skipped waiters │ firstUnpassed …
+ *    queue of a lock = skipped waiters │ firstUnpassed …
  *
- * A lock never becomes unavailable to a waiter that it has skipped, because no later claim can acquire it
- * exclusively first. Guarantees §3, §7.
+ * A lock never becomes unavailable to a skipped waiter, because no later claim can acquire the lock
+ * exclusively before that waiter. Guarantees §3, §7.
  */
 import { freePermits } from "./barriers.ts";
 import {
@@ -59,7 +59,7 @@ export function* grantCandidates(state: LockState, resource: Resource): Generato
 
 /** Returns a resource's waiters in order, omitting those that were skipped and are still blocked. */
 export function waitersIn(state: LockState, resource: Resource): Iterable<Claim> {
-  // Only locks skip waiters, and only multi-resource ones.
+  // Only lock queues skip waiters, and only multi-resource waiters are skipped.
   const hasNoSkipped = resource.kind === "semaphore" || resource.severalWaiters === 0;
   return hasNoSkipped ? resource.queue : unpassedIn(state, resource);
 }
@@ -73,8 +73,8 @@ function* unpassedIn(state: LockState, resource: Lock): Generator<Claim, void, u
 }
 
 /**
- * Skips a blocked claim if later claims may overtake it, because it wants this lock in shared mode and is
- * blocked on another resource. Returns true if it was skipped.
+ * Skips a blocked claim if later claims may overtake it, which is the case when it requests this lock in
+ * shared mode and is blocked on another resource. Returns true if the claim was skipped.
  */
 function maybeSkip(claim: Claim, resource: Resource): boolean {
   const claimed = claimedPartOf(claim, resource);
@@ -85,7 +85,7 @@ function maybeSkip(claim: Claim, resource: Resource): boolean {
 
 // ---- skipped waiters --------------------------------------------------------------------------------------
 
-/** Marks a skipped waiter to be checked again by all its locks. */
+/** Marks a skipped waiter so that it is checked again in the queues of all its locks. */
 export function wake({ awake }: LockState, claim: Claim): void {
   const turn = turnOf(claim);
   const index = indexAfter(awake, turn);
@@ -102,7 +102,7 @@ function wakeEased(state: LockState): void {
   state.eased.clear();
 }
 
-/** Yields the waiters that this resource no longer blocks, excluding those that it has already skipped. */
+/** Yields the waiters that this resource no longer blocks, excluding those already skipped in its queue. */
 function* unblockedWaiters(resource: Resource): Generator<Claim, void, undefined> {
   const first = resource.queue.first();
   if (first === undefined) return;
@@ -114,7 +114,10 @@ function* unblockedWaiters(resource: Resource): Generator<Claim, void, undefined
   }
 }
 
-/** Returns this lock's next skipped waiter that is awake and whose turn is later than `after`. */
+/**
+ * Returns this lock's next skipped waiter that has been woken and whose queue ordering key is greater than
+ * `after`.
+ */
 function nextAwake(state: LockState, { queue, firstUnpassed }: Lock, after: number): AwakeWaiter | undefined {
   wakeEased(state);
   const { awake } = state;
@@ -127,7 +130,7 @@ function nextAwake(state: LockState, { queue, firstUnpassed }: Lock, after: numb
   return undefined;
 }
 
-/** Returns the index of the first entry with a later turn (binary search). */
+/** Returns the index of the first waiter whose ordering key is greater than `turn` (binary search). */
 function indexAfter(awake: readonly AwakeWaiter[], turn: number): number {
   let from = 0;
   let to = awake.length;
@@ -140,8 +143,8 @@ function indexAfter(awake: readonly AwakeWaiter[], turn: number): number {
 }
 
 /**
- * Removes the claims that are no longer grantable from the awake list. Call after a round of grants; the
- * current entry may still have others to grant.
+ * Removes the claims that are no longer grantable from the awake list. Call after a round of grants. The
+ * remaining claims may still be granted while the current entry is applied.
  */
 export function pruneAwake(state: LockState): void {
   wakeEased(state);

@@ -53,8 +53,8 @@ export function endReservations(state: LockState, resources: readonly ClaimedRes
 }
 
 /**
- * Moves each note to its trimmed name, where the next holder will read it. If two notes collide, the later
- * one wins.
+ * Moves each note to its trimmed lock name, where the next holder will read it. If two notes collide, the
+ * later one wins.
  */
 export function trimNoteNames(state: LockState): void {
   const untrimmed = [...state.notes.values()].filter(({ name }) => trimName(name) !== name);

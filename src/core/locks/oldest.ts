@@ -73,7 +73,7 @@ function isFirst(claim: Claim, isWanted: ClaimSelector["isWanted"]): boolean {
   });
 }
 
-/** Returns the cluster time at which the claim was granted, or else enqueued. */
+/** Returns the cluster time at which the claim was granted or, if it has not been granted, enqueued. */
 export function sinceOf({ grant, enqueuedAt }: Claim): number {
   return grant?.at ?? enqueuedAt;
 }

@@ -1,7 +1,7 @@
 /**
- * The keys of the completed `--once` jobs of one lock. A key can be 4 KB, so each is stored as a 53-bit hash,
- * concatenated into one string with the newest last. A new key collides with a stored one with a probability
- * of 400 in 2^53.
+ * The keys of a lock's completed `--once` jobs. A key can be 4 KB, so only its 53-bit hash is stored. The
+ * hashes are concatenated into one string, newest last. A new key collides with a stored one with a
+ * probability of 400 in 2^53.
  */
 import { createHasher, hashHex } from "../../base/hash.ts";
 

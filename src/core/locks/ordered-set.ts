@@ -16,9 +16,9 @@ interface Table<T> {
 }
 
 export class OrderedSet<T extends object> implements Iterable<T> {
-  /** The single item, while there is no table. */
+  /** The set's only item, as long as no table has been created. */
   #only: T | undefined;
-  /** Created for the second item and kept until the set is empty. */
+  /** Created when a second item is added, and kept until the set is empty. */
   #table: Table<T> | undefined;
 
   get size(): number {

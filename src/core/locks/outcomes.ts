@@ -24,7 +24,7 @@ export type Outcome =
   | { readonly kind: "claim-conflict"; readonly forgotten: boolean }
   /** The claim ended without losing a hold, for example by release or cancellation. */
   | { readonly kind: "claim-ended"; readonly claim: Claim }
-  /** The claim was held, and the hold ended without the client requesting it. */
+  /** The claim was held, and the hold ended without the client releasing it. */
   | { readonly kind: "claim-lost"; readonly claim: Claim; readonly reason: ClaimEndReason }
   /** The claim has ended, either through this release or earlier. */
   | { readonly kind: "released"; readonly claim: Claim }
@@ -34,11 +34,17 @@ export type Outcome =
   | { readonly kind: "already-held"; readonly claim: Claim }
   /** The owner already has a waiting claim, and a thread can wait for only one at a time. */
   | { readonly kind: "already-waiting"; readonly claim: Claim }
-  /** An operator has revoked the claim: a wait ends immediately, a hold now or after a grace period. */
+  /**
+   * An operator has revoked the claim. A waiting claim ends immediately; a hold ends immediately or after a
+   * grace period.
+   */
   | { readonly kind: "revoked"; readonly claim: Claim }
   /** The held claim, with its remaining permits. */
   | { readonly kind: "shrunk"; readonly claim: Claim }
-  /** The claim is waiting, is not for a single semaphore, or holds fewer permits than it should keep. */
+  /**
+   * The claim is waiting, is not for a single semaphore, or holds fewer permits than the request specifies to
+   * keep.
+   */
   | { readonly kind: "not-shrinkable"; readonly claim: Claim }
   /** The note now has the requested text. */
   | { readonly kind: "noted"; readonly claim: Claim }
@@ -49,7 +55,10 @@ export type Outcome =
   /** If `isDone`, the work was already recorded and nothing was reserved. */
   | { readonly kind: "note-reserved"; readonly claim: Claim; readonly isDone: boolean }
   | { readonly kind: "notes-removed"; readonly count: number }
-  /** The claim does not hold the lock exclusively, or it holds several and the command did not select one. */
+  /**
+   * The claim does not hold the lock exclusively, or it holds several locks and the command did not select
+   * one.
+   */
   | { readonly kind: "not-writable"; readonly claim: Claim }
   | ResourceDenial
   | { readonly kind: "semaphore"; readonly semaphore: Semaphore; readonly created: boolean }
@@ -57,12 +66,12 @@ export type Outcome =
   /** The semaphore has holders or waiters. */
   | { readonly kind: "in-use"; readonly semaphore: Semaphore }
   /**
-   * The session was killed, now or earlier. `vouched` is the reason given by an operator who asserted that
-   * the client has stopped.
+   * The session was killed, by this command or an earlier one. `vouched` is the reason given by an operator
+   * who asserted that the client has stopped.
    */
   | { readonly kind: "session-killed"; readonly session: Session; readonly vouched?: string }
   | { readonly kind: "token"; readonly token: Token; readonly created: boolean }
-  /** The token called `name` already has the same secret. */
+  /** Another token, identified by `name`, already has the same secret. */
   | { readonly kind: "token-conflict"; readonly name: string }
   | { readonly kind: "token-deleted"; readonly name: string }
   | { readonly kind: "token-unknown"; readonly name: string }

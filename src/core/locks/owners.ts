@@ -42,15 +42,17 @@ function keysOfWait({ session, terms: { owner } }: Claim): readonly string[] {
   return session.isOneHolder ? [...own, namedHolderKey] : own;
 }
 
-/** Returns true if the hold's owner will not release it until `waiting` stops waiting. */
+/**
+ * Returns true if the hold's owner will not release the hold for as long as the `waiting` claim is queued.
+ */
 export function isWaitOf(waiting: Claim, { session, terms, asked }: Claim): boolean {
   const key = keyOf(session, terms.owner, asked);
   return waiting.session === session && key !== undefined && keysOfWait(waiting).includes(key);
 }
 
 /**
- * Returns why the owner may not request these resources now, if there is a conflict. An owner may have
- * several claims on one semaphore.
+ * Returns the conflict, if any, that prevents the owner from requesting these resources now. An owner may
+ * have several claims on one semaphore.
  */
 export function ownerConflict(
   state: LockState,
@@ -115,7 +117,7 @@ function remove({ owners }: Session, key: string, kind: keyof Owner, claim: Clai
 
 // ---- named holders ----------------------------------------------------------------------------------------
 
-/** Returns the oldest waiting claim of a hold's owner. `owner` is the hold's `owner` term. */
+/** Returns the oldest waiting claim of a hold's owner. `owner` is the `owner` field of the hold's terms. */
 export function waitOf({ owners, isOneHolder }: Session, owner: string | undefined): Claim | undefined {
   const found = owners.get(owner ?? namedHolderKey) ?? (isOneHolder ? owners.get(namedHolderKey) : undefined);
   const [first] = found?.waits ?? [];
@@ -138,8 +140,8 @@ export function namedHolderConflict(
     for (const hold of holdsIn(resource, session)) {
       if (!isSharedByNamedHolder(hold) || !hasPart(hold, request)) continue;
       if (covers(hold, asked)) return { kind: "already-held", claimId: hold.id };
-      // Skip a hold that lists every requested name: the client would assume that it covers the whole
-      // request.
+      // This hold covers only part of the request. Skip it if it lists every requested name, because the
+      // client would then assume that it covers the whole request.
       if (asked.some(({ name }) => hold.asked.every((had) => had.name !== name))) partial ??= hold;
     }
   }

@@ -11,7 +11,7 @@ export class Ranks<T> {
     for (const item of items) this.add(item);
   }
 
-  /** False if most slots are free, so that rebuilding would shrink the tree. */
+  /** False if most slots are free, in which case rebuilding would shrink the tree. */
   get isDense(): boolean {
     return this.#counts.length <= 64 + 2 * this.#slots.size;
   }

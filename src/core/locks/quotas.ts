@@ -28,7 +28,8 @@ export function addTokenUsage(
 }
 
 /**
- * Returns the token of this realm, or undefined if it was deleted, even if a later token has the same name.
+ * Returns the token that the realm identifies. Returns undefined if that token was deleted, even if a later
+ * token has the same name.
  */
 export function tokenOfRealm({ tokens }: Pick<LockState, "tokens">, realm: string): Token | undefined {
   const token = tokens.get(tokenNameIn(realm));

@@ -9,7 +9,7 @@ import type { FreeSlots } from "./free-slots.ts";
 import type { OrderedSet } from "./ordered-set.ts";
 import type { Settings } from "./settings.ts";
 
-/** Every reason except `closed` is unclean: the session's holds leave a lock-delay. */
+/** Every reason except `closed` is unclean: the resources that the session held enter lock-delay. */
 export type SessionEndReason = "expired" | "closed" | "killed";
 
 /** Why a claim ended. A claim ends only once (I4). */
@@ -43,7 +43,10 @@ export interface Session {
   label: string;
   metadata: Metadata;
   createdWallMs: number;
-  /** Realm of the token that opened the session (`realmOf`). Undefined as in `OpenSessionCommand`. */
+  /**
+   * Realm of the token that opened the session (`realmOf`). Undefined in the same cases as in
+   * `OpenSessionCommand`.
+   */
   readonly realm: string | undefined;
   /**
    * Cluster time at which the session expires. It only increases, except that `kill-gone-session` sets it to
@@ -56,16 +59,19 @@ export interface Session {
   lastRenewal: number;
   seen: number;
   readonly claims: SessionClaims;
-  /** Owners of the busy claims (`SessionClaims.busy`), keyed as in `owners.ts`. */
+  /** Owners of the unpacked claims (`SessionClaims.busy`), keyed as in `owners.ts`. */
   readonly owners: Map<string, Owner>;
   /** True for a named holder's session, from lock machine version 7 on. */
   isOneHolder: boolean;
   /**
-   * Holds that ended without the session requesting it, oldest end first. Once the session acknowledges an
-   * end, the claim moves to the remembered claims.
+   * Holds that ended without the session releasing them, in the order in which they ended. Once the session
+   * acknowledges that a hold has ended, the claim moves to the remembered claims.
    */
   unseenEnds: Claim[];
-  /** Highest revision of any forgotten claim. A client that polls from a lower revision has missed an end. */
+  /**
+   * Highest revision of any forgotten claim. A client that polls from a lower revision has missed the end of
+   * a claim.
+   */
   forgottenRevision: number;
   /**
    * Highest n of any forgotten claim `<ref>_<n>`. An unknown ID with this or a lower n counts as already
@@ -80,11 +86,13 @@ export interface PlainSession extends Omit<Session, "claims" | "owners" | "isOne
 
 export interface SessionEnd {
   readonly reason: SessionEndReason;
-  /** Cluster time of the deadline if the session expired, and otherwise of the entry. */
+  /**
+   * Cluster time at which the session ended: its deadline if it expired, and otherwise the entry's timestamp.
+   */
   readonly at: number;
   readonly wallMs: number;
   readonly revision: number;
-  /** The operator's reason for a kill, and otherwise empty. */
+  /** The operator's reason if the session was killed, and otherwise empty. */
   readonly note: string;
   /**
    * Set if a named holder lost holds when its session ended. Becomes `told` once one of its clients has
@@ -112,8 +120,8 @@ export interface Claim {
   /** Set by the acquire. Only a Redis key's terms change while it is held (`keys.ts`). */
   terms: ClaimTerms;
   /**
-   * Queue position inherited from a superseded claim, as the revision of the claim that first had it. Set
-   * only while waiting.
+   * Queue position inherited from a superseded claim, expressed as the revision of the claim that first had
+   * that position. Set only while the claim is waiting.
    */
   turn: number | undefined;
   /** Revision and cluster time of the acquire. */
@@ -129,7 +137,10 @@ export interface Claim {
   revision: number;
   grant: Grant | undefined;
   end: ClaimEnd | undefined;
-  /** Set from an operator's revoke until the session has acknowledged the end. */
+  /**
+   * Set when an operator revokes the claim, and cleared once the session has acknowledged that the claim
+   * ended.
+   */
   revocation: Revocation | undefined;
 }
 
@@ -143,8 +154,8 @@ export interface Revocation {
 }
 
 /**
- * Orders a session's live claims, oldest first. An entry creates either one claim or several Redis keys;
- * those are granted immediately, with increasing fencing tokens.
+ * Orders a session's live claims, oldest first. An entry creates either one claim or several Redis keys. The
+ * keys are granted immediately, so their increasing fencing tokens break the tie.
  */
 export function compareAge(a: Claim, b: Claim): number {
   return a.enqueuedRevision - b.enqueuedRevision || (a.grant?.fence ?? 0) - (b.grant?.fence ?? 0);
@@ -180,8 +191,8 @@ export function isKey({ session }: Claim): boolean {
 }
 
 /**
- * Returns true if the claim represents a Redis sorted set. Its members change over time, so its age says
- * nothing about any of them.
+ * Returns true if the claim represents a Redis sorted set. Members come and go, so the claim's age does not
+ * reflect the age of any member.
  */
 export function isSortedSet({ session, terms }: Pick<Claim, "session" | "terms">): boolean {
   return session.id === keysSessionId && terms.metadata[0]?.[0] === "members";
@@ -216,7 +227,7 @@ export type Denial =
   | { readonly kind: "already-waiting"; readonly claimId: string }
   | ResourceDenial;
 
-/** Why a request is incompatible with its resource. */
+/** Why a request is incompatible with the requested resource. */
 export type ResourceDenial =
   /** The name belongs to a resource of the other kind. */
   | { readonly kind: "kind-mismatch"; readonly name: string; readonly is: Resource["kind"] }
@@ -246,8 +257,8 @@ export interface Blocker {
   readonly heldAt: number | undefined;
   readonly metadata: Metadata;
   /**
-   * The resource that the blocker holds or waits for. Set in a wait-for cycle, where it differs between
-   * blockers.
+   * The resource that the blocker holds or waits for. Set for a wait-for cycle, because its blockers involve
+   * different resources.
    */
   readonly name?: string | undefined;
 }
@@ -281,8 +292,8 @@ export interface ClaimedPermits {
 export type Resource = Lock | Semaphore;
 
 /**
- * Resources that an entry has changed. Grants on them are deferred until everything that ends in the same
- * step has ended.
+ * Resources that an entry has changed. Granting them is deferred until the current step has ended all the
+ * claims that it is going to end.
  */
 export type Touched = Set<Resource>;
 
@@ -293,7 +304,8 @@ interface ResourceState {
   /** Number of multi-resource claims in the queue. */
   severalWaiters: number;
   /**
-   * Number of queued claims that belong to named holders, whose other processes may wait for other resources.
+   * Number of queued claims that belong to named holders. A named holder's other processes may be waiting for
+   * other resources at the same time.
    */
   namedWaiters: number;
   /** Holders by session, in grant order. Built lazily by `holdsIn`. */
@@ -319,7 +331,10 @@ export interface Lock extends ResourceState {
   sharedMark: number;
 }
 
-/** A waiter and its queue ordering key, which is copied because the claim loses it when it stops waiting. */
+/**
+ * A waiter and its queue ordering key. The key is copied because it is cleared from the claim when the claim
+ * stops waiting.
+ */
 export interface AwakeWaiter {
   readonly turn: number;
   readonly claim: Claim;
@@ -346,8 +361,8 @@ export interface Semaphore extends ResourceState {
 }
 
 /**
- * Left by a hold that ended uncleanly. Its resources are not granted until both times have passed, because
- * the old holder may still act on them.
+ * A barrier is left by a hold that ended uncleanly. Its resources are not granted until both `delayUntil` and
+ * `handBackUntil` have passed, because the old holder may still be using them.
  */
 export interface Barrier {
   /** Fencing token of the ended hold. */
@@ -356,24 +371,30 @@ export interface Barrier {
   /** Cluster time at which the lock-delay ends (Chubby §2.4). */
   readonly delayUntil: number;
   /**
-   * The session's lease expiry as of when the hold ended, in cluster time. 0 if there is no hand-back or the
-   * end has been acknowledged.
+   * The cluster time at which the session's lease was due to expire when the hold ended. 0 if there is no
+   * hand-back, or if the session has acknowledged the end of the hold.
    */
   handBackUntil: number;
   /** Realm of the session that held the resources. */
   readonly realm: string | undefined;
-  /** The ended claim and its session, for fast lookup. Images include them only if `isClaimStored`. */
+  /**
+   * IDs of the ended claim and its session, for fast lookup. State images include them only if
+   * `isClaimStored` is set.
+   */
   readonly claimId?: string;
   readonly session?: Session;
   /**
-   * True for a named holder's hand-back. Fixed when the barrier is raised, so that all members write the same
-   * image.
+   * True for a named holder's hand-back. Determined when the barrier is created, so that all members write
+   * the same state image.
    */
   readonly isClaimStored?: boolean;
 }
 
 export interface Barriers extends ReadonlySet<Barrier> {
-  /** The same barriers, sorted by expiry time. Cached, because thousands of rejections may need it. */
+  /**
+   * The same barriers, sorted by expiry time. Cached, because thousands of rejections may need the sorted
+   * list.
+   */
   byEnd?: readonly Barrier[] | undefined;
 }
 
@@ -389,7 +410,7 @@ export interface ClaimChange {
 
 /**
  * Mutable access to claims and resources, for command handlers. A returned record is valid until the current
- * entry has been applied. The implementation decides how to fit a million of them in memory.
+ * entry has been applied. The implementation decides how to fit a million records in memory.
  */
 export interface ClaimTable {
   /** Returns a claim that is live, remembered, or ended but unacknowledged. */
@@ -434,8 +455,8 @@ export interface Records<V> {
   readonly size: number;
   get(key: string): V | undefined;
   /**
-   * Returns the unpacked records, which are not copies. They include all semaphores and all claims that wait
-   * or have their own deadline.
+   * Returns the unpacked records themselves, not copies. They include all semaphores and all claims that are
+   * waiting or have their own deadline.
    */
   busy(): Iterable<V>;
   /**
@@ -456,7 +477,7 @@ export interface SessionClaims {
    * iteration.
    */
   values(since?: number): Iterable<Claim>;
-  /** Returns the remembered claims that ended after a revision, oldest end first. */
+  /** Returns the remembered claims that ended after a revision, in the order in which they ended. */
   ended(since?: number): Iterable<Claim>;
 }
 
@@ -477,7 +498,9 @@ export interface Token {
   readonly name: string;
   /** Hex SHA-256 of the secret. Unique among tokens. */
   readonly hash: string;
-  /** Pairs of a name pattern (a name, a prefix ending in `/`, or `*`) and the token's role on it. */
+  /**
+   * Pairs of a name pattern (a name, a prefix ending in `/`, or `*`) and the token's role for matching names.
+   */
   readonly grants: Metadata;
   readonly expiresWallMs: number | undefined;
   /** Per-token limits, as in `SetTokenCommand`. */
@@ -509,7 +532,7 @@ export interface TokenUsage {
   sessions: number;
   /** Number of live claims, barriers and notes, counted as for the `claims` setting. */
   claims: number;
-  /** Approximate memory of the notes that the token wrote last (`noteBytes`). */
+  /** Approximate memory of the notes for which this token was the last writer (`noteBytes`). */
   noteBytes: number;
 }
 
@@ -522,13 +545,16 @@ export interface LockNote {
   /** Fencing token of the hold that wrote the note. */
   readonly fence: number;
   readonly wallMs: number;
-  /** Realm of the session that last wrote or reserved the note. Its token is charged for it. */
+  /**
+   * Realm of the session that last wrote or reserved the note. The note counts against that session's token
+   * quota.
+   */
   readonly realm: string | undefined;
   /** Keys of the completed `--once` jobs (`once-keys.ts`), or undefined if there are none. */
   readonly keys?: string | undefined;
   /**
-   * Reserved length: until the current hold ends, a note of this length can be written, including as a key,
-   * regardless of quotas.
+   * Reserved length. Until the current hold ends, a note of this length can be written, and also recorded as
+   * a key, regardless of quotas.
    */
   readonly reserved?: number | undefined;
   /**
@@ -552,8 +578,8 @@ export interface LockState {
   /** Cluster time, in milliseconds. */
   now: number;
   /**
-   * Cluster time of the entry that started the term, from which failover grace counts. Before version 3, a
-   * configuration entry also set it.
+   * Cluster time of the entry that started the term. Failover grace is measured from this time. Before
+   * version 3, a configuration entry also set it.
    */
   termStart: number;
   wallMs: number;
@@ -577,7 +603,7 @@ export interface LockState {
   readonly idleHolds: { oldest(wanted: ClaimSelector): readonly Claim[] };
   /** Locks and semaphores, which share one namespace. */
   readonly resources: Records<Resource>;
-  /** The count and IDs of the remembered claims, oldest end first. */
+  /** The count and IDs of the remembered claims, in the order in which the claims ended. */
   readonly remembered: Remembered;
   /**
    * Resources that may have unblocked waiters since they were last checked (`next-claims.ts`). Empty between

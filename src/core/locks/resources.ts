@@ -54,7 +54,7 @@ export function createLock(state: LockState, name: string): Lock {
   return lock;
 }
 
-/** Creates a lock record without holders, and does not add it to the table. */
+/** Creates a lock record that has no holders. Does not add the record to the table. */
 export function lockRecord(name: string, { revision, exclusiveMark, sharedMark }: LockMarks): Lock {
   return {
     kind: "lock",
@@ -216,7 +216,7 @@ function isAnyoneAhead(claimed: ClaimedResource, claim: Claim): boolean {
 }
 
 function firstExclusive(lock: Lock): Claim {
-  // Skipped waiters are all shared, so start after them.
+  // All skipped waiters request shared mode, so start the search after them.
   if (lock.firstExclusive === undefined)
     for (const claim of lock.queue.from(present(lock.firstUnpassed, "waiter that was not skipped"))) {
       if (!isExclusive(claim, lock)) continue;
@@ -228,8 +228,8 @@ function firstExclusive(lock: Lock): Claim {
 
 /**
  * Returns true if the claim has `beside` set and its session has held this lock in shared mode since before
- * the claim. The waiters ahead are blocked by this same session, so queuing behind them would deadlock. While
- * the claim waits, the result can change to false but never to true.
+ * the claim was made. The waiters ahead are blocked by this same session, so queuing behind them would
+ * deadlock. While the claim waits, the result can change to false but never to true.
  */
 export function isJoined(lock: Lock, { session, terms, enqueuedRevision }: Claim): boolean {
   if (terms.beside === undefined || lock.mode !== "shared") return false;

@@ -12,8 +12,8 @@ import { isKey, type LockState, type Touched } from "./records.ts";
 import { addRevoked } from "./revoked.ts";
 
 /**
- * Revokes a claim. A repeated command can move the deadline earlier, or assert that the holder has stopped,
- * even after the hold has ended.
+ * Revokes a claim. Revoking it again can move the deadline earlier. It can also assert that the holder has
+ * stopped, which is allowed even after the hold has ended.
  */
 export function revoke(state: LockState, command: RevokeCommand, touched: Touched): Outcome {
   const { claimId, inMs, note, isGone } = command;

@@ -39,8 +39,8 @@ export function setSemaphore(state: LockState, command: SetSemaphoreCommand, tou
 }
 
 /**
- * Deletes a semaphore. While a barrier withholds some of its permits, it remains as if an acquire had created
- * it.
+ * Deletes a semaphore. As long as a barrier withholds some of its permits, the semaphore continues to exist,
+ * as if an acquire had created it.
  */
 export function deleteSemaphore(
   state: LockState,

@@ -99,8 +99,8 @@ export function openSession(state: LockState, command: OpenSessionCommand, touch
 }
 
 /**
- * Reopens an ended session. It still remembers its claims, so a delayed duplicate of a request grants
- * nothing. Another client may rely on the previous lease, so the expiry never moves earlier.
+ * Reopens an ended session. The session still remembers its claims, so a delayed duplicate of a request
+ * grants nothing. Another client may rely on the previous lease, so the expiry never moves earlier.
  */
 function reopen(
   state: LockState,
@@ -112,14 +112,14 @@ function reopen(
   const { expiresAt, createdWallMs } = session;
   Object.assign(session, fresh, {
     expiresAt: Math.max(expiresAt, fresh.expiresAt),
-    // Keep creation times unique, so that one identifies a single lifetime of the session.
+    // Keep creation times unique, so that a creation time identifies a single lifetime of the session.
     createdWallMs: Math.max(createdWallMs + 1, state.wallMs),
   });
   activate(state, session);
   return session;
 }
 
-/** Raises a named holder's TTL to the longest that any of its clients has requested. */
+/** Raises a named holder's TTL to the longest TTL that any of its clients has requested. */
 function extendTtl(state: LockState, session: Session, requestedTtlMs: number): void {
   const ttlMs = grantedTtlMs(present(state.settings, "settings"), requestedTtlMs);
   if (ttlMs <= session.ttlMs) return;
@@ -146,7 +146,10 @@ function isOneHolder(state: LockState, sessionId: string): boolean {
   return state.version >= oneHolderVersion && isNamedHolderSession(state, sessionId);
 }
 
-/** Adds a session without claims. All sessions are created here so that they share one hidden class in V8. */
+/**
+ * Adds a session that has no claims yet. All sessions are created here so that they share one hidden class in
+ * V8.
+ */
 export function insertSession(state: LockState, fields: PlainSession): Session {
   const { id, ref, ttlMs, expiresAt, end } = fields;
   const session: Session = {
@@ -207,8 +210,8 @@ export function keepAlive(state: LockState, item: KeepAliveItem, touched: Touche
     session.seen = item.seen;
     for (const claim of session.unseenEnds) {
       if (claim.revision > item.seen) continue;
-      // Other processes of a named holder may still be working under a revoked hold. They all know a max-hold
-      // deadline, but not this end.
+      // Other processes of a named holder may still be working under a revoked hold. All of them know a
+      // max-hold deadline in advance, but they may not know about a revocation.
       const isKnownToAll = claim.end?.reason !== "revoked" || !isNamedHolderSession(state, session.id);
       if (isKnownToAll) acknowledgeEnd(state, claim, touched);
       rememberEnded(state, claim);
@@ -252,8 +255,8 @@ export function closeSession(state: LockState, command: CloseSessionCommand, tou
 }
 
 /**
- * Acknowledges all ends. By closing a named holder's session, the caller asserts that none of its processes
- * is still working.
+ * Acknowledges all of the session's ended holds. By closing a named holder's session, the caller asserts that
+ * none of the holder's processes is still working.
  */
 function acknowledgeAll(
   state: LockState,
@@ -267,10 +270,11 @@ function acknowledgeAll(
 }
 
 /**
- * Kills a session at an operator's request. The end is unclean: the holder may consider its locks valid until
- * its lease expires (hand-back), unless the operator asserts that it has stopped. Idempotent. If the session
- * already expired or was closed, the outcome reports that. The session of the Redis keys cannot be killed,
- * even during a restore: as in a restored Redis, keys end only when they expire or a client deletes them.
+ * Kills a session at an operator's request. The session ends uncleanly: the holder may consider its locks
+ * valid until its lease expires (hand-back), unless the operator asserts that the holder has stopped.
+ * Idempotent. If the session has already expired or been closed, the outcome reports that. The session that
+ * holds the Redis keys cannot be killed, even during a restore: as in a restored Redis server, keys disappear
+ * only when they expire or a client deletes them.
  */
 export function killSession(state: LockState, command: KillCommand, touched: Touched): Outcome {
   const known = state.sessionsByRef.get(command.sessionRef);
@@ -300,7 +304,10 @@ export function killSession(state: LockState, command: KillCommand, touched: Tou
   return { kind: "session-killed", session, ...vouched };
 }
 
-/** Ends the hand-backs of the holds that ended with the session or, for a named holder, earlier. */
+/**
+ * Ends the hand-backs of the holds that ended with the session. For a named holder, this includes holds that
+ * ended earlier.
+ */
 function endHandBacks(state: LockState, { claims }: Session, touched: Touched): void {
   for (const claim of claims.ended()) {
     const { handBackUntil = 0 } = state.barriers.get(claim.grant?.fence ?? 0) ?? {};
@@ -308,7 +315,7 @@ function endHandBacks(state: LockState, { claims }: Session, touched: Touched): 
   }
 }
 
-/** Removes tombstones that have expired, and the oldest ones when there are too many. */
+/** Removes expired tombstones. If there are too many tombstones, also removes the oldest ones. */
 export function pruneTombstones(state: LockState): void {
   const { tombstoneMs, tombstones, sweepBudget } = present(state.settings, "settings");
   for (let pruned = 0; ; pruned++) {

@@ -21,8 +21,8 @@ function bounds(fallback: number, min: number, max: number, doc: string): Settin
 }
 
 /**
- * The table of settings, in milliseconds, counts or bytes as the names indicate. They are encoded and hashed
- * in this order.
+ * The table of settings. Each name indicates its unit: milliseconds, a count or bytes. Settings are encoded
+ * and hashed in this order.
  */
 export const settingBounds = {
   electionTimeoutMaxMs: bounds(
@@ -37,7 +37,7 @@ export const settingBounds = {
     dayMs,
     "TTL of a session that does not request one; raised to 8 election timeouts if smaller.",
   ),
-  // Client timers cannot be much longer than this.
+  // Client timers do not support delays much longer than this.
   ttlMsMax: bounds(21 * dayMs, 1, 21 * dayMs, "Maximum session TTL."),
   lockDelayMs: bounds(
     5_000,
@@ -143,13 +143,15 @@ function defaultTokenLimit(max: number): number {
 
 /** Returns the TTL granted to a session that requests `requestedMs`. */
 export function grantedTtlMs({ electionTimeoutMaxMs, ttlMsMax }: Settings, requestedMs: number): number {
-  // With at least this TTL, a client that renews every third of the TTL survives any failover (Guarantees §2).
+  // With at least this TTL, a client that renews every third of the TTL survives any failover (Guarantees
+  // §2).
   const min = 4 * electionTimeoutMaxMs;
   return Math.min(Math.max(requestedMs, min), Math.max(ttlMsMax, min));
 }
 
 /**
- * Returns the safety margin by which a client stops before the cluster expires its session (Guarantees, "Lease validity").
+ * Returns the safety margin: how long before the cluster expires a session its client stops relying on the
+ * lease (Guarantees, "Lease validity").
  */
 export function marginMs(ttlMs: number): number {
   return Math.max(Math.ceil(ttlMs / 10), 500);

@@ -1,6 +1,6 @@
 /**
- * Slots: a claim can request a number for each of its semaphore permits. It gets the lowest numbers not used
- * by another hold or barrier, so they are always below the capacity. Guarantees §5.
+ * Slots: a claim can request a slot number for each of its semaphore permits. It gets the lowest numbers not
+ * used by another hold or barrier, so slot numbers are always below the capacity. Guarantees §5.
  */
 import { FreeSlots } from "./free-slots.ts";
 import type { ClaimedPermits, ClaimedResource, Semaphore } from "./records.ts";

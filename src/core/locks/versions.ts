@@ -40,8 +40,8 @@ export const deadlocksVersion = 5;
 export const allQueuesVersion = 6;
 
 /**
- * First version in which a named holder is a single owner whose processes can wait concurrently. It also
- * trims names, so `nightly ` means `nightly`.
+ * First version in which a named holder is a single owner whose processes can wait concurrently. This version
+ * also trims names, so `nightly ` means `nightly`.
  */
 export const oneHolderVersion = 7;
 
@@ -51,7 +51,7 @@ export const notesVersion = 8;
 /** First version in which no new Redis key or note has whitespace around a segment of its name. */
 export const trimmedNamesVersion = 9;
 
-/** First version whose snapshots record the claim behind a named holder's hand-back. */
+/** First version whose snapshots record the claim that caused a named holder's hand-back. */
 export const barrierClaimsVersion = 9;
 
 /** First version that records `--once` keys, reserves space for notes, and lets operators remove notes. */

@@ -1,7 +1,7 @@
 /**
  * The follower's side of log replication. The numbered rules are those of AppendEntries (Raft Fig. 3.1,
- * receiver implementation). Rule 1, rejecting a leader with a stale term, applies to all leader messages and
- * is implemented in `step` (`raft.ts`).
+ * receiver implementation). Rule 1 (reject a leader with a stale term) applies to all leader messages and is
+ * implemented in `step` (`raft.ts`).
  */
 import { assert } from "../../base/assert.ts";
 import { advanceCommit } from "./commit.ts";

@@ -24,7 +24,7 @@ export function retainedAt({ boundary, entries }: RetainedLog, index: LogIndex):
   return entries.at(index - boundary.index - 1);
 }
 
-/** Returns true if both identify the same prefix of the same log. */
+/** Returns true if both boundaries identify the same prefix of the same log. */
 export function isSamePrefix(a: LogBoundary | undefined, b: LogBoundary): boolean {
   return a?.index === b.index && a.term === b.term && a.time === b.time && a.chain === b.chain;
 }

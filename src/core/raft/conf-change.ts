@@ -35,10 +35,10 @@ import { bestTarget } from "./transfer.ts";
 import type { Addresses, ChangeRejection, ChangeResult, Configuration, LogIndex, MemberId } from "./types.ts";
 
 /**
- * Starts a membership change to `targetVoters`. `expected` is the configuration index that the caller knows,
- * so one of two concurrent requests is rejected. While learners are catching up, a new request replaces the
- * previous one, and a request for the current voters cancels it. `addresses` replaces the known addresses of
- * all members, even if the voters do not change.
+ * Starts a membership change to `targetVoters`. `expected` is the latest configuration index known to the
+ * caller, which ensures that one of two concurrent requests is rejected. While learners are catching up, a
+ * new request replaces the pending change, and a request whose target is the current voter set cancels that
+ * change. `addresses` replaces the known addresses of all members, even if the voters do not change.
  */
 export function changeMembers(
   state: RaftState,
@@ -61,8 +61,8 @@ export function changeMembers(
 }
 
 /**
- * Returns why the leader would reject this change now, or undefined if it would start it. Has no side
- * effects.
+ * Returns why the leader would reject this change now, or undefined if the change would be accepted. Has no
+ * side effects.
  */
 export function changeRejectionOf(
   state: RaftState,
@@ -128,8 +128,8 @@ function appendConfiguration(state: LeaderState, configuration: Configuration): 
   for (const member of before) if (!isReplica(configuration, member)) departing.set(member, state.ticks);
   for (const member of departing.keys()) {
     if (!isReplica(configuration, member)) continue;
-    // The new configuration re-adds this member. Its process may have stopped since it was removed, so its
-    // old progress must not make it count as reachable.
+    // The new configuration re-adds this member. The member's process may have stopped since its removal, so
+    // its old progress record must not be used to count it as reachable.
     departing.delete(member);
     progress.delete(member);
   }
@@ -137,8 +137,8 @@ function appendConfiguration(state: LeaderState, configuration: Configuration): 
 }
 
 /**
- * Takes the next step of a membership change once its condition is met. Called before each output of a
- * leader.
+ * Takes the next step of a membership change once that step's precondition is met. Called on the leader each
+ * time before output is collected.
  */
 export function maybeAdvanceChange(state: LeaderState): void {
   const { configuration } = state;
@@ -166,7 +166,7 @@ function trackCatchUp(state: LeaderState): void {
   for (const learner of learnersOf(state.configuration)) {
     const progress = progressOf(state, learner);
     const { catchUp, matchIndex } = progress;
-    // The leader can itself be a learner if an older configuration elected it (Raft §4.2.2).
+    // The leader can itself be a learner if it was elected under an older configuration (Raft §4.2.2).
     const isPresent = learner === config.self || isReachable(state, progress);
     const isInTime = isPresent && catchUp !== undefined && ticks - catchUp.sinceTick <= config.electionTicks;
     if (!isInTime) progress.isCaughtUp = false;
@@ -190,9 +190,10 @@ function maybeStepDownIfRemoved(state: LeaderState): void {
 }
 
 /**
- * Stops replicating to removed members. Called on every tick. A removed member keeps receiving the log for
- * one election timeout, and after that until it is unreachable or has the committed entry that removed it. An
- * unreachable member learns of its removal from its peers when it returns.
+ * Stops replicating to removed members. Called on every tick. A removed member keeps receiving the log for at
+ * least one election timeout. After that, replication stops once the member is unreachable or has the
+ * committed entry that removed it. An unreachable member learns of its removal from its peers when it comes
+ * back.
  */
 export function dropDeparted(state: LeaderState): void {
   const { index } = newestConfiguration(state);

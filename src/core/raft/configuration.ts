@@ -1,10 +1,10 @@
 /**
  * Cluster configurations and their quorums (Raft §4.3). All queries on a configuration are defined here;
- * `membership.ts` tracks the one in effect.
+ * `membership.ts` tracks the configuration in effect.
  *
- *   learners catch up   `voters` is unchanged; non-voters in `wished` (the target) are learners
- *   joint               `voters` is the new set, `outgoing` the old; a quorum is a majority of each half
- *   stable              only `voters`
+ *    learners catch up   `voters` is unchanged; non-voters in `wished` (the target) are learners
+ *    joint               `voters` is the new set, `outgoing` the old; a quorum is a majority of each half
+ *    stable              only `voters`
  */
 import { assert } from "../../base/assert.ts";
 import { compareStrings } from "../../base/order.ts";
@@ -25,7 +25,10 @@ export function createConfiguration(voters: readonly MemberId[], addresses?: Add
   return normalize({ voters: sorted(voters), outgoing: [], wished: [], addresses });
 }
 
-/** Returns a configuration with the same voters and a target to move to once its learners have caught up. */
+/**
+ * Returns a configuration that keeps the current voters and records the target voters, which take over once
+ * the learners have caught up.
+ */
 export function withTargetVoters(
   { voters }: Configuration,
   targetVoters: readonly MemberId[],
@@ -34,7 +37,7 @@ export function withTargetVoters(
   return normalize({ voters, outgoing: [], wished: sorted(targetVoters), addresses });
 }
 
-/** Returns the joint configuration that leads from the current voters to `targetVoters`. */
+/** Returns the joint configuration for the transition from the current voters to `targetVoters`. */
 export function jointOf(
   { voters }: Configuration,
   targetVoters: readonly MemberId[],
@@ -88,7 +91,7 @@ export function isSameAddresses(configuration: Configuration, addresses: Address
 
 /**
  * Returns why a configuration is invalid, or undefined if it is valid. Each list must be sorted by member ID
- * without duplicates, and `outgoing` or `wished` must be empty.
+ * and have no duplicates, and at least one of `outgoing` and `wished` must be empty.
  */
 function validationErrorOf(configuration: Configuration): string | undefined {
   const { voters, outgoing, wished, addresses = {} } = configuration;
@@ -108,12 +111,18 @@ export function isJoint({ outgoing }: Configuration): boolean {
   return outgoing.length > 0;
 }
 
-/** Returns true for a voter in either half. In a joint configuration, the old voters still count (M4). */
+/**
+ * Returns true if the member is a voter in either the old or the new voter set. In a joint configuration, the
+ * old voters still count (M4).
+ */
 export function isVoter({ voters, outgoing }: Configuration, member: MemberId): boolean {
   return voters.includes(member) || outgoing.includes(member);
 }
 
-/** Returns true for a voter in both halves. Only these can be the target of a leadership transfer (M10). */
+/**
+ * Returns true if the member is a voter in both halves of the configuration. Only such a member can be the
+ * target of a leadership transfer (M10).
+ */
 export function isVoterToStay(configuration: Configuration, member: MemberId): boolean {
   const { voters, outgoing } = configuration;
   return voters.includes(member) && (outgoing.length === 0 || outgoing.includes(member));
@@ -170,7 +179,7 @@ export function votersOf({ voters, outgoing }: Configuration): readonly MemberId
 
 /**
  * Returns the voters of both halves except `member`, sorted by ID. This is the order in which they campaign
- * to replace a lost leader.
+ * to replace a failed leader.
  */
 export function votersWithout(configuration: Configuration, member: MemberId): readonly MemberId[] {
   return votersOf(configuration).filter((voter) => voter !== member);
@@ -188,9 +197,9 @@ export function replicasWithout(configuration: Configuration, member: MemberId):
 }
 
 /**
- * Returns true if this committed configuration proves that `self` has been a member. For a node that joined,
- * any configuration from `since` on is proof, because the first one that the node stores may be newer than
- * its removal.
+ * Returns true if this committed configuration proves that `self` has been a member. For a node that joined
+ * an existing cluster, any configuration at index `since` or later is proof, because the first configuration
+ * that the node stores may postdate the node's removal.
  */
 export function provesMembership(
   { self, since }: RaftConfig,

@@ -21,8 +21,8 @@ export function markTruncated(state: RaftState, from: LogIndex): void {
   if (from < state.unwrittenFrom) state.truncateOnDisk = Math.min(state.truncateOnDisk ?? from, from);
   state.unwrittenFrom = Math.min(state.unwrittenFrom, from);
   state.durableIndex = Math.min(state.durableIndex, from - 1);
-  // The in-flight job still writes the truncated entries. Its completion must not count for the entries that
-  // replace them (L7, the ABA race).
+  // The in-flight job is still writing the truncated entries. Its completion must not mark their replacements
+  // as durable (L7, the ABA race).
   if (state.job !== undefined) state.job.durableIndexAfter = Math.min(state.job.durableIndexAfter, from - 1);
 }
 
@@ -35,7 +35,7 @@ export function markSnapshotInstalled(state: RaftState, last: LogIndex): void {
   state.unwrittenFrom = last + 1;
   state.durableIndex = 0;
   const { job } = state;
-  // The in-flight job writes the log that was replaced.
+  // The in-flight job is still writing entries from the replaced log.
   if (job !== undefined) job.durableIndexAfter = 0;
 }
 

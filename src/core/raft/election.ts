@@ -154,8 +154,8 @@ function maybeWinVote(state: RaftState): void {
 
 /**
  * Leader stickiness: returns true if this member has recently heard from a leader, and therefore rejects
- * pre-votes and votes (Raft §4.2.3). Requests from that leader itself (E11), and from a member that lost the
- * same leader in the same term as this one, are exempt.
+ * pre-votes and votes (Raft §4.2.3). Two kinds of requests are exempt: those from that leader itself (E11),
+ * and those from a member that, like this one, has detected the loss of that leader in the same term.
  */
 function isSticky(state: RaftState, from: MemberId, hint: LeaderLostHint | undefined): boolean {
   if (state.role === "leader") return true;
@@ -251,7 +251,10 @@ function respondToVote(state: RaftState, from: MemberId, request: VoteRequest): 
   send(state, from, { kind: "vote-response", term: state.currentTerm, granted });
 }
 
-/** Returns why this member denies its vote to `from` (Raft §3.4, §3.6.1), or undefined if it grants it. */
+/**
+ * Returns why this member denies its vote to `from` (Raft §3.4, §3.6.1), or undefined if the vote can be
+ * granted.
+ */
 function voteRejectionOf(state: RaftState, from: MemberId, request: VoteRequest): string | undefined {
   if (request.term < state.currentTerm) return "its term is older";
   if (state.votedFor !== undefined && state.votedFor !== from) return "voted for another";
@@ -273,8 +276,8 @@ function deferRequest(state: RaftState, from: MemberId, request: PreVoteRequest 
 }
 
 /**
- * Responds to the deferred vote requests, after the host has found the leader's process gone or a tick has
- * passed.
+ * Responds to the deferred vote requests. Called once the host has found that the leader's process has
+ * exited, or after one tick.
  */
 export function respondToDeferred(state: RaftState): void {
   const waiting = state.deferred;
@@ -288,7 +291,7 @@ export function respondToDeferred(state: RaftState): void {
 }
 
 /**
- * Handles TimeoutNow: campaigns immediately, without a pre-vote and exempt from leader stickiness
+ * Handles TimeoutNow: campaigns immediately, skipping the pre-vote and bypassing leader stickiness
  * (Raft §3.10, E13). A member whose own disk is stalled stays a follower, because its vote requests would be
  * sent long after the leader had aborted the transfer, and would depose that leader.
  */

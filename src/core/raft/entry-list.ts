@@ -1,7 +1,8 @@
 /**
- * In-memory list of log entries, with the older ones packed into blocks. An unpacked entry is three objects
- * that every full garbage collection must visit, whereas packed entries are rarely read again: only for a
- * lagging follower or a snapshot. Positions are 0-based, and the list does not interpret its entries.
+ * In-memory list of log entries, with the older ones packed into blocks. An unpacked entry consists of three
+ * objects that every full garbage collection must visit. Packing older entries costs little, because they are
+ * read again only for a lagging follower or a snapshot. Positions are 0-based, and the list does not
+ * interpret its entries.
  */
 import { numberAt } from "../../base/numbers.ts";
 import { entryKinds } from "./chain.ts";
@@ -12,7 +13,7 @@ const blockBits = 8;
 const blockSize = 1 << blockBits;
 
 interface Block {
-  /** `columns` numbers per entry. */
+  /** The numeric fields of all entries, `columns` values per entry. */
   readonly numbers: Float64Array;
   /** The concatenated data of all entries. */
   readonly data: Uint8Array;

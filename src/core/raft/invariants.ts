@@ -182,7 +182,8 @@ function checkLeader(state: LeaderState, last: LogIndex): void {
     "a majority has stored an entry that is not committed",
     { reached, commitIndex: state.commitIndex },
   );
-  // A majority of the latest configuration need not have the entries that were committed under an older one.
+  // Entries committed under an older configuration are not necessarily stored on a majority of the latest
+  // one.
   assert(
     state.commitIndex < Math.max(state.termStartIndex, newestConfiguration(state).index) ||
       reached >= state.commitIndex,

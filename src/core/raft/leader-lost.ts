@@ -1,10 +1,10 @@
 /**
- * The leader-lost hint, which replaces a crashed leader in a few ticks instead of an election timeout. The
- * host has evidence that the leader's process ended: its connections closed and a reconnect was refused, a
- * new process responded with a different boot ID, or the old one announced its shutdown. Its followers then
- * campaign in turn, and voters that lost the same leader grant their votes. Safety depends only on the votes.
- * Deviates: not in the papers. docs/internals/raft-and-chubby.md explains why it cannot disrupt a leader that can reach a
- * quorum.
+ * The leader-lost hint, which lets the cluster replace a crashed leader within a few ticks instead of after
+ * an election timeout. The hint requires the host to have evidence that the leader's process has exited: its
+ * connections closed and a reconnect was refused, a new process responded with a different boot ID, or the
+ * old process announced its shutdown. The followers then campaign in turn, and voters that have detected the
+ * loss of the same leader grant their votes. Safety depends only on the votes. Deviates: not in the papers.
+ * docs/internals/raft-and-chubby.md explains why the hint cannot disrupt a leader that can reach a quorum.
  */
 import { isVoter, votersWithout } from "./configuration.ts";
 import { becomePreCandidate, respondToDeferred } from "./election.ts";
@@ -15,8 +15,8 @@ import type { MemberId } from "./types.ts";
 const slotTicks = 2;
 
 /**
- * Handles the host's evidence that `member`'s process ended after its last message. Ignored unless `member`
- * is the current leader.
+ * Handles the host's evidence that `member`'s process has exited since it sent its last message. Ignored
+ * unless `member` is the current leader.
  */
 export function handleLeaderLost(state: RaftState, member: MemberId): void {
   if (state.role !== "follower" || state.leader !== member || state.lostLeader !== undefined) return;
@@ -28,8 +28,8 @@ export function handleLeaderLost(state: RaftState, member: MemberId): void {
 }
 
 /**
- * Campaigns if this voter's slot has come. Starting from the loss of the leader, the voters take two-tick
- * slots in round-robin order.
+ * Campaigns if it is this voter's turn. From the moment the leader is lost, the voters take two-tick turns in
+ * round-robin order.
  */
 export function maybeCampaignOnHint(state: RaftState): void {
   const { lostLeader, configuration, config } = state;

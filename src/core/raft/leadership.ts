@@ -56,7 +56,10 @@ export function handleReconfigured(state: LeaderState): void {
   maybeCommit(state);
 }
 
-/** Ensures that `progress` tracks exactly this member and the members that it replicates to. */
+/**
+ * Ensures that `progress` has an entry for this member and for each member that it replicates to, and no
+ * other entries.
+ */
 function syncProgress(state: LeaderState, nextIndex: LogIndex): void {
   const { progress } = state.leading;
   const all = new Set([state.config.self, ...recipientsOf(state)]);
@@ -96,8 +99,8 @@ export function proposalCapacity(state: RaftState): number {
 }
 
 /**
- * Atomically appends commands with one cluster time. `time` is in milliseconds and must not be less than the
- * last entry's. The result contains the index of the first command.
+ * Atomically appends commands, all with the same cluster time. `time` is in milliseconds and must not be less
+ * than the last entry's time. The result contains the index of the first command.
  */
 export function propose(state: RaftState, commands: readonly Uint8Array[], time: number): ProposeResult {
   assert(commands.length > 0, "a proposal must contain at least one command");

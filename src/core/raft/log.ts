@@ -18,8 +18,8 @@ export interface RaftLog {
 }
 
 /**
- * Builds the log from stored entries. Throws if there is a gap after the boundary or between entries, which
- * the storage layer must prevent.
+ * Builds the log from stored entries. Throws if there is a gap after the boundary or between entries; the
+ * storage layer must prevent such gaps.
  */
 export function createLog(boundary: LogBoundary, entries: readonly Entry[]): RaftLog {
   const log: RaftLog = { boundary, entries: new EntryList() };
@@ -110,7 +110,7 @@ export function compactTo(log: RaftLog, boundary: LogBoundary): void {
   log.boundary = boundary;
 }
 
-/** Discards the entire log. It resumes after `boundary`, the last entry of an installed snapshot. */
+/** Discards the entire log. The new log starts after `boundary`, the last entry of an installed snapshot. */
 export function resetTo(log: RaftLog, boundary: LogBoundary): void {
   log.entries.dropFirst(log.entries.length);
   log.boundary = boundary;

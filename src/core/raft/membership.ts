@@ -1,7 +1,8 @@
 /**
- * Tracks the configuration in effect: the latest one in the log, as soon as it is appended, whether or not it
- * is committed. If it is truncated, the previous one takes effect again; after a snapshot install, the
- * snapshot's does (Raft §4.1; M2, M5, S2). Runs on all members; `conf-change.ts` is the leader's part.
+ * Tracks the configuration in effect, which is the latest one in the log, whether or not it is committed. If
+ * that entry is truncated, the previous configuration takes effect again. After a snapshot is installed, the
+ * snapshot's configuration takes effect (Raft §4.1; M2, M5, S2). Runs on all members; the leader's side is in
+ * `conf-change.ts`.
  */
 import { assert, present } from "../../base/assert.ts";
 import { decodeConfiguration, isReplica, isVoter, provesMembership } from "./configuration.ts";

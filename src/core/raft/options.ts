@@ -1,13 +1,13 @@
-/** Options of the Raft core. Time is measured in ticks, whose length the host chooses. */
+/** Options for the Raft core. Time is measured in ticks; the host chooses the tick length. */
 import { assert, assertInteger } from "../../base/assert.ts";
 import type { LogIndex, MemberId } from "./types.ts";
 
 export interface RaftConfig {
   readonly self: MemberId;
   /**
-   * Index of the configuration entry that added `self`; 0 for an initial member. Older configurations say
-   * nothing about its membership: an earlier change may have included this ID and been canceled before the
-   * node learned of it.
+   * Index of the configuration entry that added `self`; 0 for an initial member. Older configurations are not
+   * evidence of this node's membership, because an earlier change may have included this ID and been canceled
+   * before the node learned of the change.
    */
   readonly since: LogIndex;
   /** Minimum election timeout. Each member picks a random timeout in [electionTicks, 2 × electionTicks). */
@@ -41,8 +41,8 @@ export const defaultRaftConfig: Omit<RaftConfig, "self"> = {
 };
 
 /**
- * Returns the heartbeat interval of an idle leader: twice the normal one, provided three such intervals fit
- * in an election timeout. Heartbeats are most of an idle cluster's work.
+ * Returns the heartbeat interval of an idle leader: twice the normal interval, provided that three doubled
+ * intervals fit in an election timeout. Heartbeats are most of an idle cluster's work.
  */
 export function idleHeartbeatTicks({ heartbeatTicks, electionTicks }: RaftConfig): number {
   const ticks = 2 * heartbeatTicks;

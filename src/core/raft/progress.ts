@@ -40,8 +40,8 @@ export function isReachable({ ticks, config }: RaftState, { heardTick }: Progres
 }
 
 /**
- * Records a response's echo, which shows that the follower is reachable and which of the leader's messages it
- * has received.
+ * Records the fields echoed in a response. They show that the follower is reachable, and identify which of
+ * the leader's messages it has received.
  */
 export function recordEcho(state: LeaderState, progress: Progress, echo: Echo): void {
   assert(
@@ -76,7 +76,7 @@ export function reasonToStepDown(state: LeaderState): string | undefined {
 /**
  * Returns how long uncommitted entries may wait while the quorum makes no progress. Each snapshot part counts
  * as progress, but after the last part the follower must verify, write and install the snapshot, which takes
- * longer than an entry.
+ * longer than storing an entry.
  */
 function stalledTicksMax(state: LeaderState): number {
   const { electionTicks } = state.config;
@@ -95,7 +95,7 @@ export function quorumSentTick(state: LeaderState): number {
 
 /**
  * Records any advance of the quorum's match index. The quorum may have to store many older entries before one
- * from this term can be committed, and that also counts as progress.
+ * from this term can be committed, and storing them also counts as progress.
  */
 export function recordQuorumProgress(state: LeaderState): void {
   const reachable = reachableQuorumIndex(state);
@@ -106,7 +106,7 @@ export function recordQuorumProgress(state: LeaderState): void {
 
 /**
  * Returns the highest index stored durably on a reachable quorum. Unreachable members do not count, because
- * uncommitted entries need a quorum that responds.
+ * committing more entries requires a responsive quorum.
  */
 export function reachableQuorumIndex(state: LeaderState): LogIndex {
   return quorumReached(state.configuration, (voter) => reachableMatch(state, voter));
@@ -123,8 +123,8 @@ export function excludeUnreachable(state: LeaderState): void {
 }
 
 /**
- * Returns true if `majorityIndex` would rise once the reachable followers that are fetching a snapshot had
- * the whole log.
+ * Returns true if `majorityIndex` is held back by reachable followers that are fetching a snapshot, so that
+ * it would rise if they had the whole log.
  */
 export function isQuorumFetching(state: LeaderState): boolean {
   const reachable = quorumReached(state.configuration, (voter) => {

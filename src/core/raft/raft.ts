@@ -172,7 +172,7 @@ export class Raft {
     checkState(this.#state);
   }
 
-  /** Runs an input, then checks the invariants of the new state and of the transition. */
+  /** Processes an input, then checks the invariants of the new state and of the transition. */
   #guarded<T>(input: () => T): T {
     const before = captureBaseline(this.#state);
     const result = input();
@@ -183,8 +183,8 @@ export class Raft {
 
   /**
    * Advances the logical clock by one tick. The host must first deliver all received messages, and must
-   * report only one tick after a pause. Returns false if there is no output, so that `takeOutput` can be
-   * skipped.
+   * report only one tick after a process pause. Returns false if there is no output, in which case
+   * `takeOutput` can be skipped.
    */
   tick(): boolean {
     return this.#guarded(() => {
@@ -206,7 +206,7 @@ export class Raft {
     return proposalCapacity(this.#state);
   }
 
-  /** Atomically appends commands with one cluster time. */
+  /** Atomically appends commands, all with the same cluster time. */
   propose(commands: readonly Uint8Array[], time: number): ProposeResult {
     return this.#guarded(() => propose(this.#state, commands, time));
   }
@@ -257,8 +257,8 @@ export class Raft {
 
   /**
    * Reports that a snapshot up to entry `last` is durable, so the log can be compacted up to the previous
-   * snapshot. With `mayPin`, the log has capacity to keep the entries after an older snapshot that a follower
-   * is still fetching.
+   * snapshot. `mayPin` indicates that the log has enough capacity to keep the entries after an older snapshot
+   * that a follower is still fetching.
    */
   snapshotTaken(last: LogBoundary, mayPin: boolean): void {
     this.#guarded(() => handleSnapshotTaken(this.#state, last, mayPin));
@@ -273,16 +273,16 @@ export class Raft {
   }
 
   /**
-   * Reports that the snapshot requested by `fetch` is verified and durable. `install` follows if it is still
-   * needed.
+   * Reports that the snapshot requested by `fetch` is verified and durable. An `install` output follows if
+   * the snapshot is still needed.
    */
   snapshotFetched(last: LogBoundary, configuration: ConfigurationAt): void {
     this.#guarded(() => handleSnapshotFetched(this.#state, last, configuration));
   }
 
   /**
-   * Returns the entries from `from` to `to` that fit in `bytesMax`, but at least one. Returns undefined
-   * unless the log contains the whole range.
+   * Returns as many of the entries from `from` to `to` as fit in `bytesMax`, but at least one. Returns
+   * undefined unless the log contains the whole range.
    */
   entries(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] | undefined {
     const { log } = this.#state;
@@ -383,7 +383,7 @@ export class Raft {
 
   /**
    * Returns true if a quorum has acknowledged messages sent within the last election timeout. The cluster
-   * clock runs only while this holds.
+   * clock runs only while this is true.
    */
   isQuorumFresh(): boolean {
     const state = this.#state;

@@ -20,7 +20,10 @@ import type {
   Term,
 } from "./types.ts";
 
-/** Sends each follower its missing entries, as far as its window allows. Called before each output. */
+/**
+ * Sends each follower its missing entries, as far as its in-flight window allows. Called each time before
+ * output is collected.
+ */
 export function sendAppends(state: LeaderState): void {
   for (const follower of recipientsOf(state)) {
     while (maybeSendEntries(state, follower));
@@ -109,8 +112,8 @@ export function handleAppendResponse(state: RaftState, from: MemberId, response:
   recordEcho(state, progress, response.echo);
   const { result, echo } = response;
   if (result.kind === "matched") handleMatched(state, progress, result.matchIndex);
-  // Reordered appends each produce a mismatch. Only the first may decrease nextIndex; otherwise each would
-  // resend the whole window.
+  // When appends are reordered, each one produces a mismatch. Only the first mismatch may decrease nextIndex;
+  // otherwise each would cause the whole window to be resent.
   else if (echo.round >= progress.mismatchRound) handleMismatch(state, from, progress, result);
 }
 
@@ -124,7 +127,7 @@ function handleMatched(state: LeaderState, progress: Progress, matchIndex: LogIn
   }
   // A stale response may carry a lower index; matchIndex never decreases (L4).
   if (matchIndex > progress.matchIndex) progress.matchIndex = matchIndex;
-  // A stale response may end a snapshot offer prematurely. `maybeSendEntries` then restarts it.
+  // A stale response may end a snapshot offer prematurely. `maybeSendEntries` then restarts the offer.
   if (progress.mode !== "replicate") {
     progress.mode = "replicate";
     progress.offered = undefined;
@@ -163,7 +166,7 @@ export function handleHeartbeatResponse(state: RaftState, from: MemberId, respon
   const progress = state.leading.progress.get(from);
   if (progress === undefined) return;
   recordEcho(state, progress, response.echo);
-  // Do not send entries to a follower that is, or is about to be, offered a snapshot.
+  // Do not send entries to a follower that is being offered a snapshot or is about to be offered one.
   if (progress.mode === "snapshot" || needsSnapshot(state, progress)) return;
   progress.probeSent = false;
   // The follower is behind, but everything has been sent or the window is full. An empty append detects
@@ -224,9 +227,9 @@ function newestSnapshot({ snapshot }: RaftState): LogBoundary {
 const restartsMax = 2;
 
 /**
- * Records that a follower requested the snapshot part at `offset`, and so has all earlier bytes. Repeated
- * restarts suggest a corrupt snapshot that would fail forever, so the follower is then offered the latest
- * one.
+ * Records that a follower requested the snapshot part at `offset`, which implies that it has all earlier
+ * bytes. Repeated download restarts suggest a corrupt snapshot that can never be installed, so the follower
+ * is then offered the latest one.
  */
 export function handleSnapshotRequested(
   state: LeaderState,

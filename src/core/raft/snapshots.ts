@@ -19,7 +19,8 @@ import type { ConfigurationAt, LogBoundary, MemberId, SnapshotOffer } from "./ty
 
 /**
  * Compacts the log once a snapshot up to `last` is durable. The log then starts at the previous snapshot: two
- * are kept, and the log continues from either without a gap (S10). It starts earlier in two cases:
+ * snapshots are kept, and the log continues from either without a gap (S10). The log starts earlier in two
+ * cases:
  * - Entries that are not yet on this member's disk must still be written, even though a majority has them.
  * - Reachable followers need the log after the snapshot that they are fetching (S4). If the log has no
  *   capacity for that (`mayPin` is false), they are offered the latest snapshot instead, because one slow
@@ -38,7 +39,8 @@ export function handleSnapshotTaken(state: RaftState, last: LogBoundary, mayPin:
   if (boundary.index > log.boundary.index) compactTo(log, boundary);
   state.snapshot = last;
   compactConfigurations(state, last.index);
-  // An install that has not been persisted yet is recorded together with this snapshot.
+  // If an earlier snapshot installation has not been persisted yet, it is recorded together with this
+  // snapshot.
   const isInstalled = state.snapshotOnDisk?.isInstalled ?? false;
   state.snapshotOnDisk = { boundary: log.boundary, last, isInstalled };
   trace(state, { kind: "compact", boundary: log.boundary.index, snapshot: last.index });
@@ -60,7 +62,7 @@ function pinned(state: RaftState): readonly LogBoundary[] {
 
 /**
  * Handles a snapshot offer. The caller has already made this member a follower of `from` in this term,
- * whatever its previous role (S11).
+ * regardless of this member's previous role (S11).
  */
 export function handleSnapshotOffer(state: RaftState, from: MemberId, { last, echo }: SnapshotOffer): void {
   if (fastForward(state, last)) return sendMatched(state, from, state.commitIndex, echo);
@@ -103,8 +105,8 @@ export function handleSnapshotFetched(
 }
 
 /**
- * If the log already contains everything in the snapshot, commits up to its last entry, keeps the log and
- * returns true.
+ * If the log already contains everything in the snapshot, commits up to the snapshot's last entry, keeps the
+ * log and returns true.
  */
 function fastForward(state: RaftState, last: LogBoundary): boolean {
   if (last.index <= state.commitIndex) return true;

@@ -66,9 +66,9 @@ interface VolatileState {
    */
   termLeader: MemberId | undefined;
   /**
-   * Set when there is evidence that the process of this term's leader has ended (`leader-lost.ts`).
-   * `skipSlot` means that this member has granted another member's pre-vote on that hint, and skips its own
-   * next campaign slot so that the two do not compete.
+   * Set when there is evidence that the process of this term's leader has exited (`leader-lost.ts`).
+   * `skipSlot` means that this member has granted another member's pre-vote based on that hint, and will skip
+   * its own next turn to campaign so that the two do not compete.
    */
   lostLeader: { readonly hint: LeaderLostHint; readonly sinceTick: number; skipSlot: boolean } | undefined;
   /** Tick of the last message from the current leader. */
@@ -85,14 +85,14 @@ interface VolatileState {
   deferred: DeferredRequest[];
 
   /**
-   * Index of the no-op that started this member's latest term as leader, or 0 if none. It outlives the term,
-   * because the host may read it before noticing the step-down. No earlier entry is committed by counting
-   * replicas (L1).
+   * Index of the no-op that started this member's latest term as leader, or 0 if none. The value is kept
+   * after the term ends, because the host may read it before noticing the step-down. No earlier entry is
+   * committed by counting replicas (L1).
    */
   termStartIndex: LogIndex;
   /**
-   * True once a committed configuration has included this member, so that a later one without it means
-   * removal.
+   * True once a committed configuration has included this member. From then on, a later configuration that
+   * omits the member means that it was removed.
    */
   wasMember: boolean;
 }
@@ -100,11 +100,14 @@ interface VolatileState {
 /** Volatile state on leaders. Created after winning an election and discarded on step-down. */
 export interface Leadership {
   readonly sinceTick: number;
-  /** Progress of this member, of every other member of the configuration, and of those in `departing`. */
+  /**
+   * Replication progress for this member, every other member of the configuration, and the members in
+   * `departing`.
+   */
   readonly progress: Map<MemberId, Progress>;
   /**
-   * Removed members that still receive the log so that they learn of their removal, each with the tick at
-   * which it was added here.
+   * Removed members that still receive the log so that they learn of their removal. Maps each member to the
+   * tick at which it was added to this map.
    */
   readonly departing: Map<MemberId, number>;
   heartbeatElapsed: number;
@@ -120,8 +123,8 @@ export interface Leadership {
    */
   majorityIndex: LogIndex;
   /**
-   * Tick at which that quorum last stored entries or a snapshot part, or at which the log last began to have
-   * uncommitted entries.
+   * Tick at which a reachable quorum last stored entries or a snapshot part, or at which the log last went
+   * from fully committed to having uncommitted entries.
    */
   majorityProgressTick: number;
   uncommittedBytes: number;
@@ -148,15 +151,15 @@ export interface Progress {
    */
   mode: "probe" | "replicate" | "snapshot";
   /**
-   * In snapshot mode: the snapshot last offered. The log must continue from its end (S4); if that part of the
-   * log has since been compacted, the next offer is for the latest snapshot.
+   * In snapshot mode: the snapshot last offered. The log must continue from the end of that snapshot (S4); if
+   * that part of the log has since been compacted, the next offer is for the latest snapshot.
    */
   offered: LogBoundary | undefined;
   /**
    * Bytes of the offered snapshot that the follower has received, inferred from the offset it last requested.
    */
   fetchedBytes: number;
-  /** Snapshot download restarts since the follower last made progress. */
+  /** Number of times the snapshot download has restarted since the follower last made progress. */
   restarts: number;
   /**
    * In probe mode: true while an append is unacknowledged. Cleared by its response or by any heartbeat
@@ -178,7 +181,10 @@ export interface Progress {
    * term.
    */
   ackedSentTick: number;
-  /** The leader's tick when it last heard from the follower, or −1 if it has not in this term. */
+  /**
+   * The leader's tick when it last heard from the follower, or −1 if it has not heard from the follower in
+   * this term.
+   */
   heardTick: number;
   /**
    * For a learner: the leader's last index and the tick at the start of the current catch-up round
@@ -186,15 +192,15 @@ export interface Progress {
    */
   catchUp: { readonly target: LogIndex; readonly sinceTick: number } | undefined;
   /**
-   * For a learner: true if its last catch-up round took at most one election timeout and the current one has
-   * not exceeded that.
+   * For a learner: true if its last catch-up round took at most one election timeout and the current round
+   * has not taken longer than that so far.
    */
   isCaughtUp: boolean;
 }
 
 interface PendingRead {
   readonly readId: number;
-  /** The heartbeat round that must be confirmed. Undefined until it is sent. */
+  /** The heartbeat round that must be confirmed. Undefined until the round is sent. */
   round: number | undefined;
   /** The read index: commitIndex when that round was sent. Undefined until then. */
   index: LogIndex | undefined;
@@ -216,15 +222,15 @@ interface DiskState {
   durableIndex: LogIndex;
   /** First index not yet included in any write job. */
   unwrittenFrom: LogIndex;
-  /** The disk may contain overwritten entries from this index on. The next job deletes them. */
+  /** The disk may contain obsolete entries from this index on. The next write job deletes them. */
   truncateOnDisk: LogIndex | undefined;
   /** Set when the log has been compacted or replaced. The next job persists the change. */
   snapshotOnDisk: SnapshotStep | undefined;
   job: InflightJob | undefined;
   nextJobId: number;
   /**
-   * Messages that depend on state that is not yet durable. Invariant: they have the current term, and the log
-   * contains the entries that they acknowledge.
+   * Messages that depend on state that is not yet durable. Invariant: they carry the current term, and the
+   * log contains the entries that they acknowledge.
    */
   awaitingWrite: Envelope[];
 }
@@ -333,7 +339,7 @@ export function createState(start: RaftStart): RaftState {
     outTrace: [],
   };
   resetElectionTimer(state);
-  // A single voter has no leader to wait for.
+  // In a single-voter cluster, there is no other leader to wait for.
   if (votersOf(configuration).length === 1) state.electionTimeout = 1;
   return state;
 }
@@ -366,7 +372,7 @@ export function isPromiseDurable(state: RaftState, message: Message): boolean {
 }
 
 /**
- * Returns the index up to which the message acknowledges a durable log, or 0 if it acknowledges no entries.
+ * Returns the highest log index that the message acknowledges as durable, or 0 if it acknowledges no entries.
  */
 export function promisedIndex(message: Message): LogIndex {
   return message.kind === "append-response" && message.result.kind === "matched"
@@ -375,8 +381,9 @@ export function promisedIndex(message: Message): LogIndex {
 }
 
 /**
- * Queues a message until the state that it depends on is durable. It replaces any queued message of the same
- * kind to the same member, because peers retry while a disk is stalled and the queue must stay bounded.
+ * Queues a message until the state that it depends on is durable. The message replaces any queued message of
+ * the same kind to the same member, because peers retry while a disk is stalled and the queue must stay
+ * bounded.
  */
 function sendAfterWrite(state: RaftState, envelope: Envelope): void {
   const { to, message } = envelope;
@@ -399,8 +406,8 @@ function mergeMatched(message: Message, { message: older }: Envelope): Message {
 
 /**
  * Adopts a higher term: resets votedFor and discards all state of the old term. That includes messages
- * awaiting a write, because no member counts a response from an older term, and the entries they acknowledge
- * may be truncated before they are written.
+ * awaiting a write, because no member counts a response from an older term, and because the entries that
+ * those messages acknowledge may be truncated before being written.
  */
 export function adoptTerm(state: RaftState, term: Term): void {
   assert(term > state.currentTerm, "currentTerm must increase", { from: state.currentTerm, to: term });

@@ -30,12 +30,13 @@ export interface RaftStatus {
 export interface FollowerStatus {
   readonly member: MemberId;
   readonly matchIndex: LogIndex;
-  /** Ticks since the follower last responded, or undefined if it has not in this term. */
+  /** Ticks since the follower last responded, or undefined if it has not responded in this term. */
   readonly silentTicks: number | undefined;
   /** For a learner: true if it replicates new entries within one election timeout. */
   readonly isCaughtUp: boolean;
   /**
-   * Bytes of the offered snapshot that the follower has received. Undefined unless it is in snapshot mode.
+   * Bytes of the offered snapshot that the follower has received. Undefined unless the follower is in
+   * snapshot mode.
    */
   readonly fetchedBytes: number | undefined;
   /** Number of unacknowledged non-empty appends, and the size of their data. */
@@ -62,8 +63,8 @@ export function statusOf(state: RaftState): RaftStatus {
 }
 
 /**
- * Returns the leader to send requests to, or undefined if it is unknown or its process is known to have
- * ended.
+ * Returns the leader to send requests to, or undefined if the leader is unknown or its process is known to
+ * have exited.
  */
 export function knownLeader({ leader, lostLeader }: RaftState): MemberId | undefined {
   return lostLeader === undefined ? leader : undefined;

@@ -48,7 +48,10 @@ export function bestTarget(state: LeaderState): MemberId | undefined {
   return best;
 }
 
-/** Sends TimeoutNow to the target once it has the whole log. Called before each output. */
+/**
+ * Sends TimeoutNow to the transfer target once the target has the whole log. Called each time before output
+ * is collected.
+ */
 export function maybeFinishTransfer(state: LeaderState): void {
   const { transfer } = state.leading;
   if (transfer === undefined || transfer.sent) return;

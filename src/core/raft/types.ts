@@ -69,7 +69,7 @@ export interface Configuration {
 /** Addresses by member ID. A member's address can change, but its ID cannot. */
 export type Addresses = Readonly<Record<MemberId, MemberAddresses>>;
 
-/** A member's `host:port` for peers and for clients, 1 to 300 characters each. */
+/** A member's peer and client addresses, each a `host:port` string of 1 to 300 characters. */
 export interface MemberAddresses {
   readonly peer: string;
   readonly http: string;
@@ -82,7 +82,7 @@ export interface ConfigurationAt {
 }
 
 /**
- * Asserts that the process of `leader`, the leader of `term`, has ended. A voter with the same evidence
+ * States that the process of `leader`, the leader of `term`, has exited. A voter with the same evidence
  * grants its vote without waiting for an election timeout (`leader-lost.ts`).
  */
 export interface LeaderLostHint {
@@ -143,8 +143,8 @@ export interface VoteRequest {
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
   /**
-   * True if a leadership transfer triggered this election. Voters then grant it even if they have recently
-   * heard from the leader (Raft §3.10).
+   * True if a leadership transfer triggered this election. Voters then grant their votes even if they have
+   * recently heard from the leader (Raft §3.10).
    */
   readonly transfer: boolean;
   readonly hint: LeaderLostHint | undefined;
@@ -189,8 +189,8 @@ export interface AppendResponse {
 /**
  * Offers a snapshot up to `last`. Sent instead of a heartbeat when the follower needs compacted entries.
  * Deviates from Raft §5.1: the hosts transfer the bytes, and the core never sees them. A follower that is
- * fetching the snapshot replies with a heartbeat response, and one that no longer needs it with an append
- * response.
+ * fetching the snapshot replies with a heartbeat response. A follower that no longer needs the snapshot
+ * replies with an append response.
  */
 export interface SnapshotOffer {
   readonly kind: "snapshot-offer";
@@ -215,8 +215,8 @@ export interface HeartbeatResponse {
 }
 
 /**
- * Notifies a stale leader of a higher term. It carries no echo, because the receiver may by now be the leader
- * of a newer term and would count the echo there (R2).
+ * Notifies a stale leader of a higher term. The message carries no echo, because the receiver may by now be
+ * the leader of a newer term and would count the echo as an acknowledgment in that term (R2).
  */
 interface TermOver {
   readonly kind: "term-over";
@@ -235,8 +235,8 @@ export interface Envelope {
 }
 
 /**
- * One durable write. The host persists all of it in a single synced write, in the order truncation, entries,
- * snapshot, hard state, and then calls `writeDone(jobId)`. At most one job is in flight.
+ * One durable write. The host persists the whole job in a single synced write, and then calls
+ * `writeDone(jobId)`. The order is: truncation, entries, snapshot, hard state. At most one job is in flight.
  */
 export interface WriteJob {
   readonly jobId: number;
@@ -247,7 +247,10 @@ export interface WriteJob {
   readonly entries: readonly Entry[];
   /** Present if a snapshot was taken or installed. */
   readonly snapshot: SnapshotStep | undefined;
-  /** Messages that depend on this job's state. Send them only once it is durable (Raft §3.8). */
+  /**
+   * Messages that depend on the state written by this job. Send them only once the write is durable
+   * (Raft §3.8).
+   */
   readonly thenSend: readonly Envelope[];
 }
 
@@ -263,16 +266,16 @@ export interface SnapshotStep {
 }
 
 /**
- * Work for the host, in this order: send `send`, start `write`, perform `install`, apply `committed`, serve
- * `reads`.
+ * Work for the host, in this order: send the messages in `send`, start `write`, perform `install`, apply
+ * `committed`, serve `reads`.
  */
 export interface RaftOutput {
   /** Messages that depend only on durable state and can be sent immediately. */
   readonly send: readonly Envelope[];
   readonly write: WriteJob | undefined;
   /**
-   * Start fetching this snapshot from this member, unless the fetch is already in progress. Call
-   * `snapshotFetched` once it is durable.
+   * The host must start fetching snapshot `last` from member `from`, unless that fetch is already in
+   * progress, and call `snapshotFetched` once the snapshot is durable.
    */
   readonly fetch: { readonly from: MemberId; readonly last: LogBoundary } | undefined;
   /**
@@ -286,7 +289,10 @@ export interface RaftOutput {
   readonly reads: readonly ReadReady[];
   /** Reads that will never be confirmed, because this member is no longer the leader. */
   readonly readsDropped: readonly number[];
-  /** Immediately check whether this leader's process is still running. Call `leaderLost` if it is not. */
+  /**
+   * The host must immediately check whether this leader's process is still running, and call `leaderLost` if
+   * it is not.
+   */
   readonly probe: MemberId | undefined;
   readonly trace: readonly TraceEvent[];
 }
@@ -331,8 +337,8 @@ export type TraceEvent =
   | { readonly kind: "offer"; readonly member: MemberId; readonly snapshot: LogIndex }
   | { readonly kind: "install"; readonly snapshot: LogIndex; readonly lost: LogIndex }
   /**
-   * A different configuration took effect, because it was appended, a later one was truncated, or a snapshot
-   * was installed.
+   * A different configuration took effect: a new one was appended, the latest one was truncated, or a
+   * snapshot was installed.
    */
   | ({ readonly kind: "configuration"; readonly index: LogIndex } & Configuration)
   | { readonly kind: "transfer"; readonly target: MemberId; readonly result: "started" | "sent" | "aborted" }

@@ -31,7 +31,7 @@ const memberDays = 400;
 export interface CertificateRenewal {
   /** True if this call created the CA. */
   readonly isNew: boolean;
-  /** The members whose directories changed, each with the reason. */
+  /** The members whose directories changed, each with the reason for the change. */
   readonly issued: readonly { readonly id: string; readonly why: string; readonly expiresAt: Date }[];
   /** The CA rotation step that was performed, or undefined if no rotation was requested. */
   readonly rotation: Rotation | undefined;
@@ -113,8 +113,8 @@ export function renewCertificates(
 
 /**
  * Rejects a group- or world-writable directory. A node trusts the `admin.hash` in its directory, so replacing
- * that file grants admin access. Nodes skip this check, because Kubernetes mounts secrets as read-only
- * directories whose mode is world-writable.
+ * that file grants admin access. Nodes skip this check, because Kubernetes mounts secret volumes read-only
+ * but with a world-writable mode.
  */
 function checkNotWritableByOthers(path: string): void {
   const mode = statSync(path, { throwIfNoEntry: false })?.mode ?? 0;
@@ -143,8 +143,8 @@ function openAuthority(
       "Run this command on the host where the CA was created, or pass another directory with --to to create a new CA";
     throw new CertificateError(missing, "is missing, but the other file of the CA key pair exists", remedy);
   }
-  // This host may be a node that has only its own directory. With a new CA, the other members would reject
-  // the node.
+  // This host may be a node that has only its own certificate directory. If a new CA were created here, the
+  // other members would reject the node.
   const signed = members
     .map(({ id }) => join(folder, id, "node.crt"))
     .find((file) => readIfExists(file) !== undefined);
@@ -186,7 +186,10 @@ function rotate(folder: string, clusterName: string, now: Date): Rotation {
   return "both-trusted";
 }
 
-/** Writes `sequencer.pub`, so that resources accept sequencers from every CA that the members trust. */
+/**
+ * Writes `sequencer.pub`, so that resources accept sequencers signed with the key derived from any CA that
+ * the members trust.
+ */
 function writePublicKeys(folder: string, trusted: string, own: string): void {
   const file = join(folder, "sequencer.pub");
   const next = readIfExists(join(folder, "ca-next.key"));
@@ -196,7 +199,9 @@ function writePublicKeys(folder: string, trusted: string, own: string): void {
   write(file, `${[...new Set(keys.map((key) => key.trim()))].join("\n")}\n`, false);
 }
 
-/** Loads or creates the admin token. With a new token, also writes a curl config file that sends it. */
+/**
+ * Loads or creates the admin token. When creating it, also writes a curl config file that sends the token.
+ */
 function openAdmin(
   folder: string,
   isReplacing: boolean,

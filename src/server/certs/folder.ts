@@ -47,7 +47,10 @@ export class CertificateError extends Error {
   }
 }
 
-/** Returns the default fix for a bad file. `holdfast cert` creates all files except http.crt and http.key. */
+/**
+ * Returns the default advice for fixing an invalid file. `holdfast cert` creates all files except http.crt
+ * and http.key.
+ */
 function remedyFor(file: string): string {
   return basename(file).startsWith("http.")
     ? "Get http.crt and http.key from the certificate's issuer and install both together, or remove both to present node.crt to clients"
@@ -122,8 +125,8 @@ export function firstToExpire({ caExpiresAt, member, http }: NodeCertificates): 
 }
 
 /**
- * Returns the names in `http.crt` if they do not cover `host`, in which case clients that connect to `host`
- * reject the certificate.
+ * Returns the names listed in `http.crt` if none of them matches `host`. In that case, clients that connect
+ * to `host` will reject the certificate.
  */
 export function mismatchedNames({ member, http }: NodeCertificates, host: string): string | undefined {
   if (http === member) return undefined;
@@ -237,7 +240,8 @@ function readSecretFile(file: string): string {
 }
 
 /**
- * Returns true if the file exists or stat fails. In the latter case, the subsequent read reports the error.
+ * Returns true if the file exists, or if stat fails for another reason. In the latter case, the subsequent
+ * read reports the error.
  */
 function exists(file: string): boolean {
   try {

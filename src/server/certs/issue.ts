@@ -52,7 +52,7 @@ export function createAuthority(clusterName: string, validity: Validity): Issued
   const name = nameOf(`Holdfast ${clusterName} ${id.toString("hex").slice(0, 8)}`);
   const extensions = [
     extension("2.5.29.19", sequence(boolean(true)), true),
-    // keyCertSign and cRLSign.
+    // Key usage: keyCertSign and cRLSign.
     extension("2.5.29.15", bits(Uint8Array.of(0x06), 1), true),
     extension("2.5.29.14", octets(id)),
   ];
@@ -104,7 +104,7 @@ export function issue(
   const { privateKey, publicKey } = generateKeys();
   const extensions = [
     extension("2.5.29.19", sequence(), true),
-    // digitalSignature.
+    // Key usage: digitalSignature.
     extension("2.5.29.15", bits(Uint8Array.of(0x80), 7), true),
     extension("2.5.29.37", sequence(...uses.map(objectId))),
     extension("2.5.29.17", sequence(...uris.map(uriName), ...hosts.map(hostName))),

@@ -1,7 +1,8 @@
 /**
- * Reloads certificates while the node runs. Rereads the files periodically and on a signal, and compares
- * their contents. File system events are not used, because they miss files replaced through symlinks, such as
- * mounted secrets. If the new files are invalid, keeps the old certificates and logs the reason.
+ * Reloads certificates while the node runs. Rereads the files periodically and when the process receives a
+ * signal, and compares their contents. File system events are not used, because they miss files replaced
+ * through symlinks, such as mounted secrets. If the new files are invalid, keeps the old certificates and
+ * logs the reason.
  */
 
 import { join } from "node:path";
@@ -17,7 +18,7 @@ import {
 /** The TLS settings of one port. */
 export interface PortTls {
   readonly certificates: Pick<CertificateReloader, "current" | "follow">;
-  /** Returns true while a running cluster migrates to TLS and still accepts plaintext connections. */
+  /** Returns true while a running cluster is migrating to TLS and still accepts plaintext connections. */
   readonly isPlainAllowed: () => boolean;
 }
 

@@ -31,13 +31,16 @@ function rejected(why: string): PeerVerification {
   return { kind: "refused", why };
 }
 
-/** Returns the member that a certificate identifies, or undefined unless it names exactly one. */
+/**
+ * Returns the member that a certificate identifies, or undefined if the certificate does not name exactly one
+ * member.
+ */
 export function memberIn(
   certificate: X509Certificate,
 ): { readonly clusterName: string; readonly id: string } | undefined {
   const names = (certificate.subjectAltName ?? "").split(", ").filter((name) => /holdfast:/i.test(name));
-  // Node quotes names that contain unusual characters. Member names never do, so a quoted name does not
-  // match.
+  // Node.js quotes certificate names that contain unusual characters. Member names never contain such
+  // characters, so a quoted name is never a match.
   const [, clusterName, id] = /^URI:holdfast:\/\/([\w.-]+)\/([\w.-]+)$/.exec(names[0] ?? "") ?? [];
   return names.length !== 1 || clusterName === undefined || id === undefined
     ? undefined

@@ -53,7 +53,10 @@ function isDnsName(host: string): boolean {
   return host.length <= 253 && labels.every(isLabel) && !/^\d+$/.test(labels.at(-1) ?? "");
 }
 
-/** Returns true for loopback addresses. Host names other than `localhost` may resolve to anything. */
+/**
+ * Returns true for loopback addresses. Returns false for host names other than `localhost`, because they may
+ * resolve to any address.
+ */
 export function isLoopback(host: string): boolean {
   const name = canonicalHost(host);
   if (name === "localhost" || name === "::1") return true;
@@ -67,8 +70,8 @@ export function isWildcard(host: string): boolean {
 }
 
 /**
- * Returns the address to bind. If `localhost` resolves to both ::1 and 127.0.0.1, Node binds only the first,
- * and clients that try the other cannot connect.
+ * Returns the address to bind. If `localhost` resolves to both ::1 and 127.0.0.1, Node.js would bind only the
+ * first, and clients that try the other could not connect.
  */
 export function bindAddressOf(address: HostPort): HostPort {
   return address.host.toLowerCase() === "localhost" ? { ...address, host: "127.0.0.1" } : address;
@@ -85,12 +88,15 @@ function canonicalHost(host: string): string {
 }
 
 /**
- * A Kubernetes name may end with the namespace, `svc` and the cluster domain. No external site can have such
- * a name.
+ * A Kubernetes DNS name may end with the namespace, `svc` and the cluster domain. No external site can have
+ * such a name.
  */
 const kubernetesSuffix = /^(\.[a-z0-9-]+)?(\.svc)?(\.cluster\.local)?$/;
 
-/** Returns true if `name` is `host` or a more qualified Kubernetes form of it. Both must be lowercase. */
+/**
+ * Returns true if `name` is `host`, either as is or followed by a Kubernetes DNS suffix. Both must be
+ * lowercase.
+ */
 export function isHostOrAlias(name: string, host: string): boolean {
   if (name === host) return true;
   const isLonger =

@@ -94,8 +94,8 @@ const readErrorMessages: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Decodes a UTF-8 or UTF-16 file. Normalizes CR line endings and no-break spaces (pasted from web pages),
- * which YAML does not treat as spaces. Throws if the encoding is invalid.
+ * Decodes a UTF-8 or UTF-16 file. Normalizes CR line endings. Also normalizes no-break spaces, which are
+ * often pasted from web pages and which YAML does not treat as spaces. Throws if the encoding is invalid.
  */
 export function decodeConfigFile(bytes: Uint8Array): string {
   const [first, second] = bytes;
@@ -225,8 +225,8 @@ class ConfigBuilder {
   }
 
   /**
-   * Returns warnings for unknown environment variables, because a misspelled one is silently ignored. They
-   * are not errors, because the platform may set such names itself.
+   * Returns warnings for unknown environment variables, because a misspelled variable would otherwise be
+   * silently ignored. Unknown variables are not errors, because the platform may set such variables itself.
    */
   unknownVariableWarnings(): readonly string[] {
     const names = fields.map(({ path }) => environmentName(path));

@@ -1,6 +1,6 @@
 /**
- * Cross-field validation of a cluster file: timing, limits, members and addresses. Each problem is reported
- * at an explicitly set value, never at a default.
+ * Cross-field validation of a cluster file: timing, limits, members and addresses. Each problem is attributed
+ * to an explicitly set value, never to a default.
  */
 import { isAllowed } from "../../api/access.ts";
 import { formatAddress } from "../../base/host-port.ts";
@@ -29,8 +29,8 @@ export function checkRelations(config: ClusterConfig, origins: Origins) {
 }
 
 /**
- * `paths` lists the invalid value first, then the values it depends on. The problem is reported at the first
- * one that is set explicitly.
+ * `paths` lists the invalid value first, then the values it depends on. The problem is attributed to the
+ * first of them that is set explicitly.
  */
 type Report = (paths: readonly [string, ...string[]], what: string, fix: string) => void;
 

@@ -99,13 +99,13 @@ export const fields: readonly Field[] = [
       redirectedClients: [
         0,
         1_000_000,
-        "Maximum number of clients that a follower redirects to the leader every 10 seconds. It proxies the rest.",
+        "Maximum number of clients that a follower redirects to the leader every 10 seconds. The follower proxies the rest.",
       ],
       logBytes: [65_536, 68_719_476_736, "Log size at which writes are rejected. The log is kept in memory."],
       snapshotEveryBytes: [
         4_096,
         17_179_869_184,
-        "Log growth since the last snapshot that triggers the next one. Capped at a quarter of logBytes.",
+        "Log growth since the last snapshot that triggers a new snapshot. Capped at a quarter of logBytes.",
       ],
     },
     defaultNode,

@@ -72,7 +72,7 @@ function readHosts(text: string): ValueParseResult {
   return invalid(`must be host names, got ${describeValue(text)}`, fix);
 }
 
-/** Parses a name. One that YAML reads as a number must be quoted to keep its spelling. */
+/** Parses a name. A name that YAML would parse as a number must be quoted to preserve its spelling. */
 function readName(raw: string | number | boolean, spelling: string): ValueParseResult {
   if (typeof raw !== "string")
     return invalid(`must be a string, got the ${typeof raw} ${spelling}`, `put it in quotes: "${spelling}"`);

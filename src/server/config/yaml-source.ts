@@ -28,7 +28,7 @@ export interface YamlMap {
   readonly values: ReadonlyMap<string, YamlValue>;
 }
 
-/** Keys that are commonly set by mistake, by path, each with its error message and fix. */
+/** Keys that are commonly set by mistake, indexed by path, each with its error message and suggested fix. */
 type KnownMistakes = Readonly<Record<string, { readonly what: string; readonly right: string }>>;
 
 export interface YamlOptions {
@@ -46,8 +46,8 @@ export class YamlReader {
   readonly #lines = new LineCounter();
   readonly #document: Document.Parsed;
   /**
-   * True if lines are indented with tabs. The parser then guesses the structure, so other errors in the file
-   * are unreliable.
+   * True if lines are indented with tabs. The parser then guesses the structure, so any other errors that it
+   * reports are unreliable.
    */
   #hasTabIndent = false;
 

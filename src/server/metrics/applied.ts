@@ -1,8 +1,8 @@
 /**
  * Counts the effects of applied entries: sessions opened and ended, grants, and wait and hold times. Every
- * node counts as it applies, so a leader change leaves no gap. Durations use the cluster time in the entries,
- * so they are correct even if an entry is applied late. Entries replayed from the log at startup are not
- * counted again. This is a hot path: it never reads a clock or allocates.
+ * node counts the entries that it applies, so a leader change leaves no gap in the metrics. Durations use the
+ * cluster time in the entries, so they are correct even if an entry is applied late. Entries replayed from
+ * the log at startup are not counted again. This is a hot path: it never reads a clock or allocates.
  */
 import type { Outcome } from "../../core/locks/outcomes.ts";
 import {
@@ -24,7 +24,10 @@ export interface AppliedEntryId {
 type GrantMode = "exclusive" | "shared" | "permits";
 
 export class AppliedCounts {
-  /** Every label value starts at 0, because `rate()` misses the event that creates a series. */
+  /**
+   * The counter for every label value is initialized to 0, because `rate()` misses the event that creates a
+   * series.
+   */
   readonly granted: Map<GrantMode, number> = zeros(["exclusive", "shared", "permits"]);
   readonly holdsEnded: Map<ClaimEndReason, number> = zeros([
     "released",
@@ -55,8 +58,8 @@ export class AppliedCounts {
   /** The last entry that was in the log when this process started. */
   #lastAtStartup: AppliedEntryId = { index: 0, term: 0 };
   /**
-   * The number of live sessions before the next entry. Expirations appear in no outcome, so they are derived
-   * from the change in this count.
+   * The number of live sessions before the next entry. Expirations are not reported in any outcome, so they
+   * are derived from the change in this count.
    */
   #sessions = 0;
   #lastFence = 0;
@@ -112,7 +115,8 @@ export class AppliedCounts {
     let ended = before + opened - after;
     if (ended === 0) return;
     const isClosedOrKilled = outcome.kind === "session-closed" || outcome.kind === "session-killed";
-    // A retried command has the same outcome even though its session ended earlier.
+    // A retried command returns the same outcome although the session ended earlier, so it must not be
+    // counted again.
     if (isClosedOrKilled && outcome.session.end?.revision === index) {
       add(this.sessionsEnded, outcome.session.end.reason, 1);
       ended--;
@@ -121,8 +125,8 @@ export class AppliedCounts {
   }
 
   /**
-   * Counts a grant. A hold that releases some of its permits is also reported as held, so only a new fencing
-   * token counts.
+   * Counts a grant. A hold that releases some of its permits is also reported as held, so a change counts as
+   * a grant only if it has a new fencing token.
    */
   #noteHeld({ grant, asked, enqueuedAt }: Claim, index: number): void {
     if (grant === undefined || grant.revision !== index || grant.fence <= this.#lastFence) return;

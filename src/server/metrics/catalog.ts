@@ -1,6 +1,6 @@
 /**
- * The name, type, labels and help of every metric. Only metrics in this table are exported. A test compares
- * the names with `docs/reference/metrics.md`.
+ * The name, type, labels and help text of every metric. Only metrics in this table are exported. A test
+ * compares the names with `docs/reference/metrics.md`.
  */
 
 export interface MetricEntry {
@@ -59,8 +59,8 @@ export const metricCatalog = {
     "phase",
     "reason",
   ),
-  raft_leaders_lost_total: counter("times that the leader's process was detected to have exited"),
-  raft_truncations_total: counter("times that conflicting log entries from an earlier leader were truncated"),
+  raft_leaders_lost_total: counter("number of times this node detected that the leader's process had exited"),
+  raft_truncations_total: counter("number of times conflicting log entries from an earlier leader were truncated"),
   raft_transfers_total: counter("leadership transfers, by result", "result"),
   raft_configuration_index: gauge(
     "log index of the latest configuration; advances with each step of a membership change",
@@ -86,7 +86,7 @@ export const metricCatalog = {
     "leader only: index of the last entry known to be replicated to the member",
     "member",
   ),
-  raft_peer_lag_entries: gauge("leader only: number of entries that the member is behind", "member"),
+  raft_peer_lag_entries: gauge("leader only: number of entries by which the member lags behind", "member"),
   raft_peer_inflight_appends: gauge(
     "leader only: non-empty appends that the member has not yet acknowledged",
     "member",
@@ -105,13 +105,13 @@ export const metricCatalog = {
     "result",
   ),
   raft_proposal_seconds: histogram(
-    "latency of client commands; result `applied` includes the log append, quorum replication and disk sync",
+    "latency of client commands; for result `applied`, includes the log append, quorum replication and disk sync",
     seconds,
     "result",
   ),
   raft_reads_total: counter("linearizable client reads submitted to this node, by result", "result"),
   raft_read_seconds: histogram(
-    "latency of linearizable reads; result `confirmed` includes a round trip to a quorum",
+    "latency of linearizable reads; for result `confirmed`, includes a round trip to a quorum",
     seconds,
     "result",
   ),

@@ -1,6 +1,7 @@
 /**
  * The event loop delay as a Prometheus summary. A frequent scraper must not hide a stall from an infrequent
- * one, so each window of quantiles lasts at least 30 seconds and is still reported during the next window.
+ * scraper, so quantiles are computed over windows of at least 30 seconds, and each window's values are still
+ * reported during the next window.
  */
 import { createHistogram, performance } from "node:perf_hooks";
 import type { MetricSample } from "./distribution.ts";

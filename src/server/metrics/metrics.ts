@@ -146,8 +146,8 @@ export class Metrics implements Timings {
   }
 
   /**
-   * Registers a custom histogram or summary, because the library's own hashes labels on every observation. The registry
-   * needs only `name` and `get`.
+   * Registers a custom histogram or summary, because the library's implementations hash the labels on every
+   * observation. The registry needs only `name` and `get`.
    */
   #publish<D extends Distribution | Distributions | EventLoopDelay>(name: MetricName, distribution: D): D {
     const { help, kind } = metricCatalog[name];
@@ -248,7 +248,7 @@ export class Metrics implements Timings {
     this.#set("raft_applied_index", status.appliedIndex);
     this.#set("raft_log_bytes", status.logBytes);
     this.#set("raft_quiet_seconds", secondsOf(status.quietMs));
-    // Membership changes, so remove the old per-member series before setting the current ones.
+    // The set of members can change, so remove the old per-member series before setting the current ones.
     for (const [name, gauge] of this.#gauges) if (name.startsWith("raft_peer_")) gauge.reset();
     for (const member of members) if (member.name !== status.name) this.#collectPeer(member, status);
     this.#set("sessions", gauges.sessions);

@@ -1,7 +1,7 @@
 /**
- * Tracks which clients are listening for which claims, and decides what to propose when the last one
- * disconnects (Guarantees §3, connection loss). This state is not replicated: the leader keeps it in memory
- * and discards it when it steps down.
+ * Tracks which clients are listening for which claims, and decides what to propose when a claim's last
+ * listener disconnects (Guarantees §3, connection loss). This state is not replicated: the leader keeps it in
+ * memory and discards it on stepping down.
  */
 import { SlotMap } from "../../base/slot-map.ts";
 import type { Claim, ClaimChange } from "../../core/locks/records.ts";
@@ -18,8 +18,8 @@ export class Attachments {
   /** Counts of in-flight requests, by session and claim. Kept across leader terms. */
   readonly #requests = new Map<string, number>();
   /**
-   * Claims for which one request was aborted while another was still in flight. They may be cancelled once
-   * the other one ends.
+   * Claims for which one request was aborted while another was still in flight. These claims may be canceled
+   * once the remaining request ends.
    */
   readonly #aborted = new Set<string>();
   /**
@@ -35,8 +35,8 @@ export class Attachments {
   /** Claims whose last request was aborted before any response reported them. */
   readonly #disconnected = new Set<string>();
   /**
-   * True once the first entry of this leader term is applied. Clients may know of older claims through a
-   * previous leader.
+   * True once the first entry of this leader term has been applied. Clients may have learned of older claims
+   * from a previous leader.
    */
   #hasTermStarted = false;
 
@@ -135,8 +135,8 @@ export class Attachments {
   }
 
   /**
-   * Handles a request that was aborted before its response. Returns the cancel to propose, if any. Never
-   * cancels while another request is in flight.
+   * Handles a request that was aborted before its response was sent. Returns the cancel command to propose,
+   * if any. Never cancels a claim while another request for it is in flight.
    */
   abandon(claim: Claim): CancelRequest | undefined {
     if (!claim.terms.cancelOnDisconnect || this.#isPolled(claim)) return undefined;
@@ -151,7 +151,10 @@ export class Attachments {
     return claim.state === "held" ? this.#cancelUnreported(claim) : undefined;
   }
 
-  /** Returns the cancel that releases a grant, or undefined if a response has already reported the claim. */
+  /**
+   * Returns the cancel command that releases a grant, or undefined if a response has already reported the
+   * claim.
+   */
   #cancelUnreported(claim: Claim): CancelRequest | undefined {
     if (!this.#unreported.has(claim.id) || claim.grant === undefined) return undefined;
     return { claimId: claim.id, fence: claim.grant.fence };
@@ -179,8 +182,8 @@ export class Attachments {
   }
 
   /**
-   * Notifies the listeners of a change. Returns the cancel to propose if the claim was granted after its
-   * client disconnected.
+   * Notifies the listeners of a change. Returns the cancel command to propose if the claim was granted after
+   * its client disconnected.
    */
   handleChange(change: ClaimChange, view: () => View): CancelRequest | undefined {
     const { claim } = change;
@@ -246,15 +249,16 @@ function requestKey(sessionId: string, claimId: string): string {
 }
 
 /**
- * Tracks grants that were never reported to a client and are being cancelled. Until the cancel is applied, no
- * response may report such a grant, or a client would rely on a hold that is about to end. Guarantees §3
- * (connection loss).
+ * Tracks grants that were never reported to a client and are being canceled. Until the cancel command is
+ * applied, no response may report such a grant, or a client would rely on a hold that is about to end.
+ * Guarantees §3 (connection loss).
  */
 export class UndeliveredGrants {
   readonly #claims = new Set<string>();
   #deferredResponses: (() => void)[] = [];
   /**
-   * Claims that were abandoned while responses were deferred for earlier ones. They are rechecked afterwards.
+   * Claims that were abandoned while responses were being deferred because of earlier claims. These claims
+   * are rechecked afterwards.
    */
   #abandonedLater: string[] = [];
 
@@ -267,9 +271,9 @@ export class UndeliveredGrants {
   }
 
   /**
-   * Adds a claim, or postpones it and returns false if responses are already waiting for earlier claims.
-   * Otherwise, clients that keep disconnecting could delay those responses forever. `isResponseWaiting` is
-   * true if responses other than the ones deferred here are waiting.
+   * Adds a claim. If responses are already waiting for earlier claims to be canceled, postpones the claim
+   * instead and returns false. Without this rule, clients that keep disconnecting could delay those responses
+   * forever. `isResponseWaiting` is true if responses other than the ones deferred here are waiting.
    */
   add(claimId: string, isResponseWaiting: boolean): boolean {
     if (!this.isEmpty && (isResponseWaiting || this.#deferredResponses.length > 0)) {
@@ -301,7 +305,10 @@ export class UndeliveredGrants {
     return abandoned;
   }
 
-  /** Resets the claims when the leader term ends. `takeResponses` still returns the deferred responses. */
+  /**
+   * Clears the tracked claims when the leader term ends. `takeResponses` still returns the deferred
+   * responses.
+   */
   clear(): void {
     this.#claims.clear();
     this.#abandonedLater = [];

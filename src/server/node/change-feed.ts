@@ -29,7 +29,7 @@ export interface Change {
   readonly note: string | undefined;
   /** Set if an operator is revoking the hold: the time that the holder has left. */
   readonly leftMs: number | undefined;
-  /** The new note, if the holder wrote the note of the lock in `asked`. */
+  /** The new note text, if the holder wrote a note on the lock named in `asked`. */
   readonly noted: string | undefined;
 }
 
@@ -47,8 +47,8 @@ const recordBytes = 160;
  */
 const evictionShare = 1 / 50;
 /**
- * An entry whose changes exceed this fraction of the list is not kept, because they would all have to fit in
- * one response.
+ * If one entry's changes exceed this fraction of the list, they are not kept, because they would all have to
+ * fit in one response.
  */
 const entryShare = 1 / 4;
 
@@ -89,8 +89,8 @@ export class Changes {
   }
 
   /**
-   * Calls `run` once, after the next entry that produces a change. It runs inside the node's turn and must
-   * not throw.
+   * Calls `run` once, after the next entry that produces a change. `run` executes inside the node's turn and
+   * must not throw.
    */
   onNext(run: () => void): void {
     this.#callbacks.push(run);
@@ -115,7 +115,9 @@ export class Changes {
     if (this.#list.length > before.count) this.#notify();
   }
 
-  /** Clears the feed after the state jumped to `revision` through changes that are not available. */
+  /**
+   * Clears the feed when the state has jumped to `revision` and the intermediate changes are not available.
+   */
   forgetAll(revision: number): void {
     this.#list = [];
     this.#bytes = 0;
@@ -142,8 +144,7 @@ export class Changes {
 
 /**
  * Returns true for changes that are not worth reporting: the momentary queueing of a claim that was granted
- * or rejected immediately, the end of a rejected claim, and a Redis client's renewal of a hold that it
- * already has.
+ * or rejected immediately, the end of a rejected claim, and a Redis client's renewal of an existing hold.
  */
 function isMomentary({ claim, state }: ClaimChange, revision: number): boolean {
   if (state === "waiting") return claim.state !== "waiting";

@@ -1,7 +1,8 @@
 /**
  * The interface that a running node exposes to the rest of the process: propose a command, read, watch a
  * claim, inspect the status. The HTTP layer depends only on this file. Every callback runs synchronously
- * inside the node's turn. It must not throw, and the records passed to it are valid only until it returns.
+ * inside the node's turn. A callback must not throw, and the records passed to it are valid only until it
+ * returns.
  */
 import type { KeepAliveItem, UnstampedCommand } from "../../core/locks/commands.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
@@ -26,8 +27,8 @@ export type Reply<T> =
    */
   | { readonly kind: "overloaded"; readonly reason: "queue" | "log-full" | "notes" | "claims" }
   /**
-   * The command did not take effect, because no member could receive or decode its entry. Request validation
-   * should have rejected it.
+   * The command did not take effect, because no member would be able to receive or decode its entry. Request
+   * validation should have rejected the command.
    */
   | { readonly kind: "unwritable" };
 
@@ -63,7 +64,10 @@ export type ClaimListener = (claim: Claim | undefined, view: View) => void;
 export type SessionListener = (view: View | undefined) => void;
 
 export interface NodeStatus {
-  /** Set once this node has been removed from the cluster. It redirects its clients and exits soon. */
+  /**
+   * Set once this node has been removed from the cluster. A removed node redirects its clients and exits
+   * shortly afterwards.
+   */
   readonly isRemoved?: boolean;
   /** The names of this node and of the leader, if one is known. */
   readonly name: string;
@@ -97,8 +101,8 @@ export interface NodeStatus {
   readonly members: readonly MemberStatus[];
   readonly configuration: {
     /**
-     * The index of the configuration entry. A membership change cites this index, so that it is rejected if
-     * another change came first.
+     * The index of the configuration entry. A membership change request includes this index, so that the
+     * request is rejected if another change was made first.
      */
     readonly index: number;
     readonly phase: ChangePhase;
@@ -126,7 +130,7 @@ export interface MemberStatus {
   /** A learner receives the log and has no vote yet. */
   readonly role: "leader" | "follower" | "learner";
   /**
-   * True if a membership change in progress removes this member. It keeps its vote until the change
+   * True if a membership change in progress removes this member. The member keeps its vote until the change
    * completes.
    */
   readonly isLeaving: boolean;
@@ -134,8 +138,8 @@ export interface MemberStatus {
   /** Known to the leader only. */
   readonly matchIndex: number | undefined;
   /**
-   * The snapshot bytes that the member has fetched so far, if it needs compacted entries. Known to the leader
-   * only.
+   * Number of snapshot bytes that the member has fetched so far, if it needs compacted entries. Known to the
+   * leader only.
    */
   readonly fetchedBytes: number | undefined;
   /** The number of unacknowledged appends and the size of their commands. Known to the leader only. */
@@ -144,7 +148,7 @@ export interface MemberStatus {
   /** The smoothed heartbeat round-trip time. Known to the leader only, after the first heartbeat response. */
   readonly roundTripMs: number | undefined;
   readonly lastContactMs: number | undefined;
-  /** The expiry of the member's certificate, while it is connected over TLS. */
+  /** The expiry time of the member's certificate. Set only while the member is connected over TLS. */
   readonly certificateExpiresAt?: Date | undefined;
 }
 
@@ -180,9 +184,9 @@ export interface HoldfastNode {
    */
   leaderView(): View | undefined;
   /**
-   * Watches a claim, and treats its client as connected in the meantime. Returns an idempotent function that
-   * stops watching. To avoid missing a change, register the listener inside the callback that reported the
-   * claim as waiting.
+   * Watches a claim, and treats the claim's client as connected while the watch is active. Returns an
+   * idempotent function that stops watching. To avoid missing a change, register the listener inside the
+   * callback that reported the claim as waiting.
    */
   watchClaim(claimId: string, listener: ClaimListener): () => void;
   /**
@@ -190,11 +194,14 @@ export interface HoldfastNode {
    * client counts as connected until the returned function is called, which must happen exactly once.
    */
   trackRequest(sessionId: string, claimId: string): () => void;
-  /** Watches all claims of a live session. The client counts as connected for each of them. */
+  /**
+   * Watches all claims of a live session. While the watch is active, the client counts as connected for each
+   * of those claims.
+   */
   watchSession(sessionId: string, listener: SessionListener): () => void;
   /**
-   * Must be called when a response that reports this claim is written. From then on, the client knows of the
-   * claim and may reconnect for it.
+   * Must be called when a response that reports this claim is written. From then on, the client knows about
+   * the claim and may reconnect to resume it.
    */
   noteResponded(claimId: string): void;
   /**
@@ -283,8 +290,8 @@ export interface QuorumSummary {
  * - `unknown`: no member has that name. `names` lists the members.
  * - `not-waiting`: the leader sees no joining node with that name. `names` lists the joining nodes.
  * - `ambiguous`: two joining nodes have that name. `names` lists their IDs.
- * - `name-taken`: a member already has that name, so the joining node can only replace it. `names` holds its
- *   ID.
+ * - `name-taken`: a member already has that name, so the joining node can only replace that member. `names`
+ *   contains that member's ID.
  */
 export type PlanRejection = "unknown" | "not-waiting" | "ambiguous" | "name-taken";
 

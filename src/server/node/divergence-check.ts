@@ -48,7 +48,7 @@ export class DivergenceCheck {
     this.#self = self;
   }
 
-  /** Discards the current span, because installing a snapshot left a gap in it. */
+  /** Discards the current span, because installing a snapshot skipped some of the span's entries. */
   noteInstalled(): void {
     this.#span = undefined;
   }

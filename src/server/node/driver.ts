@@ -2,14 +2,14 @@
  * The driver of one member. It connects Raft and the lock machine, which are pure, to clients, clock, network
  * and disk.
  *
- *    HTTP ── propose, read, watch ──▶ ┌────────────────────────────────┐ ──▶ storage   one fsync at a time
- *    clock ── tick ─────────────────▶ │ close batch → raft → execute   │ ──▶ transport messages
- *    network ── message, lost ──────▶ │ apply committed → respond      │ ──▶ replies   synchronous
- *    disk ── done ──────────────────▶ └────────────────────────────────┘ ──▶ trace     events
+ *     HTTP ── propose, read, watch ──▶ ┌────────────────────────────────┐ ──▶ storage   one fsync at a time
+ *     clock ── tick ─────────────────▶ │ close batch → raft → execute   │ ──▶ transport messages
+ *     network ── message, lost ──────▶ │ apply committed → respond      │ ──▶ replies   synchronous
+ *     disk ── done ──────────────────▶ └────────────────────────────────┘ ──▶ trace     events
  *
  * Everything runs as callbacks on one event loop. Messages and ticks update Raft immediately. The next `turn`
- * passes it the batched proposals and executes its output. The driver makes no decisions about consensus or
- * locks. The simulator runs this same code.
+ * passes the batched proposals to Raft and executes Raft's output. The driver makes no decisions about
+ * consensus or locks. The simulator runs this same code.
  */
 import { assert, present, unreachable } from "../../base/assert.ts";
 import { memberName } from "../../base/identity.ts";
@@ -69,7 +69,7 @@ export function createNode(options: NodeOptions): NodeDriver {
   return new Driver(options);
 }
 
-/** The maximum number of entries applied per turn, which takes a few milliseconds. */
+/** The maximum number of entries applied per turn. Applying this many takes a few milliseconds. */
 const appliesPerTurnMax = 500;
 
 class Driver implements NodeDriver {
@@ -97,7 +97,7 @@ class Driver implements NodeDriver {
   /** The time of the last contact with the leader or, on the leader, with a quorum. */
   #lastContactMs: number | undefined;
   readonly #lag = new Lag();
-  /** The member to which this node redirects clients after its removal. */
+  /** The member that clients are redirected to after this node has been removed. */
   #successor: MemberId | undefined;
 
   constructor(options: NodeOptions) {
@@ -383,13 +383,13 @@ class Driver implements NodeDriver {
   #turn(): void {
     if (this.#isStopped) return;
     this.#noteRole();
-    // Proposals that arrive during a write are batched into the next one.
+    // Proposals that arrive during a disk write are batched into the next write.
     if (!this.#isWriting) this.#leaderTerm?.closeBatch();
     try {
       this.#executeOutput(this.#raft.takeOutput());
     } catch (error) {
-      // A removed member reports its removal, rather than the newer cluster version that the others have
-      // moved to.
+      // A removed member reports that it was removed, instead of failing because the other members have moved
+      // to a newer cluster version.
       if (!(error instanceof NewerVersionError && this.#raft.isRemoved)) throw error;
     }
     this.#noteRole();
@@ -426,7 +426,8 @@ class Driver implements NodeDriver {
     this.#leaderTerm?.noteReadsConfirmed(output.reads);
     this.#applyBatch();
     if (this.#isStopped) return;
-    // Must follow the install. Before it, the state is older than the configurations that Raft knows.
+    // This must run after the snapshot is installed. Until then, the applied state is older than the
+    // configurations known to Raft.
     if (output.trace.some(({ kind }) => kind === "configuration")) this.#noteConfiguration();
     this.#leaderTerm?.completeReads();
   }
@@ -509,7 +510,7 @@ class Driver implements NodeDriver {
 
   // ---- leadership -----------------------------------------------------------------------------------------
 
-  /** Starts or ends the leader term to match Raft's role, which any input can change. */
+  /** Starts or ends the leader term to match the current Raft role. Any input can change the role. */
   #noteRole(): void {
     const { role, currentTerm } = this.#raft;
     const term = role === "leader" ? currentTerm : undefined;
@@ -539,7 +540,7 @@ class Driver implements NodeDriver {
 
   /**
    * Returns the current leader term, which may have begun since the last turn. Returns undefined after
-   * `stop`, when requests no longer get a response.
+   * `stop`, because a stopped node no longer responds to requests.
    */
   #currentLeaderTerm(): LeaderTerm | undefined {
     this.#noteRole();
@@ -579,8 +580,8 @@ class Driver implements NodeDriver {
       this.#host.trace({ kind: "version", version: this.#state.version, index });
     const tally = this.#divergenceCheck.noteApplied(entry.index, outcome, changes, this.#state);
     if (tally !== undefined) this.#broadcastTally(tally);
-    // The node stopped because a quorum disagrees with its result, so do not report that result to any
-    // client.
+    // The node stopped because a quorum computed a different result, so do not report this node's result to
+    // any client.
     if (this.#isStopped) return;
     this.#snapshots.noteApplied(entry);
     if (entry.kind === "configuration") this.#noteConfiguration();

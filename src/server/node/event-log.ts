@@ -1,7 +1,7 @@
 /**
- * Decides which driver events a node logs, at what level and with which fields. Logs one line for everything
- * an operator needs to know, and suppresses noise: per-message events, repeated election attempts, and each
- * of a thousand sessions that expire together. Does no I/O itself.
+ * Decides which driver events a node logs, at what level and with which fields. Logs one line for each event
+ * that an operator needs to know about, and suppresses noise: per-message events, repeated election attempts,
+ * and individual lines for a thousand sessions that expire together. Does no I/O itself.
  */
 
 import { memberName } from "../../base/identity.ts";
@@ -83,8 +83,8 @@ export class EventLog {
   }
 
   /**
-   * Logs only the first campaign since the last known leader, with its reason. The next leader's log line
-   * reports how long the election took.
+   * Logs only the first campaign since this node last knew of a leader, with its reason. The line logged for
+   * the next leader reports how long the election took.
    */
   #noteCampaign(term: number, reason: string): void {
     const outage = this.#beginLeaderless();
@@ -119,8 +119,8 @@ export class EventLog {
   }
 
   /**
-   * Logs the holds and waits that an entry ended involuntarily. Called only on the leader, because every
-   * member applies the same entry and one line is enough.
+   * Logs the held and waiting claims that an entry ended without their clients requesting it. Called only on
+   * the leader, because every member applies the same entry and one log line is enough.
    */
   noteApplied(index: number, outcome: Outcome, changes: readonly ClaimChange[]): void {
     const losses = new Map<Session, Loss>();

@@ -29,7 +29,7 @@ import type { SnapshotEvent } from "./snapshots.ts";
 /** An event for logs, metrics and traces. */
 export type NodeEvent = TraceEvent | SnapshotEvent | Disagreement | VersionEvent;
 
-/** The lock machine applies the entries after `index` with this cluster version. */
+/** The cluster version changed. The lock machine uses the new version for all entries after `index`. */
 interface VersionEvent {
   readonly kind: "version";
   readonly version: number;
@@ -68,13 +68,13 @@ export interface NodeHost {
   installed?(last: LogBoundary): void;
   /**
    * Called at startup and whenever either configuration changes. `committed` is the applied configuration, or
-   * undefined if there is none yet. `newest` is the last one in the log, committed or not; its quorum decides
-   * which entries commit.
+   * undefined if there is none yet. `newest` is the last configuration in the log, committed or not; its
+   * quorum decides which entries commit.
    */
   reconfigured?(committed: ConfigurationAt | undefined, newest: ConfigurationAt): void;
   /**
-   * Runs `input`, the completion handler of a write or read. An invariant violation in it must terminate the
-   * process.
+   * Runs `input`, the completion handler of a write or read. An invariant violation in the handler must
+   * terminate the process.
    */
   guard(input: () => void): void;
   /**
@@ -83,8 +83,8 @@ export interface NodeHost {
    */
   removed(): void;
   /**
-   * Called when this member's state differs from a quorum's after the same entries; the last trace event has
-   * the details. The process must exit with 70. No other method is called afterwards.
+   * Called when this member's state differs from a quorum's after applying the same entries; the last trace
+   * event has the details. The process must exit with 70. No other method is called afterwards.
    */
   diverged(index: LogIndex): void;
   /** Called on a disk failure. The process must exit with 70. No other method is called afterwards. */
@@ -125,7 +125,10 @@ export interface NodeLimits {
   readonly logBytes: number;
   /** The log growth in bytes that triggers a snapshot. Capped at a quarter of `logBytes`. */
   readonly snapshotEveryBytes: number;
-  /** The snapshot bytes per message to a fetching member. At most `snapshotPartBytesMax`. */
+  /**
+   * Number of snapshot bytes per message sent to a member that is fetching a snapshot. At most
+   * `snapshotPartBytesMax`.
+   */
   readonly snapshotPartBytes: number;
   /** The maximum number of proposals waiting for the next batch. */
   readonly queuedProposals: number;
@@ -145,9 +148,9 @@ export interface NodeDriver extends HoldfastNode {
   /** Advances the node by one tick. After a stall, call it only once, not once per missed tick. */
   tick(): void;
   /**
-   * Handles a message from a peer that passed the handshake, which rejects foreign nodes and removed members.
-   * The sender may not be in the local configuration yet, because the entry that adds it can still be in
-   * flight (E16).
+   * Handles a message from a peer that passed the handshake. The handshake rejects nodes of other clusters
+   * and removed members. The sender may not be in the local configuration yet, because the entry that adds it
+   * can still be in flight (E16).
    */
   message(from: MemberId, message: PeerMessage): void;
   leaderLost(member: MemberId): void;
@@ -160,6 +163,9 @@ export interface NodeDriver extends HoldfastNode {
   members(): ConfigurationAt;
   /** The leader's ID, if this node knows of one. */
   readonly leader: MemberId | undefined;
-  /** Stops the node, which sends no further replies. The caller must wait for any write in flight. */
+  /**
+   * Stops the node, after which it sends no further replies. The caller must wait for any in-flight write to
+   * finish.
+   */
   stop(): void;
 }

@@ -7,7 +7,7 @@ import type { LogIndex } from "../../core/raft/types.ts";
 
 /** A node may trail the commit index by this many entries. */
 const lagEntriesMax = 1_000;
-/** A committed entry is overdue after one to two periods of this length. */
+/** A committed entry becomes overdue if it is still unapplied after one to two periods of this length. */
 const periodMs = 1_000;
 
 export class Lag {
@@ -41,9 +41,10 @@ export class Lag {
   }
 
   /**
-   * Returns the number of committed but unapplied entries, or 0 if the node has caught up. `peers` provide
-   * the revisions from their handshakes. Heartbeats never report a commit index beyond the follower's own
-   * log, so these revisions are the only way for a restarted node to learn how far behind it is.
+   * Returns the number of committed but unapplied entries, or 0 if the node has caught up. `peers` supplies
+   * the revisions that the peers reported in their handshakes. Heartbeats never report a commit index beyond
+   * the follower's own log, so these revisions are the only way for a restarted node to learn how far behind
+   * it is.
    */
   missing(
     applied: LogIndex,

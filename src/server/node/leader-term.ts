@@ -47,14 +47,14 @@ export interface LeaderTermDeps {
 }
 
 /**
- * When the log is `full`, only renewals and requests that free something are accepted. When it is
+ * When the log is `full`, only renewals and requests that free resources are accepted. When it is
  * `exhausted`, all requests are rejected.
  */
 export type LogFullness = "no" | "full" | "exhausted";
 
 /**
- * The maximum number of commands appended per turn, and their approximate maximum size. The rest wait for the
- * next turn.
+ * The maximum number of commands appended per turn, and their approximate maximum total size. Any remaining
+ * commands wait for the next turn.
  */
 const batchMax = 2_000;
 const batchBytesMax = 4 * 1024 * 1024;
@@ -192,8 +192,8 @@ export class LeaderTerm {
   }
 
   /**
-   * Responds to a proposal. A response about a grant that is being cancelled is deferred until the cancel is
-   * applied.
+   * Responds to a proposal. If the response concerns a grant that is being canceled, it is deferred until the
+   * cancel command is applied.
    */
   #respond(result: ProposalResult, reply: (reply: Reply<Outcome>) => void): void {
     if (result.kind !== "applied") return reply(this.#toFailureReply(result));
@@ -205,8 +205,8 @@ export class LeaderTerm {
       // Look up the claim again, because the outcome's record is no longer updated once its hold has been
       // packed.
       const claim = this.#state.claims.get(outcome.claim.id) ?? outcome.claim;
-      // A request that returned this claim itself is notified that it ended. Any other request must retry, as
-      // after a leader change.
+      // If this is the request's own claim, report that the claim has ended. Any other request must be
+      // retried, as after a leader change.
       if (claim.state === "ended" && isOwnClaim)
         reply({ kind: "applied", outcome: { kind: "claim-ended", claim }, revision });
       else reply({ kind: "indeterminate" });
@@ -243,7 +243,8 @@ export class LeaderTerm {
     return this.#clock.stamp({
       monotonicMs: this.#host.monotonicMs(),
       lastStampMs: this.#raft.lastTime(),
-      // Stop the clock while time cannot be logged. Otherwise a full log would expire sessions.
+      // Stop the clock while time entries cannot be logged. Otherwise a full log would cause sessions to
+      // expire.
       mayRun: this.#raft.isQuorumFresh() && this.#deps.logFullness() !== "exhausted",
     });
   }
@@ -284,8 +285,8 @@ export class LeaderTerm {
   }
 
   /**
-   * Proposes an empty time entry if the log is full although every entry is already in a snapshot. The new
-   * entry allows another snapshot, which frees log space.
+   * Proposes an empty time entry if the log is full even though the latest snapshot already covers every
+   * entry. The new entry allows another snapshot to be taken, which frees log space.
    */
   #maybeFreeLogSpace(): void {
     if (this.#isTimeProposed || this.#deps.logFullness() === "no" || !this.#deps.isSnapshotCurrent()) return;
@@ -293,8 +294,8 @@ export class LeaderTerm {
   }
 
   /**
-   * Proposes a time entry when a deadline is due, and often enough that little cluster time is lost in a
-   * leader change (rule 5).
+   * Proposes a time entry when a deadline is due. Also proposes one periodically, so that little cluster time
+   * is lost in a leader change (rule 5).
    */
   #maybeAdvanceTime(now: number): void {
     if (this.#isTimeProposed || this.#deps.logFullness() === "exhausted") return;
@@ -312,8 +313,8 @@ export class LeaderTerm {
   }
 
   /**
-   * Bootstraps the cluster, once: the first leader proposes the settings (unless a backup provided them) and
-   * the first fencing token (rule 8).
+   * Bootstraps the cluster if it is not bootstrapped yet. The first leader proposes the settings (unless a
+   * backup provided them) and the first fencing token (rule 8).
    */
   #maybeBootstrap(): void {
     const { clusterId, settings } = this.#options;
@@ -330,7 +331,8 @@ export class LeaderTerm {
     const isResponseWaiting = this.#reads.isAnyReady(this.#state.revision);
     if (fence !== undefined && !this.#undelivered.add(claimId, isResponseWaiting)) return;
     this.#queue.add({ kind: "cancel", claimId, fence }, () => {
-      // A cancel without a fencing token releases no grant, so no response is waiting for it.
+      // A cancel command without a fencing token releases no grant, so no response is waiting for that
+      // command.
       if (fence !== undefined) this.#undelivered.remove(claimId);
       if (this.#undelivered.isEmpty) this.#flushDeferred();
     });
@@ -340,7 +342,7 @@ export class LeaderTerm {
   // ---- appending ------------------------------------------------------------------------------------------
 
   /**
-   * Appends the proposals that arrived during the last write, all with one timestamp taken now. An earlier
+   * Appends the proposals that arrived during the last write, all stamped with the current time. An earlier
    * timestamp would make leases shorter than their clients expect.
    */
   closeBatch(): void {
@@ -366,7 +368,8 @@ export class LeaderTerm {
       batch.push({ bytes, command, waiter });
       size += bytes.length;
     }
-    // Requeue the rest. The next turn, which follows this batch's write, picks them up.
+    // Requeue the remaining proposals. They are picked up in the next turn, after this batch has been
+    // written.
     this.#queue.putBack(taken.slice(tried));
     if (batch.length === 0) return;
     const entries = batch.map(({ bytes }) => bytes);
@@ -397,8 +400,8 @@ export class LeaderTerm {
   }
 
   /**
-   * Must be called after each entry is applied. Responds to the entry's request and notifies the listeners of
-   * its changes.
+   * Must be called after each entry is applied. Responds to the request that proposed the entry, and notifies
+   * listeners of the resulting claim changes.
    */
   noteApplied(
     { index, term }: { readonly index: LogIndex; readonly term: number },
@@ -408,7 +411,7 @@ export class LeaderTerm {
     this.#pending.settle(index, term, outcome);
     if (index === this.#raft.termStartIndex) this.#startAttachments();
     for (const change of changes) this.#proposeCancel(this.#attachments.handleChange(change, this.view));
-    // One entry sweeps a limited number of deadlines. If due ones remain, propose another time entry
+    // Each entry processes a limited number of deadlines. If more are still due, propose another time entry
     // immediately.
     if (this.isServing) this.#maybeAdvanceTime(this.#state.now);
     if (this.#queue.size > 0) this.#deps.requestTurn();
@@ -428,7 +431,7 @@ function addsClaims(proposal: Proposal): boolean {
 
 /**
  * Decodes a command before it is proposed, and returns undefined if that fails. Once committed, an
- * undecodable entry would crash every member on every start.
+ * undecodable entry would crash every member on every restart.
  */
 function tryDecode(bytes: Uint8Array): Command | undefined {
   try {

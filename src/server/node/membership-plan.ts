@@ -32,7 +32,7 @@ interface MembersPlan {
 
 export type MembersPlanning =
   | { readonly kind: "plan"; readonly plan: MembersPlan }
-  /** The membership is already as requested, or a change to it is in progress. */
+  /** The membership is already as requested, or a change to the requested membership is in progress. */
   | { readonly kind: "done"; readonly before: readonly MemberId[] }
   | { readonly kind: "refused"; readonly reason: PlanRejection; readonly names: readonly string[] };
 
@@ -44,7 +44,7 @@ interface MembershipContext {
 
 export function planMembers(request: MembershipRequest, { at, joiners }: MembershipContext): MembersPlanning {
   const { configuration } = at;
-  // If a change is in progress, plan from its target.
+  // If a change is in progress, use its target membership as the starting point.
   const before = configuration.wished.length > 0 ? configuration.wished : configuration.voters;
   const named = before.find((id) => memberName(id) === request.name);
   const addresses = configuration.addresses ?? {};
@@ -99,8 +99,8 @@ export function planMembers(request: MembershipRequest, { at, joiners }: Members
 }
 
 /**
- * Returns the members without `named`. Removing a learner cancels its addition, and also the removal of the
- * voter that it was meant to replace, because that voter may be one of the few that still work.
+ * Returns the members without `named`. Removing a learner cancels its addition. It also cancels the removal
+ * of the voter that the learner was meant to replace, because that voter may be one of the few still working.
  */
 function without(
   named: MemberId,
@@ -112,7 +112,10 @@ function without(
   return [...remaining, ...configuration.voters.filter((id) => !names.has(memberName(id)))];
 }
 
-/** Plans an `add` for a node that is already a member, which can only change its addresses. */
+/**
+ * Plans an `add` request for a node that is already a member. Such a request can only change the member's
+ * addresses.
+ */
 function planAddressChange(
   { peer, http }: JoinRequest,
   member: MemberId,

@@ -72,7 +72,8 @@ export class ProposalQueue {
 
   /**
    * Queues a keepalive. It is proposed on the next tick, or earlier together with any other entry (Guarantees
-   * rule 3). If many sessions are renewing, it waits a few more ticks so that they can share entries.
+   * rule 3). If many sessions are renewing, the keepalive waits a few more ticks so that their renewals can
+   * share entries.
    */
   addKeepAlive(item: KeepAliveItem, waiter: (result: RenewalResult) => void): void {
     if (this.#keepAlives.length === 0) {
@@ -117,7 +118,7 @@ export class ProposalQueue {
     return taken;
   }
 
-  /** Returns proposals that were not appended to the front of the queue. */
+  /** Puts proposals that could not be appended back at the front of the queue. */
   putBack(batch: readonly QueuedProposal[]): void {
     if (batch.length > 0) this.#proposals = [...batch, ...this.#proposals];
   }
@@ -187,8 +188,8 @@ export class PendingProposals {
   }
 
   /**
-   * Completes the proposals up to the applied entry at `index`. A proposal whose entry was overwritten gets
-   * an unknown result.
+   * Completes the proposals up to the applied entry at `index`. A proposal whose entry was overwritten
+   * completes with the result `unknown`.
    */
   settle(index: number, term: number, outcome: Outcome): void {
     for (;;) {

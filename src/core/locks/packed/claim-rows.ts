@@ -23,12 +23,12 @@ export const grantedAt = 4;
 const grantedWallMs = 5;
 export const grantedRevision = 6;
 /**
- * For a held claim: the lock's revision, and the lock's mark for the other mode. The mark for the claim's own
- * mode is its fencing token.
+ * For a held claim: the lock's revision, and the highest fencing token granted in the other lock mode. The
+ * highest token in the claim's own mode is the claim's own token.
  */
 export const lockRevision = 7;
 export const otherMark = 8;
-/** An ended claim reuses those two columns for the revision and time of its end. */
+/** An ended claim reuses those two columns for the revision and time at which it ended. */
 export const endRevision = 7;
 const endedAt = 8;
 /** Two columns for the row's links in its session's list. */
@@ -62,15 +62,15 @@ function isAlike({ asked: a, terms: one }: RequestShape, { asked: b, terms: othe
 }
 
 /**
- * A table of packed claims. `R` includes `Claim` if claims that do not fit in a row are stored whole, instead
- * of a shared record.
+ * A table of packed claims. `R` includes `Claim` if the table also accepts claims that do not fit in a row;
+ * such a claim is stored whole, in place of the shared record.
  */
 export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
   readonly rows: Rows<R>;
   readonly byId: KeyIndex;
   /** Links the rows of each session into a list. */
   readonly inSession: RowList;
-  /** Returns the ends of a session's list in this table. */
+  /** Returns the head and tail of a session's list in this table. */
   readonly listOf: (session: Session) => RowListEnds;
 
   constructor(columns: number, listOf: (session: Session) => RowListEnds) {
@@ -196,7 +196,10 @@ export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
   }
 }
 
-/** Returns the claim's memory cost in single-resource claims: one per requested resource, and at least 1. */
+/**
+ * Returns the claim's memory cost, measured in single-resource claims: one per requested resource, and at
+ * least 1.
+ */
 export function weightOf(record: SharedRecord | Claim): number {
   return isClaim(record) ? Math.max(1, record.asked.length) : 1;
 }

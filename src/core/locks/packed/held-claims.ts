@@ -83,7 +83,10 @@ export class HeldClaims extends ClaimRows {
     };
   }
 
-  /** Returns copies of the oldest matching holds. Reads every row's grant time, but only a few names. */
+  /**
+   * Returns copies of the oldest matching holds. Reads the grant time of every row, but the lock name of only
+   * a few.
+   */
   oldest({ count, isWanted }: ClaimSelector): readonly Claim[] {
     const { rows } = this;
     const found = new TopK<number>(count);

@@ -219,7 +219,8 @@ function checkLive(state: LockState, claim: Claim): void {
       details,
     );
   }
-  // A grantable waiter should already have been granted, unless it is due. Earlier versions missed some.
+  // A grantable waiter should already have been granted, unless it is due. Earlier versions failed to grant
+  // some of these waiters.
   const isDue = Math.min(session.expiresAt, ownDeadline(claim)) <= state.now;
   const isMissed =
     state.version >= allQueuesVersion && !isHeld && state.budgetLeft > 0 && !isDue && isGrantable(claim);

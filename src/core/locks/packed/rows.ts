@@ -1,7 +1,7 @@
 /**
  * Paged row storage. A row has two strings, some numbers, and one record that many rows share. A full garbage
- * collection visits every object, and rows add very few. Positions are dense and 1-based: when a row is
- * removed, the last row moves into its position, as in `KeyIndex`.
+ * collection visits every object, so rows are designed to need very few objects. Positions are dense and
+ * 1-based: when a row is removed, the last row moves into its position, as in `KeyIndex`.
  */
 
 /** Up to `pageRows` rows. `offsetInPage` locates a position within its page. */

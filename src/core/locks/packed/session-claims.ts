@@ -30,14 +30,14 @@ export class PackedSessionClaims implements SessionClaims {
   }
 
   /**
-   * Copies packed claims lazily, because garbage-collecting a million live copies takes longer than creating
-   * them.
+   * Copies packed claims lazily. If a million copies were alive at once, garbage-collecting them would take
+   * longer than creating them.
    */
   values(since = 0): Generator<Claim, void, undefined> {
     return this.#byAge(since, (position) => this.#held.copyAt(position));
   }
 
-  /** Yields all live claims, oldest first, with packed ones as a `PackedHold`. */
+  /** Yields all live claims, oldest first. Each packed claim is yielded as a `PackedHold`. */
   records(): Generator<Claim | PackedHold, void, undefined> {
     return this.#byAge(0, (position) => this.#held.holdAt(position));
   }

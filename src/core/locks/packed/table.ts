@@ -19,15 +19,15 @@ import { listsOf, PackedSessionClaims } from "./session-claims.ts";
 
 export interface TableOptions {
   /**
-   * Number of entries after its last change before a hold may be packed. Default: 10,000, which outlasts a
-   * typical critical section.
+   * Number of entries for which a hold must remain unchanged before it may be packed. Default: 10,000, which
+   * outlasts a typical critical section.
    */
   readonly idleEntries?: number | undefined;
 }
 
 /**
- * Number of unpacked claims checked before each entry. Most entries add fewer, so the scan reaches every
- * claim.
+ * Number of unpacked claims checked before each entry. Most entries add fewer claims than this, so the scan
+ * eventually reaches every claim.
  */
 const scanBatch = 4;
 
@@ -137,7 +137,7 @@ export class PackedTable implements ClaimTable {
     }
   }
 
-  /** Packs a hold. Returns false and changes nothing if the claim must remain a record. */
+  /** Packs a hold. Returns false and changes nothing if the claim must remain unpacked. */
   pack(claim: Claim): boolean {
     if (!this.held.add(claim)) return false;
     unindexOwner(claim);
@@ -158,7 +158,7 @@ export class PackedTable implements ClaimTable {
   }
 }
 
-/** Packed records of one kind. */
+/** A table of packed records of a single type. */
 interface Packed<V> {
   readonly index: KeyIndex;
   copyAt(position: number): V;
@@ -199,7 +199,7 @@ class RecordsView<V extends object> implements Records<V> {
   }
 }
 
-/** The lock of a claim that holds one. */
+/** Returns the lock held by a single-lock claim. */
 function lockOf({ resources }: Claim): Resource {
   return (resources[0] as Claim["resources"][number]).resource;
 }

@@ -1,7 +1,7 @@
 /**
  * The state hash. Two replicas that have applied the same entries have equal hashes, regardless of process,
- * restarts or Node version (I12). The hash excludes the in-memory representation, and the deadline marks and
- * counters, which are derived from the records.
+ * restarts or Node version (I12). The hash does not depend on the in-memory representation. It also excludes
+ * deadline marks and counters, which are derived from the records.
  */
 import { assert } from "../../../base/assert.ts";
 import { createHasher, type Hasher, hashHex } from "../../../base/hash.ts";
@@ -81,7 +81,7 @@ class ResourceSum {
 
 /** Hashes all state except the resources. Adds the locks of uncontended holds to `sum`. */
 function hashSessions(hasher: Hasher, state: LockState, sum?: ResourceSum): void {
-  // Version 1 is omitted, because its hashes predate version numbers.
+  // The version number is not hashed for version 1, because that version's hashes predate version numbers.
   if (state.version > 1) hasher.text("version").uint(state.version);
   hasher.text(state.clusterId).uint(state.fence).uint(state.now).uint(state.termStart);
   hasher.uint(state.wallMs).uint(state.revision);

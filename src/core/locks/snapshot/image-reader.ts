@@ -148,8 +148,8 @@ export class ImageReader {
     next: { readonly revision: number; readonly fence: number },
     owner: string | undefined,
   ): string | undefined {
-    // Claims must be in age order (`compareAge`), because they end oldest first when their session ends. Only
-    // Redis keys may share a revision.
+    // Claims must be in age order (`compareAge`), because when a session ends, its claims are ended oldest
+    // first. Only Redis keys may share a revision.
     const { revision, fence } = this.#youngest;
     const isSameEntry = id === keysSessionId && next.revision === revision && next.fence > fence;
     if (next.revision <= revision && !isSameEntry) return "is not newer than the previous claim";
@@ -192,13 +192,14 @@ export class ImageReader {
     indexClaim(state, claim);
     if (claim.state === "held" && claim.grant === undefined)
       throw new ImageError(`claim ${id} is held without a grant`);
-    // Pack immediately: most holds have long been idle, and a record for each would use too much memory.
+    // Pack immediately: most holds have been idle for a long time, and a record for each would use too much
+    // memory.
     if (locks !== undefined) tableOf(state).pack(claim);
   }
 
   /**
-   * Resolves the resource that a claim or barrier refers to, and its part of it. `subject` names the claim or
-   * barrier in error messages.
+   * Resolves the resource that a claim or barrier refers to, and the part of the resource that it covers.
+   * `subject` identifies the claim or barrier in error messages.
    */
   #resolveResource(
     subject: string,

@@ -70,12 +70,16 @@ export interface SessionImage extends PlainSession {
 }
 
 /**
- * A claim of the preceding session. Live claims come first, then unacknowledged ends, then remembered claims.
+ * A claim of the preceding session. Live claims come first, then ended claims that are not yet acknowledged,
+ * then remembered claims.
  */
 export interface ClaimImage extends PlainClaim {
   readonly kind: "claim";
   readonly place: "live" | "unseen" | "remembered";
-  /** Permits held of each resource, in the order of `asked`; 0 for a lock. Empty once the claim has ended. */
+  /**
+   * Number of permits held for each resource, in the order of `asked`; 0 for a lock. Empty once the claim has
+   * ended.
+   */
   readonly kept: readonly number[];
   /** The embedded locks of an uncontended hold (`isUncontendedHold`), in the order of `asked`. */
   readonly locks: readonly LockMarks[] | undefined;
@@ -103,8 +107,8 @@ export interface BarrierImage extends Omit<Barrier, "resources" | "claimId" | "s
   readonly resources: readonly ClaimedImage[];
   readonly slots?: SlotsImage | undefined;
   /**
-   * Set for a named holder's hand-back, which its other clients must learn about even if the claim has been
-   * forgotten.
+   * Set for a named holder's hand-back, because the holder's other clients must learn about the hand-back
+   * even if the claim has been forgotten.
    */
   readonly claimId?: string | undefined;
   readonly sessionId?: string | undefined;

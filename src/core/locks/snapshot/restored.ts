@@ -9,9 +9,10 @@ import { apply } from "../machine.ts";
 import type { LockState } from "../records.ts";
 
 /**
- * Exceeds the number of fencing tokens that the old cluster may have issued after the backup: a million per
- * second for an hour. The new cluster's first leader raises the counter further, to 2^20 per second from 1970
- * to the bootstrap, so that two restores of one backup never issue the same tokens.
+ * This gap exceeds the number of fencing tokens that the old cluster may have issued after the backup: it
+ * allows for a million per second for an hour. The new cluster's first leader raises the counter further, to
+ * 2^20 times the Unix time of the bootstrap in seconds, so that two restores of one backup never issue the
+ * same tokens.
  */
 export const fenceLeap = 2 ** 32;
 

@@ -9,7 +9,7 @@ export interface AuditEntry {
   readonly caller: Caller;
   /** The client's address. */
   readonly from: string;
-  /** The route ID (`did`), and the name or ID in the request path (`on`). */
+  /** `did` is the route ID, and `on` is the name or ID in the request path. */
   readonly did: string;
   readonly on: string;
   readonly status: number;
@@ -29,8 +29,8 @@ export interface OtherMembers {
    */
   leader(): { readonly member: string; readonly takesClients: boolean } | undefined;
   /**
-   * Returns false if the message was not sent. A sent message is either delivered, or `handlePeerDisconnect`
-   * is called on both sides.
+   * Returns false if the message was not sent. Once a message is sent, either it is delivered or
+   * `handlePeerDisconnect` is called on both sides.
    */
   send(member: string, message: string): boolean;
 }

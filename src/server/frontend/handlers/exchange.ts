@@ -1,8 +1,7 @@
 /**
  * One request and its single response. A handler may respond at any time, from any callback. A second
- * response is dropped, as is a response to a client that has disconnected. A request that this node cannot
- * decide is redirected to the leader (307), or gets 503 if there is no leader. Response bodies are built by
- * the handlers.
+ * response is dropped, as is a response to a client that has disconnected. A request that requires the leader
+ * is redirected there (307), or gets 503 if there is no leader. Response bodies are built by the handlers.
  */
 import type { Readable } from "node:stream";
 import { type Caller, hasRole } from "../../../api/access.ts";
@@ -73,8 +72,8 @@ interface BatchPart {
    */
   readonly addNamedClaim: (claimId: string) => void;
   /**
-   * Returns the error for a read if the batch's results are already so large that the read's result would be
-   * rejected anyway.
+   * Returns an error for a read operation if the batch's results are already so large that this operation's
+   * result would be rejected anyway.
    */
   readonly checkBudget: () => Problem | undefined;
 }
@@ -91,7 +90,7 @@ export interface HttpContext {
   readonly options: HttpServerOptions;
   readonly limits: ListenerLimits;
   readonly host: HttpHost;
-  /** Schedules incoming requests, and confirmed reads that are ready to respond. */
+  /** Schedules incoming requests, as well as the responses to confirmed reads. */
   readonly inbox: Pick<Inbox, "take">;
   readonly inFlight: LinkedList<Exchange>;
   /** Slots for in-flight requests, shared fairly between callers. */
@@ -100,7 +99,9 @@ export interface HttpContext {
    * In-flight requests by connection. When a connection closes, all its requests are treated as disconnected.
    */
   readonly connections: WeakMap<object, ClientConnection>;
-  /** Total size of the large request bodies that have started to arrive and have no response yet. */
+  /**
+   * Total body size of the large requests that have started to arrive and have not received a response yet.
+   */
   bodyBytes: number;
   isClosing: boolean;
   /**
@@ -114,9 +115,7 @@ export class ClientConnection extends LinkedList<Exchange> {
   readonly #unsent: () => number;
   /** Size of the batch results that are buffered until their batch completes. */
   heldBytes = 0;
-  /**
-   * Number of this connection's full scans of locks or sessions that are still queued (`scan-scheduler.ts`).
-   */
+  /** Number of full scans of locks or sessions that this connection has queued (`scan-scheduler.ts`). */
   searches = 0;
 
   /** `unsent` returns the size of the completed responses that the client has not read yet. */
@@ -125,7 +124,7 @@ export class ClientConnection extends LinkedList<Exchange> {
     this.#unsent = unsent;
   }
 
-  /** Response bytes that the client has not read yet. */
+  /** Number of response bytes that the client has not read yet. */
   get unread(): number {
     return this.heldBytes + this.#unsent();
   }
@@ -161,10 +160,13 @@ export class Exchange {
   #shutDown: (() => void) | undefined;
   readonly #writeResponse: Respond;
   readonly connection: ClientConnection;
-  /** This request's nodes in the server-wide list and in its connection's list. */
+  /** This request's linked-list nodes: one in the server-wide list and one in its connection's list. */
   readonly #links: readonly [ListNode<Exchange>, ListNode<Exchange>];
 
-  /** Returns the budget that limits the response's size and the names that it may reveal to this caller. */
+  /**
+   * Returns the budget that limits the size of the response and determines which names it may reveal to this
+   * caller.
+   */
   budget(): ResponseBudget {
     const { part, caller } = this.request;
     return part?.budget ?? new ResponseBudget((name) => hasRole(caller, "read", name));
@@ -224,8 +226,8 @@ export class Exchange {
 
   /**
    * Submits a proposal and passes its outcome to `onApplied` if the client is still waiting. If the proposal
-   * is not applied, sends the error response itself. If the client has disconnected, passes the outcome to
-   * `onDisconnected` instead. For `generatedIds`, see `beginWrite`.
+   * is not applied, this method sends the error response. If the client has disconnected, passes the outcome
+   * to `onDisconnected` instead. For `generatedIds`, see `beginWrite`.
    */
   write(
     proposal: Proposal,
@@ -255,8 +257,8 @@ export class Exchange {
 
   /**
    * Calls `render` with the applied state. The read is confirmed by a quorum, unless the client accepts stale
-   * state and `isEnough` finds the requested data in it. A stale view is never used for a negative result:
-   * the read goes to the leader instead (Guarantees rule 1).
+   * state and `isEnough` finds the requested data in the local state. A stale view is never used for a
+   * negative result: the read goes to the leader instead (Guarantees rule 1).
    */
   read(render: (view: View) => void, isEnough: (view: View) => boolean): void {
     const { node, request } = this;
@@ -274,9 +276,9 @@ export class Exchange {
   }
 
   /**
-   * Like `read`, but always confirmed by a quorum. Skips `render` if the client has disconnected. One round
-   * confirms any number of reads, so `render` may be queued, in which case it gets the state at the time it
-   * runs.
+   * Like `read`, but always confirmed by a quorum. Skips `render` if the client has disconnected. One
+   * heartbeat round can confirm many reads at once, so the call to `render` may be queued. It then receives
+   * the state as of the time it runs.
    */
   readConfirmed(render: (view: View) => void): void {
     const { context, node } = this;
@@ -301,8 +303,8 @@ export class Exchange {
 
   /**
    * Calls `then` if every member supports this lock machine version, and rejects the request otherwise. A
-   * command of this version would crash a member with an older release and prevent it from restarting. `what`
-   * is the subject and verb of the error message.
+   * command of this version would crash a member running an older release and prevent that member from
+   * restarting. `what` supplies the subject and verb of the error message.
    */
   requireVersion(version: number, what: string, then: (state: View["state"]) => void): void {
     this.readConfirmed(({ state }) => {
@@ -331,7 +333,7 @@ export class Exchange {
 
   /**
    * Registers a callback that runs once, just before the response is written or when the client disconnects.
-   * Runs it immediately if the request has already ended.
+   * Runs the callback immediately if the request has already ended.
    */
   onEnd(cleanUp: () => void): void {
     if (this.#isOver) cleanUp();
@@ -344,8 +346,8 @@ export class Exchange {
   }
 
   /**
-   * Registers a callback that responds if the node shuts down during a write. By default the response is
-   * `indeterminate`.
+   * Registers a callback that sends the response if the node shuts down during a write. By default the
+   * response is `indeterminate`.
    */
   onShutDown(shutDown: () => void): void {
     this.#shutDown = shutDown;
@@ -358,14 +360,14 @@ export class Exchange {
     this.#hungUp?.();
   }
 
-  /** Sets a response header. Also applies to error responses. */
+  /** Sets a response header. The header is also sent with error responses. */
   setHeader(name: string, value: string): void {
     this.#headers[name] = value;
   }
 
   /**
-   * Sends a JSON response. `named` lists the live claims that it mentions, which count as known to their
-   * client from then on.
+   * Sends a JSON response. `named` lists the live claims that the response mentions; from then on, their
+   * client is assumed to know about them.
    */
   respond(status: number, body: object, named?: readonly string[]): void {
     if (this.#isOver) return;

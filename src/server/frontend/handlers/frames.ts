@@ -3,9 +3,9 @@
  * response carries the same number and is sent as soon as it is ready. Requests and handlers are the same as
  * for HTTP.
  *
- *    {"n":2,"method":"POST","path":"/v1/locks/a:acquire","body":{…}}  ─▶  exchange  ─▶  {"n":2,"status":200,"body":{…}}
+ *     {"n":2,"method":"POST","path":"/v1/locks/a:acquire","body":{…}}  ─▶  exchange  ─▶  {"n":2,"status":200,"body":{…}}
  *
- * This module is independent of the transport, which is in `websockets.ts`.
+ * This module is independent of the transport, which is implemented in `websockets.ts`.
  */
 import { parse as parseJson } from "secure-json-parse";
 import { errorEntry } from "../../../api/errors.ts";
@@ -39,10 +39,15 @@ export interface FrameCaller {
   readonly address: string;
 }
 
-/** RFC 6455 close code for a frame without a usable request number, to which no response can be addressed. */
+/**
+ * RFC 6455 close code, used when a frame has no usable request number and therefore cannot be responded to.
+ */
 const unreadableCode = 1008;
 
-/** Responses from one event loop iteration are sent in one frame of up to about this many characters. */
+/**
+ * Approximate maximum frame length, in characters. Responses from one event loop iteration share a frame up
+ * to this limit.
+ */
 const frameCharacters = 1 << 18;
 
 /** Maximum length of a close reason (RFC 6455 §5.5). */
@@ -111,8 +116,8 @@ export class Frames {
   }
 
   /**
-   * Handles the loss of the link to a client that may still be alive. Its waiting claims keep their queue
-   * positions for as long as they would after a leader failure.
+   * Handles the loss of the link to a client that may still be alive. The client's waiting claims keep their
+   * queue positions for as long as they would after a leader failure.
    */
   handleCut(): void {
     this.#isClosed = true;
@@ -195,8 +200,8 @@ export class Frames {
   }
 
   /**
-   * Buffers a response until the end of the event loop iteration, because the per-frame overhead exceeds the
-   * cost of the payload.
+   * Buffers a response until the end of the event loop iteration, because the overhead of a frame exceeds the
+   * cost of a single response.
    */
   #enqueue(text: string): void {
     this.#responses.push(text);
@@ -212,8 +217,8 @@ export class Frames {
     if (this.#isClosed || responses.length === 0) return;
     this.#carrier.send(responses.length === 1 ? (responses[0] as string) : `[${responses.join(",")}]`);
     const url = this.#leaderUrl;
-    // If the URL is too long for a close reason, the connection stays open and each response names the
-    // leader.
+    // If the URL is too long for a close reason, the connection stays open and each response identifies the
+    // leader instead.
     if (url !== undefined && this.#pending.size === 0 && Buffer.byteLength(url) <= reasonBytesMax)
       this.#close(movedCode, url);
   }

@@ -18,7 +18,7 @@ export interface HandlerRequest {
   readonly target: string;
   /** The result of `authorize` for the caller. */
   readonly authorization: Authorization;
-  /** Called again if the caller appears to lack a permission. */
+  /** Identifies the caller. Called again if the caller appears to lack a permission. */
   readonly identify: () => Identified;
   /** The in-flight requests of the same connection. */
   readonly connection: ClientConnection;

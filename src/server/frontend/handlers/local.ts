@@ -1,6 +1,6 @@
 /**
- * In-process requests, made by the status page for its own data and by test clusters. They use the same
- * handlers as network requests.
+ * In-process requests. The status page uses them to fetch its data, and test clusters use them too. They go
+ * through the same handlers as network requests.
  */
 import type { Identified } from "../listener/authenticate.ts";
 import { dispatch } from "./dispatch.ts";

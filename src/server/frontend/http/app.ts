@@ -2,11 +2,11 @@
  * The Fastify app. Turns a raw request into an exchange, and responds to every error that occurs before that
  * point.
  *
- *    bytes ─▶ node:http limits ─▶ route table (api/routes.ts) ─▶ body, schema ─▶ handler ─▶ node
- *             408 431 400 close    421 403 404 405 414 503        400 413 415 422
+ *     bytes ─▶ node:http limits ─▶ route table (api/routes.ts) ─▶ body, schema ─▶ handler ─▶ node
+ *              408 431 400 close    421 403 404 405 414 503        400 413 415 422
  *
- * Our own route table matches the raw URL, because a name is everything after the route's prefix and may
- * contain "/" and ":". Fastify sees only the route ID. This module contains no lock logic.
+ * We match the raw URL against our own route table, because a name is everything after the route's prefix and
+ * may contain "/" and ":". Fastify sees only the route ID. This module contains no lock logic.
  */
 import { randomBytes } from "node:crypto";
 import type { IncomingMessage } from "node:http";
@@ -62,7 +62,7 @@ interface Target {
   /** Host and port of an absolute-form target, which override the `Host` header (RFC 9112 §3.2.2). */
   readonly authority?: string;
   readonly match: RouteMatch;
-  /** The client's address, saved because the socket drops it on disconnect. */
+  /** The client's address, saved here because the socket no longer reports it after a disconnect. */
   readonly address?: string | undefined;
 }
 
@@ -92,7 +92,7 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
       headersTimeout: limits.headersMs,
       requestTimeout: limits.requestMs,
       connectionsCheckingInterval: limits.checkMs,
-      // `hasOneHost` checks this instead, so that the error is a problem document.
+      // `hasOneHost` checks the Host header instead, so that the error response is a problem document.
       requireHostHeader: false,
       ...upgrades,
     },
@@ -109,8 +109,8 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
     noteRequest(request.raw, reply.raw);
     maybePrecompile(context);
     const { match } = targetOf(request);
-    // Health checks have priority: a supervisor that gets no response would kill the node when it is needed
-    // most.
+    // Health checks have priority: a supervisor that gets no response would kill the node just when the node
+    // is needed most.
     const isUrgent = isHealthCheck(match) || (match.kind === "route" && match.id === "keep-alive");
     context.inbox.take(isUrgent, {
       handle() {
@@ -251,8 +251,9 @@ const tooManyBytes: Problem = {
 };
 
 /**
- * Returns true if the request should open a WebSocket here: it is a valid upgrade of `GET /v1/connect`, and
- * this node is the leader or `mayStay` allows the client to stay on a follower. `mayStay` is called last.
+ * Returns true if the request should open a WebSocket on this node. It must be a valid upgrade request for
+ * `GET /v1/connect`, and either this node is the leader or `mayStay` allows the client to stay on a follower.
+ * `mayStay` is called only after the other checks.
  */
 export function isConnecting(
   context: HttpContext,
@@ -286,8 +287,8 @@ function isWebSocketUpgrade({ method, url, headers }: IncomingMessage): boolean 
 }
 
 /**
- * Since Node.js 24.9, this option makes the server treat all other upgrade requests as plain requests. Older
- * versions pass them to `websockets.ts`. The option is missing from the Node.js 20 types.
+ * Since Node.js 24.9, this option makes the server treat non-WebSocket upgrade requests as plain requests.
+ * Older versions pass them to `websockets.ts`. The option is missing from the Node.js 20 types.
  */
 const upgrades = { shouldUpgradeCallback: isWebSocketUpgrade };
 
@@ -298,7 +299,7 @@ function isHealthCheck(match: RouteMatch): boolean {
 
 /**
  * The status page's static files contain no data, so any origin may load them. Browsers send `Origin` for
- * module scripts, and it does not match `Host` behind a proxy that rewrites `Host`.
+ * module scripts, and behind a proxy that rewrites `Host`, the two headers do not match.
  */
 function isPageFile(match: RouteMatch): boolean {
   return match.kind === "route" && match.id === "get-page-file";
@@ -313,8 +314,8 @@ function checkBrowserRequest({ options }: HttpContext, request: Message): Proble
 }
 
 /**
- * Returns false for multiple `Host` headers, or for none in HTTP/1.1, because a proxy in front of this server
- * may have used a different host (RFC 9112 §3.2).
+ * Returns false if the request has multiple `Host` headers, or is an HTTP/1.1 request without one, because a
+ * proxy in front of this server may have used a different host (RFC 9112 §3.2).
  */
 function hasOneHost({ httpVersion, rawHeaders }: IncomingMessage): boolean {
   let count = 0;
@@ -379,8 +380,8 @@ function serveProcessRoute(
 }
 
 /**
- * These routes take a snapshot, which can take minutes with many locks. The connection must stay open
- * although no bytes are sent.
+ * These routes take a snapshot, which can take minutes when there are many locks. The connection must stay
+ * open even though no bytes are sent during that time.
  */
 const longRoutes: ReadonlySet<RouteId> = new Set(["make-snapshot", "get-backup"]);
 

@@ -1,7 +1,8 @@
 /**
  * Handles requests that are malformed, too slow or too large for the HTTP parser. The error response is
- * written directly to the socket, which is then closed. If a complete request is still pending on the socket,
- * it is closed without a response, because the client would mistake the 400 for the response to that request.
+ * written directly to the socket, which is then closed. If an earlier, complete request is still pending, the
+ * socket is closed without a response, because the client would mistake the 400 for the response to that
+ * request.
  */
 
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from "node:http";
@@ -45,13 +46,14 @@ function isAwaited(socket: Socket): boolean {
 }
 
 /**
- * Calls `run` once all earlier requests on the connection have been responded to. Never calls it if the
- * connection closes first.
+ * Calls `run` once all earlier requests on the connection have received their responses. If the connection
+ * closes first, `run` is never called.
  */
 export function afterPendingResponses(socket: Socket, run: () => void): void {
   const open = requests.get(socket)?.find(({ response }) => !response.writableFinished);
   if (open === undefined) return run();
-  // The socket has no other error listener at this point, and an error closes it anyway.
+  // The socket has no other error listener at this point. Errors can be ignored, because they close the
+  // socket anyway.
   const ignore = (): void => undefined;
   socket.on("error", ignore);
   open.response.once("close", () => {

@@ -23,20 +23,23 @@ interface RemoteClient {
   /** Responses that have not been sent yet. */
   readonly responses: ForwardedResponse[];
   /**
-   * Response characters produced for this client (`produced`), and read by it according to its member
-   * (`read`).
+   * `produced` is the number of response characters produced for this client. `read` is the number that the
+   * client has read, as reported by the forwarding member.
    */
   produced: number;
   read: number;
 }
 
 /**
- * Approximate size of one message to a member, so that a short response never waits behind all of other
- * clients' long ones.
+ * Approximate maximum size of one message to a member. The limit ensures that a short response never has to
+ * wait behind all the long responses to other clients.
  */
 const messageCharacters = 1 << 18;
 
-/** Retry interval while a member is not reading. Eventually it either reads or the connection closes. */
+/**
+ * Retry interval while a member is not reading from its connection. Eventually the member either resumes
+ * reading or the connection closes.
+ */
 const retryMs = 50;
 
 type Parts = Pick<SocketsParts, "newId">;
@@ -64,7 +67,7 @@ export class ForwardedClients {
     from.handleMessage(message);
   }
 
-  /** Handles the loss of a connection to the member, which will register its clients again. */
+  /** Handles the loss of the connection to a member. The member will register its clients again. */
   handlePeerDisconnect(member: string): void {
     this.#links.get(member)?.end();
     this.#links.delete(member);
@@ -87,7 +90,7 @@ class LinkFrom {
   /** The next message to the member, kept until it is sent successfully. */
   #message: string | undefined;
   #isWaiting = false;
-  /** True if the member reports how much its clients have read. Older releases do not. */
+  /** True if the member reports how much its clients have read. Members running older versions do not. */
   #reportsRead = false;
 
   constructor(context: HttpContext, number: number, { newId }: Parts, send: (text: string) => boolean) {
@@ -107,7 +110,7 @@ class LinkFrom {
     }
     for (const [id, text, caller] of frames) {
       const client = this.#clients.get(id) ?? (caller && this.#add(id, caller));
-      // A client that was closed here may have sent more frames before it was notified.
+      // A client whose connection this node closed may have sent more frames before it was notified.
       if (client === undefined) continue;
       if (text === null) {
         this.#clients.delete(id);
@@ -155,8 +158,8 @@ class LinkFrom {
   }
 
   /**
-   * Returns the client's unread response size. If the member itself is not reading, all its clients are
-   * treated as over the limit.
+   * Returns the total size of the responses that the client has not read. If the member itself is not
+   * reading, all its clients are treated as over the limit.
    */
   #unread({ responses, produced, read }: RemoteClient): number {
     if (this.#characters > 2 * this.#context.limits.responseBytes) return Infinity;
@@ -230,7 +233,7 @@ class LinkFrom {
     this.#enqueue(client, [id, null, code, reason]);
   }
 
-  /** Runs client code so that an error outside a request closes only that client's connection. */
+  /** Runs per-client work so that an error outside a request closes only that client's connection. */
   #guard(id: number, run: () => void): void {
     if (runGuarded(this.#context.options, "connection", run)) return;
     const client = this.#clients.get(id);

@@ -3,11 +3,11 @@
  * leader over a single connection and relays the responses, so most clients do not notice a leader change.
  * The leader's side is `forwarded-clients.ts`.
  *
- *    client ─ frame ─▶ this node ─ {link, frames: [[client, text, who], …], read: [[client, characters], …]} ─▶ leader
- *    client ◀─ frame ─ this node ◀─ {link, answers: [[client, text, done], …]} ─ leader
+ *     client ─ frame ─▶ this node ─ {link, frames: [[client, text, who], …], read: [[client, characters], …]} ─▶ leader
+ *     client ◀─ frame ─ this node ◀─ {link, answers: [[client, text, done], …]} ─ leader
  *
- * A direct connection to the leader has lower latency, so while few clients are connecting they are
- * redirected, like all other requests.
+ * A direct connection to the leader has lower latency, so as long as the connection rate is low, new clients
+ * are redirected to the leader, like all other requests.
  */
 import type { OtherMembers } from "../handlers/contract.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
@@ -20,8 +20,8 @@ export interface ForwardedCaller {
 }
 
 /**
- * A message from the leader to a forwarding member. `done` is the number of frames that the leader has fully
- * responded to, if the client has no pending request, and otherwise 0.
+ * A message from the leader to a forwarding member. If the client has no pending request, `done` is the
+ * number of frames that the leader has fully responded to. Otherwise `done` is 0.
  */
 export interface ForwardedResponses {
   readonly link: number;
@@ -40,8 +40,8 @@ export interface ForwardedFrames {
   readonly frames: readonly (readonly [client: number, text: string | null, who?: ForwardedCaller])[];
   /**
    * How many response characters each client has read since the link was established. The leader stops
-   * producing responses for a client that does not read. The first message on a link always includes this
-   * list, to signal that reports will follow. Older releases omit it.
+   * producing responses for a client that is not reading them. The first message on a link always includes
+   * this list, to signal that reports will follow. Members running older versions omit it.
    */
   readonly read?: readonly (readonly [client: number, characters: number])[];
 }
@@ -59,7 +59,7 @@ export interface ConnectedClient {
   /** Pauses or resumes reading from the client. */
   pause(): void;
   resume(): void;
-  /** Terminates the connection. The outcome of its pending requests is unknown. */
+  /** Terminates the connection, leaving the outcome of its pending requests unknown. */
   cutOff(): void;
   /** Stops forwarding and serves the client locally, starting with these frames. */
   serveHere(frames: readonly string[]): void;
@@ -142,8 +142,8 @@ export class Forwarding {
   }
 
   /**
-   * Stops forwarding at shutdown. Clients will reconnect elsewhere, so the leader must not be told that they
-   * disconnected.
+   * Stops forwarding at shutdown. Clients will reconnect to another node, so their disconnects must not be
+   * reported to the leader.
    */
   close(): void {
     clearTimeout(this.#pollTimer);
@@ -151,8 +151,8 @@ export class Forwarding {
   }
 
   /**
-   * Returns false if this node should serve the client itself, which may mean redirecting it to the leader.
-   * While another node is the leader, each call counts as one new client.
+   * Returns false if this node should serve the client itself, which may mean redirecting the client to the
+   * leader. When another node is the leader, each call counts as one new client toward the redirect quota.
    */
   mayStay(): boolean {
     if (performance.now() - this.#polledMs > 2 * pollEveryMs) this.#poll();
@@ -177,7 +177,8 @@ export class Forwarding {
     );
     this.#clients.set(id, client);
     if (this.#clients.size === 1) this.#pollAfter(pollEveryMs);
-    // Deferred, because the caller needs the return value before the client can be told to leave.
+    // Deferred, because the caller needs the return value before the client can be switched away from
+    // forwarding.
     if (this.#link === undefined) setImmediate(() => this.#poll());
     return {
       take: (text) => client.take(text),
@@ -194,7 +195,8 @@ export class Forwarding {
     const leader = node.notLeading() === undefined ? "here" : this.#members.leader();
     if (leader === undefined) return nowMs - this.#leaderSeenMs < leaderWaitMs ? "none" : "here";
     this.#leaderSeenMs = nowMs;
-    // An older leader does not accept forwarded frames, so its clients are redirected.
+    // A leader running an older version does not accept forwarded frames, so clients are redirected to it
+    // instead.
     if (leader === "here" || !leader.takesClients) return "here";
     return { member: leader.member, term: node.term };
   }
@@ -210,7 +212,8 @@ export class Forwarding {
     if (serving === "none") return;
     if (serving !== "here") this.#link = { number: ++this.#lastLink, ...serving };
     for (const [id, client] of this.#clients) {
-      // Clients that connected while there was no leader are only now assigned to be forwarded or redirected.
+      // Clients may have connected while there was no leader. Decide now whether to forward or redirect each
+      // of them.
       const isLeaving =
         this.#link === undefined ||
         (client.isNew && client.isWaiting && !client.mustStay && this.#takeRedirect());
@@ -254,8 +257,8 @@ export class Forwarding {
   }
 
   /**
-   * Queues a frame for the leader. Returns false if the client must hold it back. If `isDeferrable` is set,
-   * no flush is scheduled: the frame goes out with the next poll or with other frames.
+   * Queues a frame for the leader. Returns false if the frame must be held back for now. If `isDeferrable` is
+   * set, no flush is scheduled: the frame goes out with the next poll or with other frames.
    */
   #send(frame: Frame, isDeferrable = false): boolean {
     if (this.#link === undefined || this.#isStuck) return false;
@@ -314,7 +317,7 @@ class ForwardedClient {
   #waiting: string[] = [];
   /** Number of frames sent over this link. */
   #sent = 0;
-  /** Response characters received over this link, and those reported to the leader as read. */
+  /** Number of response characters received over this link, and the number reported to the leader as read. */
   #received = 0;
   #reported = 0;
   /** Pending frames, if all of them are safe to resend. Otherwise undefined. */
@@ -367,7 +370,10 @@ class ForwardedClient {
     return this.#received - this.#reported;
   }
 
-  /** Characters that the client has read, or undefined until it has read nearly all of its responses. */
+  /**
+   * Number of response characters that the client has read. Undefined until the client has read nearly all of
+   * its responses.
+   */
   get read(): number | undefined {
     return this.#connected.isReading() ? this.#received : undefined;
   }
@@ -386,8 +392,8 @@ class ForwardedClient {
   }
 
   /**
-   * Handles the loss of the link. If the outcome of the client's pending requests is unknown, terminates its
-   * connection and returns false.
+   * Handles the loss of the link. If the outcome of the client's pending requests is unknown, terminates the
+   * client's connection and returns false.
    */
   handleLinkLost(): boolean {
     if (this.#resendable === undefined) {

@@ -29,7 +29,10 @@ interface ProxiedResponse {
   readonly body: string;
 }
 
-/** Responds with the leader's response, or with `redirect` if the request did not reach a leader. */
+/**
+ * Relays the leader's response to the client, or responds with `redirect` if the request did not reach a
+ * leader.
+ */
 export function proxyToLeader(
   proxy: LeaderProxy,
   proxied: ProxiedRequest,
@@ -61,8 +64,8 @@ export class LeaderProxy {
   }
 
   /**
-   * Proxies the request and calls `done` once, with undefined if it did not reach a leader. Returns a
-   * function to call if the client disconnects.
+   * Proxies the request and calls `done` once with the response, or with undefined if the request did not
+   * reach a leader. Returns a function to call if the client disconnects.
    */
   take(proxied: ProxiedRequest, done: (response: ProxiedResponse | undefined) => void): () => void {
     this.#inFlight++;

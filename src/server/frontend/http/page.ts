@@ -67,7 +67,10 @@ export function servePageFile(
   return true;
 }
 
-/** Timeout for the data rendered into the document. The script refetches the data as soon as it loads. */
+/**
+ * Timeout for loading the data that is rendered into the document. The page's script refetches the data as
+ * soon as the script loads.
+ */
 const loadTimeoutMs = 1_000;
 
 export function servePage(
@@ -116,8 +119,8 @@ async function loadDataFor(
 ): Promise<{ readonly seen?: PageData; readonly refused?: PageLoadError }> {
   const { options, host } = context;
   if (options.node() === undefined) return { refused: new PageLoadError(503, notStarted(options, caller)) };
-  // Checked here rather than through a request, which would write an audit entry every time the page of a
-  // secured cluster is opened.
+  // Check access here rather than by making a request, because a rejected request would write an audit entry
+  // every time a secured cluster's status page is opened.
   const rejection = routeRejectionOf(caller, { kind: "route", id: "get-cluster", param: "" });
   if (rejection !== undefined) return { refused: new PageLoadError(401, rejection.problem.detail) };
   const get: HttpGet = (path) =>

@@ -1,7 +1,8 @@
 /**
- * Detects dead WebSockets. Each socket is checked once per `everyMs`: it is pinged if it has sent nothing
- * since the last check, and terminated if it has not acknowledged that ping either. Checks are spread over
- * the interval, because pinging many clients at the same time would block the node for too long.
+ * Detects dead WebSockets. Each socket is checked once per `everyMs`. A socket that has sent nothing since
+ * the last check is pinged, and it is terminated if it has not acknowledged that ping by the next check.
+ * Checks are spread over the interval, because pinging many clients at the same time would block the node for
+ * too long.
  */
 import type { WebSocket } from "ws";
 
@@ -19,7 +20,7 @@ export class Pings {
   #all: Iterator<WebSocket> | undefined;
   /** The next socket to check. */
   #next: WebSocket | undefined;
-  /** Ticks so far, and the tick at which each socket was last checked. */
+  /** The number of ticks so far, and the tick at which each socket was last checked. */
   #portions = 0;
   readonly #checkedAt = new WeakMap<WebSocket, number>();
 
@@ -65,7 +66,10 @@ export class Pings {
     }
   }
 
-  /** Returns the next socket, or undefined after the last one. The following call starts over. */
+  /**
+   * Returns the next socket, or undefined after the last one. The call after that starts again from the first
+   * socket.
+   */
   #following(): WebSocket | undefined {
     this.#all ??= this.#sockets.values();
     const { value, done } = this.#all.next();

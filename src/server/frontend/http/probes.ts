@@ -19,8 +19,8 @@ export function serveHealth(
 ): void {
   const reasons = id === "livez" ? [] : unreadyReasons(context.options, context.isClosing);
   const status = id === "livez" ? "ok" : reasons.length === 0 ? "ready" : "unready";
-  // The reasons name members, so they require the same role as `GET /v1/cluster`. They are also hidden from
-  // cross-origin pages.
+  // The reasons contain member names, so viewing them requires the same role as `GET /v1/cluster`. They are
+  // also hidden from cross-origin pages.
   const showsReasons = reasons.length > 0 && !isForeign && mayMonitor(context, request);
   const body = reasons.length === 0 ? { status } : { status, reasons: showsReasons ? reasons : [] };
   reply

@@ -37,7 +37,7 @@ export interface SocketsParts {
   readonly newId: () => string;
 }
 
-/** Handles upgrade requests. Those that may not open a WebSocket are served as plain requests. */
+/** Handles upgrade requests. Those that are not allowed to open a WebSocket are served as plain requests. */
 export function serveSockets(
   server: Server,
   context: HttpContext,
@@ -56,7 +56,7 @@ export function serveSockets(
     sockets.handleUpgrade(request, socket, head, (opened) => {
       const from = {
         identify: () => identifyCaller(context.options, request),
-        // Lazy, because it takes a system call and few requests need it.
+        // Computed lazily, because getting the address requires a system call and few requests need it.
         get address() {
           return socket.remoteAddress ?? "?";
         },

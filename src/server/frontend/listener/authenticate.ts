@@ -22,7 +22,7 @@ import { noteRequestOf } from "./connection-slots.ts";
 
 /** This node's access control configuration. */
 export interface AccessOptions {
-  /** Hex-encoded SHA-256 hash of the first token, or undefined if there is none. */
+  /** Hex-encoded SHA-256 hash of the initial admin token, or undefined if there is none. */
   readonly adminHash: () => string | undefined;
   /** The role of a caller without a token. */
   readonly anonymous: () => AccessRole;
@@ -33,14 +33,14 @@ export interface GateOptions {
   node(): HoldfastNode | undefined;
   /** If undefined, clients are served without TLS. */
   readonly tls?: PortTls | undefined;
-  /** If omitted or returning undefined, access control is disabled. */
+  /** Access control is disabled if this method is omitted or returns undefined. */
   access?(): AccessOptions | undefined;
 }
 
 /** The reason why a caller is denied access. */
 export interface AccessDenial {
   readonly code: Extract<ErrorCode, "bad-request" | "forbidden" | "tls-required" | "unauthenticated">;
-  /** A human-readable message that says what happened and what to do. */
+  /** A human-readable message that explains what happened and what to do. */
   readonly detail: string;
   readonly fields?: Readonly<Record<string, unknown>>;
 }
@@ -60,7 +60,10 @@ export interface Sender {
   readonly socket: { readonly remoteAddress?: string | undefined };
 }
 
-/** Stands in for the socket of a forwarded client, whose member has already enforced the same TLS rules. */
+/**
+ * Stands in for the socket of a forwarded client. The forwarding member has already enforced the same TLS
+ * rules.
+ */
 export class VouchedFor {
   readonly remoteAddress: string;
 
@@ -90,7 +93,7 @@ interface CachedIdentity {
   /** The inputs from which `identified` was computed. */
   readonly basis: readonly unknown[];
   readonly identified: Identified;
-  /** When the result expires, if the client sent its token's old secret. */
+  /** The time at which the cached result expires, if the client sent its token's old secret. */
   readonly untilWallMs: number;
 }
 
@@ -98,8 +101,8 @@ interface CachedIdentity {
 const identityCache = new WeakMap<object, CachedIdentity>();
 
 /**
- * Identifies the caller. A caller with at least the `monitor` role takes one of the port's connection slots
- * (`connection-slots.ts`).
+ * Identifies the caller. A caller with at least the `monitor` role occupies one of the port's connection
+ * slots (`connection-slots.ts`).
  */
 export function identifyCaller(options: GateOptions, sender: Sender): Identified {
   const identified = identifyCached(options, sender);
@@ -191,7 +194,7 @@ export function grantsOf({ grants }: Token): readonly RoleGrant[] {
   return grants.map(([names, role]) => ({ names, role: role as AccessRole }));
 }
 
-/** A token, and the time until which a particular secret of it is accepted. */
+/** A token, and the time until which one of its secrets is accepted. */
 interface KnownSecret {
   readonly token: Token;
   readonly untilWallMs: number;
@@ -232,8 +235,8 @@ export function hasExpired({ expiresWallMs }: Caller): boolean {
 }
 
 /**
- * Returns a denial unless the caller has the role: for `name`, for all names if `name` is `*`, or for at
- * least one name if `name` is undefined.
+ * Returns a denial unless the caller has the role for `name`. If `name` is `*`, the role is required for all
+ * names; if `name` is undefined, for at least one name.
  */
 export function accessDenialOf(
   caller: Caller,

@@ -1,8 +1,8 @@
 /**
  * The connection slots of one port. A client takes a slot with its first authorized request, and keeps it
  * until the connection closes. All other connections, including those in a TLS handshake, count as
- * unauthenticated, and the longest-idle one is evicted when there are too many. So unauthenticated
- * connections never use up slots, and a new client has time to present its token.
+ * unauthenticated. When there are too many of those, the one that has been idle the longest is evicted. As a
+ * result, unauthenticated connections never use up slots, and a new client has time to present its token.
  */
 import type { Socket } from "node:net";
 
@@ -30,7 +30,10 @@ export function noteRequestOf(socket: object, hasRight: boolean): void {
   else connection.slots.recordActivity(connection);
 }
 
-/** Returns true if the client was denied a slot. It gets one error response that says so. */
+/**
+ * Returns true if the client was denied a slot. Such a client gets a single error response that reports the
+ * denial.
+ */
 export function wasDeniedSlot(socket: object): boolean {
   return bySocket.get(socket)?.wasDenied === true;
 }

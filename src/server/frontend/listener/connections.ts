@@ -1,6 +1,6 @@
 /**
- * Tracks all open connections of the port. Closes those that time out (`timeouts.ts`), and the largest ones
- * when total memory use is too high.
+ * Tracks all open connections on the port. Closes those that time out (`timeouts.ts`). When total memory use
+ * is too high, also closes the connections that use the most memory.
  */
 import type { Socket } from "node:net";
 import type { PortTls } from "../../certs/reloader.ts";
@@ -9,7 +9,10 @@ import type { ListenerLimits } from "./limits.ts";
 import { type Activity, ProgressTimeout } from "./timeouts.ts";
 
 const checkEveryMs = 100;
-/** Maximum share of time spent on checks. With many connections a check is slow, so checks run less often. */
+/**
+ * Maximum fraction of time spent checking connections. A check is slow when there are many connections, so
+ * checks then run less often.
+ */
 const checkTimeShare = 1 / 100;
 const checkEveryMsMax = 1_000;
 

@@ -1,7 +1,7 @@
 /**
- * Starts client TLS handshakes a few at a time. Each blocks the event loop for a millisecond or more, and
- * thousands of clients reconnect together when another node fails. Heartbeats and the renewals of connected
- * clients run in between.
+ * Starts client TLS handshakes a few at a time. Each handshake blocks the event loop for a millisecond or
+ * more, and thousands of clients reconnect together when another node fails. Pacing the handshakes lets the
+ * node process heartbeats and session renewals between them.
  */
 import type { Socket } from "node:net";
 

@@ -1,6 +1,6 @@
 /**
- * This node's limits on how much clients may send, and how slowly. Units are given by the names. None of
- * these limits how long a complete request may wait for its response.
+ * This node's limits on how much clients may send and how slowly they may send it. Each name indicates its
+ * unit. None of these limits applies to how long a complete request may wait for its response.
  */
 import { getHeapStatistics } from "node:v8";
 
@@ -18,7 +18,8 @@ export interface ListenerLimits {
   /** Timeout for receiving the whole request. Invariant: >= headersMs. */
   readonly requestMs: number;
   /**
-   * How often `headersMs` and `requestMs` are checked. A slow client is disconnected at most this much later.
+   * How often `headersMs` and `requestMs` are checked. A slow client is disconnected at most this long after
+   * its timeout expires.
    */
   readonly checkMs: number;
   /**
@@ -42,22 +43,22 @@ export interface ListenerLimits {
    * pending request.
    */
   readonly pendingFrames: number;
-  /** Unread response bytes at which the node stops reading from a WebSocket. */
+  /** The node stops reading from a WebSocket once this many response bytes are unread. */
   readonly unreadBytes: number;
   /**
-   * Unread response bytes at which a connection of any protocol gets short errors instead of responses.
-   * Invariant: > `unreadBytes`.
+   * Once this many response bytes are unread, a connection of any protocol gets short errors instead of
+   * normal responses. Invariant: > `unreadBytes`.
    */
   readonly responseBytes: number;
   /**
    * WebSocket ping interval. The connection is closed if the previous ping was not acknowledged. Invariant: <
-   * 60,000, after which many proxies close an idle connection.
+   * 60,000, because many proxies close a connection that has been idle for that long.
    */
   readonly pingMs: number;
   /**
-   * Total bytes buffered for all connections: unread responses, and pending requests of Redis clients. Above
-   * this, the connection that uses the most is closed. Large HTTP request bodies have a separate budget of
-   * the same size.
+   * Maximum total bytes buffered for all connections, counting unread responses and Redis clients' pending
+   * requests. Above this limit, the connection with the most buffered bytes is closed. Large HTTP request
+   * bodies have a separate budget of the same size.
    */
   readonly keptBytes: number;
   /** Maximum number of pending requests across all connections. */
@@ -86,12 +87,12 @@ export const defaultLimits: ListenerLimits = {
 };
 
 /**
- * Lower bound, because thousands of callers sharing one client may receive their short responses at the same
- * time.
+ * Lower bound for `responseBytes`, because thousands of callers sharing one client may receive their short
+ * responses at the same time.
  */
 const responseBytesMin = 1 << 22;
 
-/** Returns the limits scaled down for a small heap. The defaults assume 4 GB. */
+/** Returns the limits, scaled down if the heap is small. The defaults assume a 4 GB heap. */
 export function limitsFor(heapBytes = getHeapStatistics().heap_size_limit): ListenerLimits {
   const share = Math.min(1, heapBytes / 2 ** 32);
   const { keptBytes, requests, responseBytes } = defaultLimits;

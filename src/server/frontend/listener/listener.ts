@@ -26,7 +26,7 @@ export interface OtherProtocol {
   /** Returns true if a connection's first bytes belong to this protocol. */
   takes(firstBytes: Buffer): boolean;
   /**
-   * Takes over a connection, whose first bytes are still unread. Returns a function that reports the
+   * Takes over a connection. Its first bytes have not been consumed yet. Returns a function that reports the
    * connection's current activity.
    */
   serve(socket: Socket): () => Activity;
@@ -93,7 +93,8 @@ export function createListener(
           return socket.destroySoon();
         }
         const activity = others.serve(socket);
-        // This client is proxied to the leader, and only the leader sees its token, so assign its slot now.
+        // This client's requests are proxied to the leader, and only the leader sees its token, so assign the
+        // client a slot now.
         if (accepted !== undefined && activity().kind === "at-ease") slots.take(accepted);
         return connections.add(socket, { isHttp: false }, activity);
       }

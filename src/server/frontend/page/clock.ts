@@ -1,6 +1,6 @@
 /**
- * Advances the durations in a view. A node computes them from its last applied entry, so they do not advance
- * while nothing is written. Pure.
+ * Advances the durations in a view. A node computes durations as of its last applied entry, so without this
+ * adjustment they would stand still while nothing is written. Pure.
  */
 
 /** Fields that count up (`growing`), and fields that count down (`left`). */
@@ -8,14 +8,14 @@ const growing: ReadonlySet<string> = new Set(["heldMs", "waitedMs"]);
 const left: ReadonlySet<string> = new Set(["expiresInMs", "availableInMs", "waitLeftMs", "leftMs"]);
 
 /**
- * Which countdowns advance: "nothing" without a leader, and "no leases" if clients may have renewed in the
- * meantime.
+ * Which countdowns advance: "nothing" if there is no leader, and "no leases" if clients may have renewed in
+ * the meantime.
  */
 export type RunsOut = "all" | "no leases" | "nothing";
 
 export function advanceTimes<T>(value: T, ms: number, runsOut: RunsOut): T {
   const change = (inner: unknown, name?: string): unknown => {
-    // Durations in past changes are fixed.
+    // Durations in past change events must not advance.
     if (name === "changes") return inner;
     if (typeof inner === "number" && name !== undefined) {
       if (growing.has(name)) return inner + ms;

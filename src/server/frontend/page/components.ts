@@ -33,7 +33,7 @@ export function stateOf(item: NamedView): Child {
     return `${number(capacity - available)} of ${counted(capacity, "permit")} in use`;
   }
   const { state, mode, availableInMs = 0, delayedBy, queueLength } = item;
-  // A free lock has waiters only if the first one is also waiting for another resource.
+  // A free lock has waiters only if the first waiter is also waiting for another resource.
   if (state === "free" && queueLength > 0)
     return "reserved for the first waiter, which also needs other resources";
   if (state === "delayed" && delayedBy !== undefined && !isAfterLoss(item)) {
@@ -58,8 +58,8 @@ export function manyHolders({ holders }: NamedView): string | undefined {
 }
 
 /**
- * Returns true if a renewal is overdue. Clients renew after a third of the TTL, and are overdue after half of
- * it.
+ * Returns true if a renewal is overdue. Clients renew after a third of the TTL, and a renewal counts as
+ * overdue after half of the TTL.
  */
 export function isRenewalOverdue({ ttlMs, expiresInMs }: SessionView): boolean {
   return expiresInMs < ttlMs / 2;
@@ -88,7 +88,7 @@ export function nameLink(kind: "lock" | "semaphore", name: string): Tree {
   return part("a", { href: hashOf({ kind, name }), class: "name" }, untrustedText(name));
 }
 
-/** Renders a link to a session, with its label for readers and its ref for use in commands. */
+/** Renders a link to a session. Shows the human-readable label, and the ref for use in commands. */
 export function sessionLink({ label, sessionRef }: Pick<BlockerView, "sessionRef" | "label">): Child {
   const attributes = { href: hashOf({ kind: "session", ref: sessionRef }), class: "who" };
   if (label === "") return part("a", attributes, `session ${sessionRef}`);

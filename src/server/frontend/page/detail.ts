@@ -180,7 +180,7 @@ function formatPermits({ permits, slots }: PermitHolderView): string {
   return slots === undefined ? counted(permits, "permit") : `permits ${slots.join(", ")}`;
 }
 
-/** Renders one link of the wait chain: a holder or an earlier waiter, and what blocks it. */
+/** Renders one step of the wait chain: a holder or an earlier waiter, and what blocks it. */
 function holderItem(one: Pick<BlockerView, "sessionRef" | "label" | "heldMs" | "waitsFor">): Tree {
   const { heldMs, waitsFor } = one;
   if (waitsFor === undefined)

@@ -1,6 +1,6 @@
 /**
- * The subset of the DOM that the page uses. TypeScript's DOM library would apply to the whole project, so
- * server code that uses `document` would compile.
+ * Types for the subset of the DOM that the page uses. TypeScript's DOM library is not used because it would
+ * apply to the whole project, so server code that mistakenly uses `document` would still compile.
  */
 
 export interface DomNode {

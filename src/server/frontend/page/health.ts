@@ -14,7 +14,7 @@ export function healthOf({ node, leader, members, configuration }: ClusterView):
   const isJoint = phase === "joint";
   const all = members.filter(({ role }) => role !== "learner");
   // Members being removed keep voting until the change completes. During joint consensus they vote only in
-  // the old configuration, while `quorum` refers to the new one.
+  // the old configuration, whereas `quorum` refers to the new one.
   const staying = all.filter(({ leaving }) => leaving !== true);
   const voters = isJoint && lacksQuorum(staying, quorum) ? staying : all;
   const unreachable = voters.filter(({ state }) => state === "down");
@@ -28,7 +28,7 @@ export function healthOf({ node, leader, members, configuration }: ClusterView):
         `${node} can reach ${reachable} of ${voters.length} members, including itself; a quorum needs ${quorum}. Unreachable: ${names}.`,
         `Restart ${names}, or restore the network connection to ${node}. The cluster then recovers automatically.`,
         ...partitionAdvice(unreachable),
-        "While the cluster has no quorum, holders keep their locks but cannot renew them. Each client stops relying on its locks when its lease expires by its own clock, and holdfast run stops its command and exits with 90.",
+        "While the cluster has no quorum, holders keep their locks but cannot renew them. Each client stops relying on its locks when its lease expires according to its own clock, and holdfast run stops its command and exits with 90.",
         "If quorum is permanently lost, see docs/operations/backup-and-recovery.md for recovery steps.",
       ],
     };
@@ -65,8 +65,8 @@ function lacksQuorum(voters: readonly MemberView[], quorum: number): boolean {
 }
 
 /**
- * Reports health during joint consensus. The view does not list the old configuration's members, so whether
- * they have a quorum is unknown.
+ * Reports health during joint consensus. The view does not list the old configuration's members, so the page
+ * cannot determine whether they have a quorum.
  */
 function jointHealth(node: string, leader: string | undefined, names: string): ClusterHealth {
   const leaderStatus = leader === undefined ? "No leader is known" : `Last known leader: ${leader}`;

@@ -1,7 +1,7 @@
 /**
- * Loads the page's data from a node, with the user's permissions. The server uses this for the initial HTML,
- * and the browser for each refresh. Both call the API with stale reads, so the page also works without a
- * leader.
+ * Loads the page's data from a node, with the user's permissions. The server uses this module for the initial
+ * HTML, and the browser uses it for each refresh. Both call the API with stale reads, so the page also works
+ * without a leader.
  */
 import type {
   ChangesView,
@@ -63,8 +63,8 @@ function isForOperators({ role }: WhoamiView["grants"][number]): boolean {
 }
 
 /**
- * Mirrors the server's matching of grant names. The server still enforces access; this only hides controls
- * that would be rejected.
+ * Mirrors how the server matches names against grants. The server still enforces access; this function only
+ * hides controls for actions that would be rejected.
  */
 function covers(names: string, name: string): boolean {
   return names === "*" || names === name || (names.endsWith("/") && name.startsWith(names));
@@ -114,7 +114,8 @@ async function find(get: HttpGet, location: PageLocation, mayReadAll: boolean): 
       return { kind: "names", items: items.slice(0, itemsMax), isAll };
     }
     case "session": {
-      // The API tells other callers that the session is unknown, whether or not it exists.
+      // For callers that cannot read all names, the API reports every session as unknown, whether or not it
+      // exists.
       if (!mayReadAll)
         return { kind: "nothing", why: "Viewing sessions requires the read role for all names." };
       const session = await getIfAny<SessionView>(get, stale(`v1/sessions/${location.ref}`, {}));
@@ -154,7 +155,7 @@ async function mustGet<T>(get: HttpGet, path: string): Promise<T> {
 }
 
 /**
- * Returns undefined if the API reports that the object does not exist, which it does only after a
+ * Returns undefined if the API reports that the object does not exist. The API reports that only after a
  * quorum-confirmed read.
  */
 async function getIfAny<T>(get: HttpGet, path: string): Promise<T | undefined> {

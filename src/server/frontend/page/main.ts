@@ -20,8 +20,8 @@ declare const document: DomDocument;
 
 const everyMs = 1_000;
 /**
- * Long-poll timeout for changes. On timeout the page refreshes if anything was written, because renewals are
- * not reported as changes.
+ * Long-poll timeout for changes. On timeout the page refreshes if anything was written to the log, because
+ * renewals are not reported as changes.
  */
 const changesPollMs = 10_000;
 /** Refresh interval for searches, which scan all names in the cluster. */
@@ -76,7 +76,7 @@ function createGet(signal: AbortSignal): HttpGet {
       // A follower may redirect to another origin, which this page must not contact.
       redirect: "manual",
       // An authenticating proxy in front of the node needs its own cookies or credentials. The node itself
-      // reads only the header.
+      // reads only the token header.
       credentials: "same-origin",
       signal,
     });
@@ -89,11 +89,14 @@ function createGet(signal: AbortSignal): HttpGet {
   };
 }
 
-/** Handles a non-JSON response. Nodes always respond with JSON, so it came from an intermediary. */
+/**
+ * Handles a non-JSON response. Nodes always respond with JSON, so such a response must have come from an
+ * intermediary.
+ */
 function rejectNonJson(status: number): never {
   throw new PageLoadError(
     notTheNode,
-    `A proxy in front of the node responded with status ${status}. Reload the page to log in to it.`,
+    `A proxy in front of the node responded with status ${status}. Reload the page to log in to the proxy.`,
   );
 }
 
@@ -118,12 +121,14 @@ async function refresh(): Promise<void> {
   const pauseMs = isUnauthorized ? authRetryMs : location.kind === "find" ? searchEveryMs : everyMs;
   const isHealthy = failure === undefined && seen !== undefined && healthOf(seen.cluster).level === "good";
   const nextAtMs = performance.now() + Math.max(pauseMs, (performance.now() - startedMs) / shareOfTime);
-  // Keep polling an unhealthy cluster, because its state changes even if no lock does.
+  // Keep polling an unhealthy cluster, because its status can change even if no lock changes.
   if (isHealthy && !isUnauthorized) await waitForChange(controller);
   if (current === controller) timer = setTimeout(startRefresh, Math.max(0, nextAtMs - performance.now()));
 }
 
-/** Resolves when something may have changed since the last refresh, or when the node cannot tell. */
+/**
+ * Resolves when something may have changed since the last refresh, or when the node cannot report changes.
+ */
 async function waitForChange(controller: AbortController): Promise<void> {
   const path = `v1/changes?since=${seen?.cluster.revision ?? 0}&pollMs=${changesPollMs}`;
   for (let isSame = true; isSame; ) {

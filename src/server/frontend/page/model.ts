@@ -29,7 +29,7 @@ export type PageContent =
       readonly waited: readonly NamedView[];
       /** Resources in lock-delay after their last holder was lost. */
       readonly closed?: readonly NamedView[] | undefined;
-      /** The first semaphores by name. */
+      /** The first few semaphores, in name order. */
       readonly semaphores?: ListView<SemaphoreView>;
       /** Undefined if the caller may not list sessions. */
       readonly sessions: readonly SessionView[] | undefined;
@@ -40,7 +40,7 @@ export type PageContent =
       readonly kind: "name";
       readonly item: NamedView;
       /**
-       * Recent changes, newest first. Undefined if the node cannot provide them, for example without a
+       * Recent changes, newest first. Undefined if the node cannot provide them, for example when there is no
        * leader.
        */
       readonly changes?: readonly FeedEventView[] | undefined;

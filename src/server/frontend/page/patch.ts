@@ -1,6 +1,6 @@
 /**
- * Patches a DOM subtree to match a virtual tree, leaving matching nodes untouched. This preserves the
- * selection, typed input and keyboard focus, even if their row moves.
+ * Patches a DOM subtree to match a virtual tree, leaving matching nodes untouched. This preserves the text
+ * selection, typed input and keyboard focus, even if the row that contains them moves.
  */
 import type { DomDocument, DomElement, DomNode } from "./dom.ts";
 import type { Tree, VirtualElement } from "./vdom.ts";

@@ -1,6 +1,6 @@
 /**
- * A minimal virtual DOM. The server serializes it to HTML, and the browser patches its document to match it.
- * Both treat strings as plain text, so a lock name cannot inject markup. Pure.
+ * A minimal virtual DOM. The server serializes the tree to HTML, and the browser patches its document to
+ * match the tree. Both treat strings as plain text, so a lock name cannot inject markup. Pure.
  */
 
 export interface VirtualElement {

@@ -195,7 +195,7 @@ function contentOf({ cluster, location }: PageData, found: PageContent, revokeSt
             {},
             resourceTable(longest("Longest waits", waited), "waited", waited, "No waiters."),
             lost.length > 0
-              ? resourceTable("In lock-delay after a lost holder", "held", lost, "")
+              ? resourceTable("In lock-delay after the holder was lost", "held", lost, "")
               : undefined,
             found.semaphores && semaphoresOf(found.semaphores),
             found.sessions && sessionsOf(found.sessions, cluster),
@@ -230,7 +230,10 @@ function contentOf({ cluster, location }: PageData, found: PageContent, revokeSt
 
 const demoCommand = part("pre", {}, "holdfast run demo -- sleep 60");
 
-/** Marks the title of a list that is capped at `rowsMax` rows. The totals are in the counts above it. */
+/**
+ * Adds a note to the title if the list is capped at `rowsMax` rows. The totals are shown in the counts above
+ * the list.
+ */
 function longest(title: string, { length }: readonly NamedView[]): string {
   return length < rowsMax ? title : `${title} (first ${length})`;
 }
@@ -240,7 +243,10 @@ function headingOf(location: PageLocation): Child {
   return location.kind === "session" ? heading(`Session ${location.ref}`) : undefined;
 }
 
-/** Renders a table of resources. The duration that they are sorted by is the first column after the name. */
+/**
+ * Renders a table of resources. The first column after the name shows the duration by which the resources are
+ * sorted.
+ */
 function resourceTable(
   title: string,
   by: "held" | "waited",

@@ -27,8 +27,8 @@ type Lease = number | "none" | "kept";
 
 export interface KeySpace {
   /**
-   * Returns the key's state. Throws an ErrorReply if the client may not read the key, or may not write it and
-   * `isToChange` is set.
+   * Returns the key's state. Throws an ErrorReply if the client may not read the key, or if `isToChange` is
+   * set and the client may not write the key.
    */
   get(key: string, isToChange?: boolean): KeyEntry;
   put(key: string, value: RedisValue, lease: Lease): void;
@@ -57,7 +57,9 @@ export function commandOf(request: readonly string[]): ((space: KeySpace) => Red
   return (space) => replyOf(() => command(space, words));
 }
 
-/** The arguments after the command name. The command table guarantees their minimum number. */
+/**
+ * The arguments after the command name. The command table guarantees that the required arguments are present.
+ */
 type Args = readonly [key: string, second: string, third: string, ...more: string[]];
 type Command = (space: KeySpace, words: Args) => RedisReply;
 
@@ -134,8 +136,8 @@ function integer(text: string): number {
 function leaseIn(space: KeySpace, unit: string, time: string, least = -Infinity): number {
   const given = integer(time);
   const ms = given * (unit.startsWith("P") ? 1 : 1_000) - (unit.endsWith("AT") ? space.wallMs() : 0);
-  // Snapshots store integers below 2 ** 53, and the time for which the key has been held is added to this
-  // value.
+  // Snapshots can store only integers below 2 ** 53. Leave headroom, because the time that the key has
+  // already been held is added to this value.
   if (given < least || ms > 2 ** 52) throw new ErrorReply("ERR invalid expire time");
   return ms;
 }

@@ -29,7 +29,10 @@ export interface RedisConnectionHost {
   others(): readonly { readonly name: string; readonly host: string; readonly port: number }[];
   /** Returns the number of followers that must persist a change before it is acknowledged. */
   followers(): number;
-  /** Returns the reply bytes that the client has not read yet. At `unreadMax`, its requests are rejected. */
+  /**
+   * Returns the number of reply bytes that the client has not read yet. Once this reaches `unreadMax`, the
+   * client's requests are rejected.
+   */
   unread(): number;
   readonly unreadMax: number;
   /** Called for an unknown command. */
@@ -95,15 +98,15 @@ export class RedisConnection {
   readonly #pending: PendingReply[] = [];
   /** Size of the replies that have been computed but not written. */
   #pendingBytes = 0;
-  /** Bytes received since the last time that no reply was pending. */
+  /** Number of bytes received since the queue of pending replies was last empty. */
   #bytes = 0;
   #session = new RedisSession();
   /** The connection's fairness key. It changes only when no reply is pending, to keep requests in order. */
   #owner = "";
   #isClosing = false;
   /**
-   * The client's identity, cached only while one chunk of input is processed, because nothing else can run in
-   * that time.
+   * The client's identity. It is cached only while one chunk of input is processed, because no other code can
+   * run and change the identity during that time.
    */
   #identified: Identified | undefined;
   /** Number of requests received. */
@@ -227,7 +230,7 @@ export class RedisConnection {
     // the leader.
     return () =>
       this.hasAnyRight
-        ? new ErrorReply("TRYAGAIN this node has only just caught up on the token")
+        ? new ErrorReply("TRYAGAIN this node has only just learned about the token")
         : needsToken;
   }
 
@@ -237,8 +240,9 @@ export class RedisConnection {
   }
 
   /**
-   * Executes a command. Inside a transaction, commands are queued until EXEC, except those that end it. FENCE
-   * is rejected there, as are commands that change connection state, such as AUTH and SELECT.
+   * Executes a command. Inside a transaction, commands are queued until EXEC, except those that end the
+   * transaction. FENCE is rejected inside a transaction, as are commands that change connection state, such
+   * as AUTH and SELECT.
    */
   #handle(name: string, request: readonly string[]): Step | RedisReply {
     const words = request.slice(1);
@@ -319,14 +323,14 @@ export class RedisConnection {
   }
 
   /**
-   * Checks the token in a step, so that the reply waits until a quorum has confirmed that this node is the
-   * leader. A deposed leader may not know a new token.
+   * Checks the token in a deferred `Step`, so that the reply waits until a quorum has confirmed that this
+   * node is the leader. A deposed leader may not know a new token.
    */
   #auth(welcome: RedisReply, token = ""): Step | ErrorReply {
     if (!this.#host.hasTokens()) return new ErrorReply("ERR Client sent AUTH, but no password is set");
     this.#become({ token });
     const rejection = new ErrorReply("WRONGPASS the password is not a valid token");
-    // The password is not a well-formed token, so no node can know it.
+    // The password is not a well-formed token, so no node would recognize it.
     if (this.#identified !== undefined && "problem" in this.#identified) return rejection;
     return () => (this.#callerWith(token).name === undefined ? rejection : welcome);
   }
@@ -348,7 +352,10 @@ export class RedisConnection {
     return new ErrorReply(`ERR unknown subcommand '${what.slice(0, 64)}': Holdfast keeps locks, not data`);
   }
 
-  /** Emulates Sentinel: every node is a sentinel, and the leader is the master for every name. */
+  /**
+   * Emulates Redis Sentinel: every node acts as a sentinel, and reports the leader as the master for any
+   * master name.
+   */
   #sentinel(what: string, name = "holdfast"): RedisReply {
     const { host, port } = this.#host;
     if (what === "get-master-addr-by-name") return [host, String(port)];
@@ -363,8 +370,8 @@ export class RedisConnection {
   }
 
   /**
-   * Accepts only subscriptions to Sentinel events. None are ever published, because a leader change closes
-   * all connections.
+   * Accepts only subscriptions to Sentinel events. No events are ever published, because a leader change
+   * closes all connections.
    */
   #listen(what: string, channels: readonly string[]): RedisReply {
     const isListening = !what.endsWith("unsubscribe");

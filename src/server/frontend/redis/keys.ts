@@ -1,8 +1,8 @@
 /**
  * Executes Redis key commands in batches. Callers are served round-robin, and each caller's requests stay in
- * order. The requests of a batch are evaluated in sequence, each on the result of the previous ones. If they
- * change anything, the new state of the keys is proposed as one log entry. Otherwise a quorum confirms that
- * the state is current. Meanwhile, requests accumulate for the next batch.
+ * order. The requests in a batch are evaluated in sequence, and each sees the effects of the previous ones.
+ * If they change anything, the new state of the keys is proposed as one log entry. Otherwise a quorum
+ * confirms that the state is current. Meanwhile, requests accumulate for the next batch.
  */
 import { InvariantError } from "../../../base/assert.ts";
 import type { KeyChange } from "../../../core/locks/commands.ts";
@@ -19,7 +19,7 @@ export interface KeysRequest {
    * throw NeedsCommit.
    */
   readonly decide: (space: BatchKeySpace) => RedisReply;
-  /** Memory that the request uses until it is replied to. */
+  /** Memory that the request uses until its reply is sent. */
   readonly bytes: number;
   /** Delivers the reply, which is undefined if the outcome is unknown or this node is not the leader. */
   readonly onReply: (reply: RedisReply | undefined) => void;
@@ -48,11 +48,14 @@ const requestsMax = 1_000;
 /** Time limit for evaluating one batch, because evaluation blocks the leader. */
 const turnMs = 10;
 /**
- * Delay before the next batch, so that the requests that clients send after a reply share an entry with those
- * already queued.
+ * Delay before the next batch starts. It lets the follow-up requests from clients that just received a reply
+ * share a log entry with the requests already queued.
  */
 const gatherMs = 2;
-/** Maximum attempts for a batch whose locks were concurrently changed by HTTP clients or lease expiry. */
+/**
+ * Maximum number of attempts for a batch whose locks were changed concurrently, by HTTP clients or by lease
+ * expiry.
+ */
 const triesMax = 20;
 
 const tooMany = new ErrorReply("TRYAGAIN overloaded (queue)");
@@ -179,8 +182,8 @@ export class Keys {
   }
 
   /**
-   * Completes a batch. `replies` is one error for all requests, or one reply per request. It is undefined if
-   * the outcome is unknown or this node is not the leader.
+   * Completes a batch. `replies` is either a single error that applies to all requests, or one reply per
+   * request. `replies` is undefined if the outcome is unknown or this node is not the leader.
    */
   #finish(requests: readonly KeysRequest[], replies?: ErrorReply | readonly RedisReply[]): void {
     for (const { caller, bytes } of requests) this.#bytes.release(caller, bytes);

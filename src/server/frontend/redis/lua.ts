@@ -1,7 +1,8 @@
 /**
  * Compiles the subset of Lua that Redis lock scripts use: assignments, `if`, numeric and list `for` loops,
- * calls, lists and comparisons. There is no `while`, function definition or recursion, so every script
- * terminates. Any other construct is rejected at compile time with an error that names it. Pure.
+ * calls, lists and comparisons. There are no `while` loops, function definitions or recursion, so every
+ * script terminates. Any other construct is rejected at compile time with an error that names the construct.
+ * Pure.
  */
 import { ErrorReply, Status } from "./reply.ts";
 import {
@@ -78,7 +79,7 @@ function unsupported(text: string): LuaCompileError {
 }
 
 class Compiler {
-  /** Tokens as written in the source, so strings keep their quotes. */
+  /** Tokens exactly as written in the source; string literals keep their quotes. */
   readonly #tokens: string[] = [];
   #at = 0;
   #depth = 0;
@@ -232,8 +233,8 @@ class Compiler {
   // ---- expressions ----------------------------------------------------------------------------------------
 
   /**
-   * Parses a comma-separated list of values. `unpack(list)` yields all items in the last position, and only
-   * the first item elsewhere.
+   * Parses a comma-separated list of values. `unpack(list)` expands to all items if it is the last value, and
+   * otherwise to only the first item.
    */
   #values(): Expression<LuaValue[]> {
     const parts: Expression[] = [];

@@ -15,8 +15,8 @@ import { ErrorReply } from "./reply.ts";
 const plain = /^(?!_)[\w:{}@-][\w:{}@.-]*(?:\/[\w:{}@-][\w:{}@.-]*)*$/;
 
 /**
- * Returns the lock name for a key, given as one character per byte. Throws an ErrorReply if the name would be
- * too long.
+ * Returns the lock name for a key. `key` has one character per byte. Throws an ErrorReply if the name would
+ * be too long.
  */
 export function lockNameOf(key: string, database: number): string {
   // Reject long keys early. A name is at least as long as its key, and converting a long key would cost as
@@ -33,9 +33,10 @@ export function lockNameOf(key: string, database: number): string {
 }
 
 /**
- * Returns the name of the lock that stores a key, given the result of `lockNameOf`. Other clients' names are
- * trimmed, so whitespace around a segment is escaped: `job ` becomes `job%20`. A key that an earlier version
- * stored unescaped keeps that name until it is deleted, because it could otherwise have two holders.
+ * Returns the name of the lock that stores a key, given the result of `lockNameOf`. Lock names from non-Redis
+ * clients are trimmed, so whitespace around a segment is escaped: `job ` becomes `job%20`. A key that an
+ * earlier version stored unescaped keeps its unescaped name until the key is deleted, because the key could
+ * otherwise have two holders.
  */
 export function storedNameOf(name: string, { version, resources }: ReadableState): string {
   if (trimName(name) === name || version < trimmedNamesVersion || resources.get(name) !== undefined)

@@ -14,7 +14,10 @@ export interface RequestLimits {
 
 export const requestLimits: RequestLimits = { words: 1_024, wordBytes: 65_536, requestBytes: 1_048_576 };
 
-/** The inline commands that HAProxy's usual Redis master check sends. No HTTP request starts this way. */
+/**
+ * The inline commands that a typical HAProxy health check sends to find the Redis master. No HTTP request
+ * starts this way.
+ */
 const healthCheck = /^(PING|INFO(?: \w+)?|QUIT)\r?\n/i;
 const checkBytesMax = 64;
 
@@ -50,7 +53,7 @@ export class RequestReader {
     return this.#isWithin || this.#at < this.#bytes.length;
   }
 
-  /** Bytes buffered for the incomplete request. */
+  /** Number of bytes buffered for the incomplete request. */
   get keptBytes(): number {
     return this.#wordBytes + this.#bytes.length - this.#at;
   }
@@ -138,7 +141,8 @@ export function encodeReply(reply: RedisReply, version: 2 | 3): string {
   if (typeof reply === "number") return `:${reply}\r\n`;
   if (reply === null) return version === 3 ? "_\r\n" : "$-1\r\n";
   if (reply instanceof Status || reply instanceof ErrorReply) {
-    // Prevent reply injection through line breaks, or through wide characters that are truncated to one.
+    // Prevent reply injection through line breaks, or through wide characters that become a line break when
+    // truncated to one byte.
     const text = reply.text.replace(/[\r\n]+/g, " ").replace(/[\u0100-\uffff]/g, "?");
     return `${reply instanceof Status ? "+" : "-"}${text}\r\n`;
   }

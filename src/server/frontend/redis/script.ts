@@ -23,8 +23,8 @@ export interface ScriptCall {
   readonly args: readonly string[];
   readonly execute: (words: readonly string[]) => RedisReply;
   /**
-   * Charges work to the request: 1 per call or loop iteration. Throws an ErrorReply if the request exceeds
-   * its limit.
+   * Charges work to the request: one step per call or loop iteration. Throws an ErrorReply if the request
+   * exceeds its limit.
    */
   readonly work: (steps: number) => void;
 }
@@ -141,7 +141,10 @@ function numberIn(value: LuaValue): number {
   return toNumber(value) ?? throwTypeError("perform arithmetic on", value);
 }
 
-/** Converts a value to a string. Numbers get 14 significant digits as in Lua, or 17 as command arguments. */
+/**
+ * Converts a value to a string. Numbers are formatted with 14 significant digits, as in Lua, or with 17 when
+ * used as command arguments.
+ */
 export function toLuaString(value: LuaValue, digits: 14 | 17 = 14): string {
   if (typeof value === "string" && value.length > stringLengthMax)
     throw new ErrorReply("ERR string is too long");

@@ -40,11 +40,11 @@ export interface RedisOptions extends GateOptions {
 
 /**
  * First byte of a connection proxied by another member. Such a connection is never proxied again, because
- * members may disagree about who the leader is.
+ * members may disagree about who the leader is and could form a loop.
  */
 const plus = 0x2b;
 const checkEveryMs = 50;
-/** How long a client waits for a leader. */
+/** How long a client's connection is held while there is no leader. */
 const leaderWaitMs = 5_000;
 
 interface OpenConnection {

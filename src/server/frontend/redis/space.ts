@@ -31,7 +31,7 @@ export interface RedisRequester {
 
 /** Limits per request. `writtenBytes` counts the names and values in the request's part of the log entry. */
 const requestLimits = { keys: 1_000, readBytes: 4 * 1_048_576, writtenBytes: 1_048_576, steps: 10_000 };
-/** A batch is closed once its requests have used this much in total. */
+/** A batch accepts no more requests once their combined usage reaches these limits. */
 const batchLimits = { keys: 1_000, readBytes: 4 * 1_048_576, writtenBytes: 262_144 };
 /** Per-key overhead in a log entry, in addition to the name and value. */
 const keyBytes = 32;
@@ -42,7 +42,7 @@ export class BatchKeySpace implements KeySpace {
   readonly #wallMs: number;
   /** Keys accessed so far, by lock name. */
   readonly #accessed = new Map<string, AccessedKey>();
-  /** Usage of the whole batch, now and before the current request. */
+  /** Resource usage of the whole batch: the current total, and the total before the current request. */
   #used = { keys: 0, readBytes: 0, writtenBytes: 0, steps: 0 };
   #usedBefore = { ...this.#used };
 
@@ -77,8 +77,8 @@ export class BatchKeySpace implements KeySpace {
   }
 
   /**
-   * Charges work to the request, because evaluating it blocks the leader. A step is a key access, a call or a
-   * loop iteration.
+   * Charges work to the request, because evaluating a request blocks the leader. A step is a key access, a
+   * call or a loop iteration.
    */
   work(steps: number): void {
     this.#use("steps", steps, "steps (calls and loop iterations; long ones count more)");
@@ -197,8 +197,8 @@ function entryOf(resource: Resource | undefined, nowMs: number): KeyEntry {
 }
 
 /**
- * Encodes a value as metadata. A sorted set is also stored as a single string, because the metadata limit
- * counts bytes.
+ * Encodes a value as metadata. Even a sorted set is stored as a single string, because the metadata limit is
+ * measured in bytes.
  */
 function encodeValue(value: RedisValue): Metadata {
   return [

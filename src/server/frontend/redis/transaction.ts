@@ -19,7 +19,7 @@ export function bytesOf(request: readonly string[]): number {
   return request.reduce((sum, word) => sum + word.length + 16, requestOverhead);
 }
 
-/** Returns the arguments that may be values: those after the key, or after all keys of a script. */
+/** Returns the arguments that may be values: those after the key or, for a script, after the last key. */
 export function valuesIn(request: readonly string[]): readonly string[] {
   const isScript = /^EVAL(SHA)?$/i.test(request[0] ?? "");
   return request.slice(isScript ? 3 + Number(request[2]) : 2);
@@ -40,8 +40,8 @@ export class Transaction {
   }
 
   /**
-   * Queues a request, which `read` converts into a step or reply. After an error EXEC aborts, so all queued
-   * steps are dropped.
+   * Queues a request, which `read` converts into a step or reply. If the request has an error, EXEC will
+   * abort, so all queued steps are dropped.
    */
   add(request: readonly string[], read: () => Step | RedisReply): ErrorReply | undefined {
     this.#bytes += bytesOf(request);
@@ -59,7 +59,7 @@ export class Transaction {
     return undefined;
   }
 
-  /** Returns the step that runs the transaction for EXEC, or an error if it was aborted. */
+  /** Handles EXEC. Returns the step that runs the transaction, or an error if the transaction was aborted. */
   execute(watched: Watched): Step | ErrorReply {
     if (this.#isAborted) return new ErrorReply("EXECABORT Transaction discarded because of previous errors.");
     return (space) => {

@@ -1,8 +1,8 @@
 /**
  * Queues requests under load. Each event loop iteration handles requests for only a few milliseconds, so that
- * peer messages, disk writes and timers also run: a leader that is busy with clients for a second loses
- * leadership. Renewals have priority, so that a burst of acquires cannot cost a holder its lock. Other
- * requests are rejected once the oldest queued one has waited too long.
+ * peer messages, disk writes and timers are also processed: a leader that is busy with clients for a second
+ * loses leadership. Renewals have priority, so that a burst of acquires cannot cause a holder to lose its
+ * lock. Other requests are rejected once the oldest queued one has waited too long.
  */
 import { LinkedList } from "../../../../base/linked-list.ts";
 
@@ -71,8 +71,8 @@ export class Inbox {
 }
 
 /**
- * A queue that runs every request immediately. Used with virtual time, where an iteration never runs too
- * long.
+ * A queue that runs every request immediately. Used with virtual time, in which an event loop iteration can
+ * never exceed its time slice.
  */
 export const immediateInbox: Pick<Inbox, "take"> = { take: (_isRenewal, { handle }) => handle() };
 

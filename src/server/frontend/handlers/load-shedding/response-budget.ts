@@ -10,7 +10,8 @@ const budgetCharacters = 800_000;
 /** Approximate serialized length of a claim or session, excluding its label and metadata. */
 const overheadCharacters = 200;
 /**
- * Strings up to this length are not measured exactly, although JSON escaping can turn one character into six.
+ * Strings up to this length are not measured exactly, so their JSON escaping (up to six characters per
+ * character) is ignored.
  */
 const shortCharacters = 100;
 
@@ -39,8 +40,8 @@ export class ResponseBudget {
   }
 
   /**
-   * Charges one claim or session to the budget. Returns false if it does not fit, in which case its metadata
-   * must be omitted.
+   * Charges one claim or session to the budget. Returns false if the item does not fit, in which case its
+   * metadata must be omitted.
    */
   take(label: string, metadata: Metadata): boolean {
     let characters = label.length;

@@ -50,8 +50,9 @@ export class ScanScheduler {
 const schedulers = new WeakMap<HttpContext["connections"], ScanScheduler>();
 
 /**
- * Calls `scan` immediately with `view`, the result of a read. If the scan is queued behind others, it gets
- * the node's state at the time it runs, which includes everything that the read confirmed.
+ * Runs `scan` after a read. If the scan can run immediately, it receives `view`, the result of that read. If
+ * it is queued behind other scans, it receives the node's state as of the time it runs, which includes
+ * everything that the read confirmed.
  */
 export function scheduleScan(exchange: Exchange, view: View, scan: (view: View) => void): void {
   const { connection, context, node, request } = exchange;
@@ -68,7 +69,7 @@ export function scheduleScan(exchange: Exchange, view: View, scan: (view: View) 
     exchange.guard(() => {
       if (exchange.isOver) return;
       if (!hasWaited) scan(view);
-      // Read the state again, because the response reports its staleness.
+      // Read the state again, because the response reports how stale the state is.
       else if (isStale) exchange.read(scan, () => true);
       else scan(node.leaderView() ?? node.staleView());
     });

@@ -1,6 +1,6 @@
 /**
- * Converts rejections by the state machine into problems. Details are taken from the outcome, because the
- * state may have changed since.
+ * Converts state machine rejections into problem documents. Details are taken from the outcome, because the
+ * state may have changed since the entry was applied.
  */
 import { unreachable } from "../../../../base/assert.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
@@ -73,7 +73,7 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
         ? {
             code: "claim-conflict",
             detail:
-              "This claim ID was used before and is too old to check, so the request had no effect. Use a new ID.",
+              "This claim ID was used before, and that claim is too old to look up, so the request had no effect. Use a new ID.",
             fields: { forgotten: true },
           }
         : {
@@ -259,7 +259,8 @@ function deadlock(claim: Claim, rejection: ClaimRejection, view: View, budget?: 
   const blockedBy = obstacleView(claim, rejection, view, budget).blockedBy.map((shown, i) => {
     const heldAt = rejection.blockedBy[i]?.heldAt;
     if (shown.name !== undefined) return shown;
-    // The caller may not read this name, so omit the claim ID that would let it look up the claim.
+    // The caller may not read this resource name, so omit the claim ID, which the caller could use to look up
+    // the claim.
     const held = heldAt === undefined ? undefined : { heldMs: Math.max(0, view.clusterTimeMs - heldAt) };
     return { ...shown, claimId: "", ...held };
   });
@@ -303,12 +304,15 @@ function superseded(
   };
 }
 
-/** Returns the error for a waiting claim that needs more permits than the semaphore's reduced capacity. */
+/**
+ * Returns the error for a waiting claim that requested more permits than the semaphore's reduced capacity
+ * allows.
+ */
 function shrunkBelow(claim: Claim): Problem {
   const [requested] = claim.asked;
   return {
     code: "exceeds-capacity",
-    detail: "While the claim was waiting, the semaphore's capacity was reduced below the requested permits.",
+    detail: "While the claim was waiting, the semaphore's capacity was reduced below the requested number of permits.",
     fields: {
       claimId: chosenClaimId(claim),
       ...(requested?.kind === "semaphore" ? { permits: requested.permits } : undefined),
@@ -382,7 +386,7 @@ const overloadMessages = {
   queue: "This node's request queue is full. Back off and retry.",
   notes:
     "Labels and metadata of sessions and claims have reached their memory limit. Use shorter ones, or release claims.",
-  claims: "Live claims have reached their memory limit. Release some, or give the nodes more memory.",
+  claims: "Live claims have reached their memory limit. Release some claims, or give the nodes more memory.",
   "log-full":
     "This node's log has reached its size limit; releases still work. An operator must free up space.",
 } as const;

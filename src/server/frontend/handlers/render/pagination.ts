@@ -25,7 +25,7 @@ function parsePage(exchange: Exchange): Page {
   return { after: cursor === undefined ? undefined : keyOfCursor(cursor), limit: count };
 }
 
-/** Calls `visit` for each item, in any order. May skip items for whose key `mayShow` returns false. */
+/** Calls `visit` for each item, in any order. May skip an item if `mayShow` returns false for its key. */
 type Walk<T> = (visit: (item: T) => void, mayShow: (key: string) => boolean) => void;
 
 /** Responds with the requested page of the items that `walk` finds in a view. */
@@ -67,7 +67,8 @@ export function pageOf<T>(
 ): { readonly items: readonly T[]; readonly cursor: string | undefined } {
   const order = (a: T, b: T): number => compareStrings(keyOf(a), keyOf(b));
   let first: T[] = [];
-  // One extra item shows whether a next page exists. Periodic sorting keeps the candidate list small.
+  // Keep one extra item to detect whether there is a next page. Periodic sorting keeps the candidate list
+  // small.
   const keep = limit + 1;
   let bound: string | undefined;
   const mayShow = (key: string): boolean =>

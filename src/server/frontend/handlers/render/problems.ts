@@ -17,7 +17,7 @@ export type ProblemFields = Readonly<Record<string, unknown>>;
 /** An error that is not yet tied to a request. `problemBody` and the exchange turn it into a response. */
 export interface Problem {
   readonly code: ErrorCode;
-  /** A human-readable message that says what happened and what to do. */
+  /** A human-readable message that explains what happened and what to do. */
   readonly detail: string;
   readonly fields?: ProblemFields;
 }
@@ -47,8 +47,8 @@ export function badRequest(detail: string): ProblemError {
 }
 
 /**
- * Returns the error message for a node that has not joined a cluster yet. The reason names members, so it is
- * included only for callers with the role required by `GET /v1/cluster`.
+ * Returns the error message for a node that has not joined a cluster yet. The reason contains member names,
+ * so it is included only for callers with the role required by `GET /v1/cluster`.
  */
 export function notStarted(options: HttpServerOptions, caller: Caller): string {
   const reason = hasRole(caller, "monitor") ? `: ${options.starting()}` : "";
@@ -103,7 +103,7 @@ export function reportBug(options: HttpServerOptions, error: unknown, requestId:
 }
 
 /**
- * Runs work that is not tied to a single request. If it throws, reports the bug and returns false. An
+ * Runs work that is not tied to a single request. If the work throws, reports the bug and returns false. An
  * invariant violation is rethrown, because it must crash the process.
  */
 export function runGuarded(options: HttpServerOptions, requestId: string, work: () => void): boolean {

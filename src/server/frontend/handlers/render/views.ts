@@ -68,14 +68,15 @@ export function wallTime(wallMs: number): string {
 // ---- sessions ---------------------------------------------------------------------------------------------
 
 /**
- * Upper bound on the renewal interval. Another client may close and reopen a named holder's session. Its
- * clients must notice while the cluster still remembers the ended session, which is one hour by default.
+ * Upper bound on the renewal interval. One client of a named holder may close and reopen the session. The
+ * other clients must notice this before the cluster forgets the ended session, which happens after one hour
+ * by default.
  */
 const renewalMsMax = 20 * 60_000;
 
 /**
- * Returns the lease as the client counts it. The renewal interval is jittered, so that clients that start
- * together do not keep renewing in lockstep.
+ * Returns the lease from the client's point of view. The renewal interval is jittered, so that clients that
+ * start together do not keep renewing in lockstep.
  */
 function leaseView(
   { ttlMs, ref }: Session,
@@ -91,8 +92,8 @@ function leaseView(
 }
 
 /**
- * Returns a jitter value between 0 and 1 that varies by session and by renewal. It is a hash, so no random
- * source is needed.
+ * Returns a jitter value between 0 and 1 that varies by session and by renewal. The value is derived from a
+ * hash, so no random source is needed.
  */
 function jitterOf(ref: string, revision: number): number {
   let bits = Math.imul(Number.parseInt(ref.slice(0, 8), 16) ^ revision, 0x9e3779b1);
@@ -152,7 +153,7 @@ export function endedHolds(ends: readonly Claim[]): readonly EndedHold[] {
 
 /**
  * Lists the session's holds that have a pending revocation. Every hold is reported, but reasons are omitted
- * once they exceed the budget.
+ * once the response budget is exhausted.
  */
 export function revokesOf(session: Session, view: View): KeepAliveView["revokes"] {
   const budget = new ResponseBudget();
@@ -163,8 +164,9 @@ export function revokesOf(session: Session, view: View): KeepAliveView["revokes"
 }
 
 /**
- * Lists a named holder's revoked holds whose end one of its processes has already acknowledged. They are
- * still reported for its other processes, until the lease that those may rely on has expired.
+ * Lists a named holder's revoked holds whose revocation has already been acknowledged by one of its
+ * processes. These holds are still reported to the other processes, until the lease that those processes may
+ * rely on has expired.
  */
 function revokedFromNamedHolder(session: Session, { state, clusterTimeMs }: View): KeepAliveView["revokes"] {
   if (!session.id.startsWith("as.") || state.barriers.size === 0) return [];
@@ -224,7 +226,8 @@ export function claimView(claim: Claim, view: View, budget?: ResponseBudget): Cl
   const { clusterTimeMs } = view;
   if (end !== undefined) {
     const held = grant === undefined ? undefined : { fence: grant.fence, heldMs: end.at - grant.at };
-    // `...held` must not come first: V8 would create a long-lived hidden class for each such object.
+    // `...held` must not come first, or V8 would create a long-lived hidden class for every object built
+    // here.
     return {
       claimId: chosenClaimId(claim),
       sessionRef: session.ref,
@@ -317,16 +320,16 @@ export function ownerView(owner: string | undefined): { readonly owner: string }
 }
 
 /**
- * Returns the claim's highest position across its queues, an upper bound on the number of grants up to its
- * own.
+ * Returns the claim's highest position across its queues. This is an upper bound on the number of grants
+ * needed to reach this claim, including its own.
  */
 function positionOf(claim: Claim): number {
   return Math.max(1, ...claim.resources.map(({ resource }) => resource.queue.position(claim) ?? 1));
 }
 
 /**
- * Returns a fallback wait reason for a waiting claim that nothing blocks: its deadline has passed but has not
- * been processed yet.
+ * Returns a fallback reason for a claim that is still waiting although nothing blocks it. This happens when
+ * its deadline has passed but has not been processed yet.
  */
 function overdueReason({ resources }: Claim): ClaimRejection {
   const queueLength = resources[0]?.resource.queue.size ?? 0;
@@ -361,8 +364,8 @@ export function obstacleView(
 
 /**
  * Caches the last hold of each lock in lock-delay, keyed by the barrier that the hold left. A barrier
- * restored from a snapshot does not name its claim. Finding that claim is slow, and many clients may request
- * the same lock.
+ * restored from a snapshot does not record its claim ID. Finding that claim is slow, and many clients may
+ * request the same lock.
  */
 const lastHolds = new WeakMap<Barrier, { readonly delayedBy?: EndedHolderView }>();
 
@@ -418,8 +421,8 @@ function blockerView(blocker: Blocker, view: View, budget: ResponseBudget, wante
 }
 
 /**
- * Describes what a holder is itself waiting for, including its blockers and their waits. Returns undefined if
- * the holder's `owner` is not waiting.
+ * Describes what a holder is itself waiting for, including the claims that block it and what they in turn are
+ * waiting for. Returns undefined if the holder's `owner` is not waiting.
  */
 export function waitsForView(
   session: Session | undefined,

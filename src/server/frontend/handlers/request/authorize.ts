@@ -18,7 +18,7 @@ import { type Problem, ProblemError } from "../render/problems.ts";
 
 const tokensJustSynced: Problem = {
   code: "no-leader",
-  detail: "This node has only just caught up on the cluster's tokens. Retry the request.",
+  detail: "This node has only just finished syncing the cluster's tokens. Retry the request.",
 };
 
 /** The authorization result, determined before the request body is read. */
@@ -66,8 +66,9 @@ export function routeRejectionOf(
 }
 
 /**
- * Resolves a rejection that may be based on stale tokens. It becomes final once a quorum confirms that this
- * node is the leader and so knows all tokens. Otherwise the request is redirected to the leader.
+ * Resolves a rejection that may be based on stale token data. The rejection becomes final once a quorum
+ * confirms that this node is the leader and therefore knows all tokens. Otherwise the request is redirected
+ * to the leader.
  */
 export function rejectAfterConfirmedRead(
   exchange: Exchange,
@@ -124,7 +125,7 @@ function missingPermission(
   return accessDenialOf(caller, needs, isNamed ? (decodePathPart(param) ?? "") : undefined);
 }
 
-/** Routes that accept an expired token, so that token expiry never costs a holder its lock. */
+/** Routes that accept an expired token, so that token expiry never causes a holder to lose its lock. */
 const holderRoutes: ReadonlySet<RouteId> = new Set([
   "whoami",
   "get-session",
@@ -141,8 +142,8 @@ const holderRoutes: ReadonlySet<RouteId> = new Set([
 ]);
 
 /**
- * Throws a ProblemError unless the caller still has the `acquire` role for a name that it holds. Accepts an
- * expired token.
+ * Throws a ProblemError unless the caller still has the `acquire` role for a resource that it holds. Accepts
+ * an expired token.
  */
 export function demandOfHolder(caller: Caller, name: string): void {
   const lacking = accessDenialOf(caller, "acquire", name);
@@ -150,8 +151,8 @@ export function demandOfHolder(caller: Caller, name: string): void {
 }
 
 /**
- * Throws a ProblemError unless the caller has the role, for `name` if given. An expired token is rejected if
- * `name` is given, because such a request starts something new.
+ * Throws a ProblemError unless the caller has the role (for `name`, if given). If `name` is given, an expired
+ * token is rejected, because such a request starts a new operation.
  */
 export function demandRole(caller: Caller, needed: AccessRole, name?: string): void {
   const lacking =

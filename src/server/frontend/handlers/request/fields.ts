@@ -77,8 +77,8 @@ export function ownClaimId(
 }
 
 /**
- * Finds the caller's own claim with this ID, or else any claim with it. Returns undefined if the caller may
- * not read all of the claim's resources.
+ * Finds the caller's own claim with this ID, falling back to any other claim with this ID. Returns undefined
+ * unless the caller may read all of the claim's resources.
  */
 export function findReadableClaim(exchange: Exchange, claimId: string, { state }: View): Claim | undefined {
   const claim = state.claims.get(ownClaimId(exchange, claimId, state)) ?? state.claims.get(claimId);
@@ -101,7 +101,8 @@ export function decodedParam(exchange: Exchange): string {
 }
 
 /**
- * Returns the requesting session, from the `Holdfast-Session` header or the body. Throws if they disagree.
+ * Returns the requesting session, from the `Holdfast-Session` header or the body. Throws if the header and
+ * the body disagree.
  */
 export function presentedSession(exchange: Exchange, inBody: string | undefined): string {
   const inHeader = exchange.request.headers["holdfast-session"];
@@ -213,7 +214,7 @@ export function checkedName(name: string, path: string): string {
 }
 
 /**
- * Builds the acquire command with all defaults resolved. `isKept` is the default for whether the claim
+ * Builds the acquire command with all defaults resolved. `isKept` determines whether, by default, the claim
  * survives a client disconnect.
  */
 export function acquireProposal(

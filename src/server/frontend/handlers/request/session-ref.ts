@@ -13,9 +13,9 @@ export function refOf(sessionId: string): string {
 }
 
 /**
- * Returns the cluster's internal ID for a caller's session ID. Sessions are scoped by token, so an ID is
- * useless with another token. The internal ID of a token's session ends with `=`, which IDs in requests
- * cannot.
+ * Returns the cluster's internal ID for a caller's session ID. Sessions are scoped by token, so a session ID
+ * cannot be used with another token. The internal ID of a token's session ends with `=`, which is not allowed
+ * at the end of an ID in a request.
  */
 export function keptSessionId({ realm }: Caller, sessionId: string): string {
   if (realm === undefined) return sessionId;
@@ -34,9 +34,9 @@ const tagged = /~[0-9a-f]{12}$/;
 const generatedIdPattern = /^(c_[0-9a-f]{24}|[0-9a-f]{16}_[1-9][0-9]*)$/;
 
 /**
- * Returns the cluster's internal ID for a caller's claim ID. This is the ID itself, unless another token's
- * session already uses it, in which case the tag of the caller's token is appended. `find` looks up a claim
- * by internal ID.
+ * Returns the cluster's internal ID for a caller's claim ID. This is normally the claim ID itself. If another
+ * token's session already uses that ID, a tag that identifies the caller's token is appended. `find` looks up
+ * a claim by internal ID.
  */
 export function keptClaimId(
   { realm }: Caller,
@@ -49,8 +49,8 @@ export function keptClaimId(
   if (known !== undefined && known.session.realm === realm) return claimId;
   const tag = tagOf(realm);
   if (claimId.endsWith(tag)) return claimId;
-  // An ID that would be too long with the tag is hashed. The result has the maximum length, which is how
-  // `chosenClaimId` recognizes it.
+  // If appending the tag would make the ID too long, the ID is hashed. The result has the maximum length,
+  // which is how `chosenClaimId` recognizes it.
   const isShort = claimId.length + tagLength < claimIdLength;
   const own = (isShort ? claimId : hexOf(claimId).slice(0, claimIdLength - tagLength)) + tag;
   // Tagging an ID that already looks tagged prevents a caller from taking another token's tagged ID.
@@ -65,13 +65,13 @@ export function chosenClaimId({ id, session }: Pick<Claim, "id" | "session">): s
 }
 
 function belongsToOtherRealm(session: Session, realm: string | undefined): boolean {
-  // A session opened with a token before version 4 does not record which token. Only the trailing `=` shows
-  // that it had one.
+  // Before version 4, a session did not record which token opened it. Only the trailing `=` shows that a
+  // token was used.
   const isUncertain = session.realm === undefined && session.id.endsWith("=");
   return session.realm !== realm && !isUncertain;
 }
 
-/** Cache of tags, because every request needs one. */
+/** Tags are cached, because every request needs one. */
 const tags = new Map<string, string>();
 const tagsMax = 1_000;
 

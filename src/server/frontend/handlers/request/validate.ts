@@ -39,9 +39,9 @@ const compileEveryMs = 20;
 let isAhead = false;
 
 /**
- * Precompiles all schemas in the background, once per process. All clients reach a new leader at the same
- * time, so its schemas should already be compiled. `after` schedules a function after a delay in
- * milliseconds.
+ * Precompiles all schemas in the background, once per process. After a failover, all clients reach the new
+ * leader at the same time, so the schemas should be compiled by then. `after` schedules a function to run
+ * after a delay in milliseconds.
  */
 export function compileAhead(after: (ms: number, run: () => void) => void): void {
   if (isAhead) return;
@@ -76,7 +76,7 @@ function fieldError({ instancePath, keyword, params, message }: ErrorObject, whe
   const path = keyword === "additionalProperties" ? `${instancePath}/${String(extra)}` : instancePath;
   const allowed = params["allowedValues"];
   const rule = rules.get(String(params["pattern"]));
-  // The CLI of 0.2.0 matches the message for an unknown field.
+  // The 0.2.0 CLI matches on the text of the unknown-field message.
   const description =
     keyword === "additionalProperties"
       ? "is not a field of this request"

@@ -48,8 +48,8 @@ export function batch(exchange: Exchange, dispatch: Dispatch): void {
 }
 
 /**
- * Maximum combined length of a batch's results. A single result may exceed it, as may acquire and release
- * results, which are about as long as their requests.
+ * Maximum combined length of a batch's results. The limit does not apply to the first result, or to acquire
+ * and release results, which are about as long as their requests.
  */
 const resultsCharacters = 800_000;
 
@@ -67,8 +67,8 @@ class RunningBatch {
   readonly #results: string[] = [];
   #pendingCount = 0;
   /**
-   * Live claims that the response mentions (`#named`), and the subset that this batch requested
-   * (`#acquired`).
+   * `#named` lists the live claims that the response mentions, and `#acquired` the subset that this batch
+   * requested.
    */
   readonly #named: string[] = [];
   readonly #acquired: string[] = [];
@@ -76,7 +76,10 @@ class RunningBatch {
   /** Total length of the results. */
   #characters = 0;
   readonly #budget: ResponseBudget;
-  /** True while every completed operation was a redirect, in which case the whole batch may be redirected. */
+  /**
+   * True as long as every completed operation has resulted in a redirect, in which case the whole batch may
+   * be redirected.
+   */
   #isRedirected = true;
 
   constructor(exchange: Exchange, dispatch: Dispatch) {

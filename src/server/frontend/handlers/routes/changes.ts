@@ -21,8 +21,8 @@ import { type Watcher, type WatcherProgress, watchersMax, watchersOf } from "../
 
 const lastMax = 1_000;
 /**
- * Estimated cost of one response plus the follow-up request, and of checking one name. The unit is the time
- * to write one character.
+ * Estimated costs: `responseWork` for one response plus the follow-up request, and `nameWork` for checking
+ * one name. The unit is the time it takes to write one character.
  */
 const responseWork = 16_000;
 const nameWork = 8;
@@ -32,8 +32,8 @@ export function getChanges(exchange: Exchange, _: Dispatch, incoming: HandlerReq
   if (!isAhead(exchange.node, query.since) || exchange.node.notLeading() !== undefined)
     return follow(exchange, incoming, query);
   exchange.readConfirmed(({ revision }) => {
-    // The leader knows every revision of its cluster, so a higher one predates a restore. The watcher then
-    // restarts from revision 0.
+    // The leader knows every revision of its cluster, so a higher revision must come from before a restore.
+    // The watcher then restarts from revision 0.
     const predatesRestore = Number(query.since) > revision;
     follow(exchange, incoming, predatesRestore ? { ...query, since: "0" } : query);
   });

@@ -85,9 +85,9 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
       movedKeepsId: generatedIds !== undefined,
     });
   };
-  // Called if the client disconnected before the claim was applied. The claim can be abandoned only now,
-  // because only the outcome shows that it belongs to this client and not to another session with the same
-  // claim ID.
+  // Called if the client disconnected before the acquire was applied. The claim cannot be abandoned any
+  // earlier, because only the outcome shows that the claim belongs to this client and not to another session
+  // that uses the same claim ID.
   const onDisconnected = (outcome: Outcome): void => {
     if (outcome.kind === "claim") node.abandon(claimId);
   };
@@ -140,8 +140,8 @@ export function getClaim(exchange: Exchange): void {
 }
 
 /**
- * Responds to a poll. If the wait ended because the same named holder acquired the resource through another
- * claim, points the client to that hold.
+ * Responds to a poll. If the claim stopped waiting because the same named holder acquired the resource
+ * through another claim, points the client to that hold.
  */
 function respondToPoll(exchange: Exchange, claim: Claim, view: View): void {
   const isServed = claim.end?.denial !== undefined && claim.end.reason === "cancelled";
@@ -201,7 +201,8 @@ function longPoll(
       exchange.sendToLeader({ kind: "not-leader", leader: node.status().leader });
     }),
   );
-  // "Still waiting" must also be confirmed by a quorum. A grant that arrives first is returned instead.
+  // A "still waiting" response must also be confirmed by a quorum. If the claim is granted before the
+  // confirmation arrives, the grant is returned instead.
   const recheck = (): void =>
     exchange.readConfirmed((view) => {
       const still = view.state.claims.get(id);

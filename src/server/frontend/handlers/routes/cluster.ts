@@ -136,8 +136,8 @@ export function unreadyReasons(options: HttpServerOptions, isClosing: boolean): 
 }
 
 /**
- * Explains why no leader is known: either quorum is lost, or this node's address may have changed without its
- * peers knowing.
+ * Explains why no leader is known: either quorum is lost, or this node's address may have changed and its
+ * peers do not know the new one.
  */
 function describeLeaderless({ name, members, configuration }: NodeStatus): string {
   const unreachableNames = members.filter(({ state }) => state === "down").map((member) => member.name);

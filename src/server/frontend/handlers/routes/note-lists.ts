@@ -67,7 +67,7 @@ function matcherOf({
     (wanted === undefined || name === wanted) &&
     name.startsWith(prefix) &&
     wallMs <= writtenBy &&
-    // The first token shares its sessions with callers that have no token.
+    // The initial admin token shares its sessions with callers that have no token.
     (token === undefined || token === (realm === undefined ? firstToken : tokenNameIn(realm)));
 }
 

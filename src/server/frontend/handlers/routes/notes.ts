@@ -27,7 +27,8 @@ export function writeNote(exchange: Exchange): void {
   const view = exchange.node.staleView();
   const { noteBytesMax: bytesMax } = exchange.context.options;
   const isOlder = view.state.version < onceVersion;
-  // Older members do not support the budget, so during an upgrade only the leader checks it, approximately.
+  // Members running an older version do not support the note memory budget, so during an upgrade only the
+  // leader checks it, and the check is approximate.
   if (isOlder && bytesMax !== undefined && fields.text !== "" && view.state.noteBytes > bytesMax)
     return reject(exchange, { kind: "quota", limit: "noteBytes", max: bytesMax }, view);
   const newer = isOlder ? undefined : { bytesMax, isKey: once || undefined, replaces };
@@ -61,8 +62,8 @@ interface NoteFields {
 }
 
 /**
- * Parses and validates a note request. Returns undefined if it was redirected to the leader. `version` is the
- * first lock machine version that supports the request.
+ * Parses and validates a note request. Returns undefined if the request was redirected to the leader.
+ * `version` is the first lock machine version that supports the request.
  */
 function checkedFields(exchange: Exchange, version: number): NoteFields | undefined {
   const { node, request } = exchange;

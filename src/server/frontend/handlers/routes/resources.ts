@@ -1,6 +1,6 @@
 /**
  * /v1/locks and /v1/semaphores: get and list resources, and configure semaphores. An unused lock is reported
- * as free, whereas a semaphore that was never created is not found.
+ * as free, whereas a semaphore that was never created is reported as not found.
  */
 import { type Caller, createRoleFilter, singleNames } from "../../../../api/access.ts";
 import type { SetSemaphoreBody } from "../../../../api/schemas.ts";
@@ -96,8 +96,8 @@ export function listSemaphores(exchange: Exchange): void {
 }
 
 /**
- * Looks up the resources that the caller may read by name, avoiding a full scan. Returns undefined if the
- * caller's grants include prefixes.
+ * Uses the names in the caller's grants to look up the readable resources directly, avoiding a full scan.
+ * Returns undefined if the grants include prefixes.
  */
 function readableByName(
   caller: Caller,

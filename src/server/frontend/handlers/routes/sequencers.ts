@@ -1,7 +1,8 @@
 /**
- * Signs sequencers for their holder, and checks them for the protected resource. Both use a quorum-confirmed
- * read. A resource must reject a sequencer with any status other than `current`. A client must not derive its
- * lease validity from these responses, because the hold may have ended by the time they arrive.
+ * Signs sequencers on behalf of their holder, and checks them on behalf of the protected resource. Both
+ * operations use a quorum-confirmed read. A resource must reject a sequencer with any status other than
+ * `current`. A client must not derive its lease validity from these responses, because the hold may have
+ * ended by the time they arrive.
  */
 import { type Caller, hasRole } from "../../../../api/access.ts";
 import type { CheckBody, SessionBody } from "../../../../api/schemas.ts";
@@ -28,8 +29,8 @@ export function checkSequencers(exchange: Exchange): void {
 }
 
 /**
- * Signs a claim's sequencers, for its own session only. Other clients can read sequencers, and must not be
- * able to pass them off as their own.
+ * Signs a claim's sequencers. Only the claim's own session may request this, because other clients can read
+ * sequencers and must not be able to pass them off as their own.
  */
 export function signClaim(exchange: Exchange): void {
   const requestedId = claimIdParam(exchange);

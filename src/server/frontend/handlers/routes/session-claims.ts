@@ -11,8 +11,8 @@ import { claimView } from "../render/views.ts";
 import { ownSessionId, parsePollMs, sessionIdParam } from "../request/fields.ts";
 
 /**
- * Maximum number of claims per response, exceeded only to include all claims of the last revision. A
- * multi-resource claim counts once per resource.
+ * Maximum number of claims per response. A response exceeds it only to avoid splitting the claims of one
+ * revision across pages. A multi-resource claim counts once per resource.
  */
 const claimsShown = 256;
 
@@ -24,7 +24,8 @@ export function getSessionClaims(exchange: Exchange): void {
   const { node } = exchange;
 
   /**
-   * Responds if there are changes, the session has ended, or the poll is over. Returns true if it responded.
+   * Responds if there are changes, the session has ended, or the poll has timed out. Returns true if a
+   * response was sent.
    */
   const maybeRespond = (view: View, isLast: boolean): boolean => {
     const session = ownSession(view, requestedId);

@@ -144,8 +144,8 @@ export function killSession(exchange: Exchange): void {
 }
 
 /**
- * Responds to a close or kill. `end` is the requested kind of end. If the session already ended in a
- * different way, responds with an error that says how.
+ * Responds to a close or kill request. `end` specifies which of the two was requested. If the session has
+ * already ended in a different way, responds with an error that reports how it ended.
  */
 function respondToEnd(
   exchange: Exchange,

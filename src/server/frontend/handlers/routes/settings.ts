@@ -1,6 +1,6 @@
 /**
  * /v1/cluster/settings: gets the replicated settings, or changes several of them atomically. Existing
- * sessions and claims keep the terms that they were granted under the old values.
+ * sessions and claims keep the terms on which they were granted, even if those came from the old values.
  */
 import type { SettingsBody } from "../../../../api/schemas.ts";
 import { isSettingName, settingBounds, settingNames } from "../../../../core/locks/settings.ts";

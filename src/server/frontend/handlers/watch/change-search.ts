@@ -1,6 +1,6 @@
 /**
  * Finds the changes that match a watch request and that its caller may read. A claim can have many names and
- * a node retains many changes, so the work of one scan is bounded, and the next scan resumes where it
+ * a node retains many changes, so the work per scan is bounded, and each scan resumes where the previous one
  * stopped.
  */
 import { type Caller, createRoleFilter } from "../../../../api/access.ts";
@@ -9,9 +9,9 @@ import { trimName } from "../../../../base/trim-name.ts";
 import type { Change, Changes } from "../../../node/change-feed.ts";
 import type { ChangeJsonCache } from "./change-json.ts";
 
-/** A response ends with the first revision at which it reaches this length. */
+/** Once a response reaches this length, it ends after the current revision. */
 const responseCharactersMax = 200_000;
-/** A scan ends with the first revision at which it has checked this many names. */
+/** Once a scan has checked this many names, it stops after the current revision. */
 const scanNamesMax = 20_000;
 
 export interface ChangeScanResult {
@@ -115,8 +115,8 @@ export class LatestChangesScan {
   readonly #count: number;
   readonly #now: number;
   /**
-   * Matching changes, newest first. Their JSON is collected only in the final scan, because many requests may
-   * be mid-scan at the same time.
+   * Matching changes, newest first. Their JSON is collected only in the final scan, to save memory when many
+   * requests are mid-scan at the same time.
    */
   readonly #found: Change[] = [];
   /** Total serialized length of `#found`. */

@@ -1,7 +1,7 @@
 /**
  * Tracks a node's pending watch requests. There can be many, and each response triggers another request, so
- * responses are rate-limited: changes are delivered immediately to a few watchers, and with a delay to many.
- * Lock operations take priority.
+ * responses are rate-limited: changes are delivered immediately when there are few watchers, and with a delay
+ * when there are many. Lock operations take priority.
  */
 
 import type { Changes } from "../../../node/change-feed.ts";
@@ -26,8 +26,8 @@ export interface Watcher {
 
 export interface WatcherProgress {
   /**
-   * Cost of the scan, in response characters. Elapsed time would be more accurate, but simulation runs must
-   * be deterministic.
+   * Cost of the scan, measured in response characters. Elapsed time would be more accurate, but simulation
+   * runs must be deterministic.
    */
   readonly work: number;
   /** `more`: unscanned changes remain. `wait`: scan again when new changes arrive. */
@@ -35,8 +35,8 @@ export interface WatcherProgress {
 }
 
 /**
- * Maximum number of long-polling watch requests per node. The same limit applies separately to non-waiting
- * requests.
+ * Maximum number of long-polling watch requests per node. The same limit applies separately to watch requests
+ * that do not wait.
  */
 export const watchersMax = 1_000;
 
@@ -45,15 +45,14 @@ const gatherMs = 20;
 /** Maximum work between pauses. */
 const workMax = 400_000;
 /**
- * Pauses limit the total work of all watchers to this much per millisecond, which is under 10% of one CPU
- * core.
+ * Maximum work per millisecond across all watchers, enforced by pausing. This is under 10% of one CPU core.
  */
 const workPerMs = 8_000;
 /** How often a node with watchers checks for a change of leader or member status. */
 const clusterCheckEveryMs = 1_000;
 
 export class Watchers {
-  /** Shared, because most watchers receive the same changes. */
+  /** The cache is shared, because most watchers receive the same changes. */
   readonly jsonCache = new ChangeJsonCache();
   /** Slots for long-polling requests. */
   readonly waiting = new FairShare(watchersMax);
@@ -69,8 +68,8 @@ export class Watchers {
   #isListening = false;
   #isPausing = false;
   /**
-   * Returns a summary of the leader and members. When it changes, idle watchers get a response, so that they
-   * can switch to another node.
+   * Returns a summary of the leader and members. When the summary changes, idle watchers get a response, so
+   * that they can switch to another node.
    */
   readonly #summarizeCluster: () => string;
   #clusterSummary: string | undefined;
@@ -85,7 +84,9 @@ export class Watchers {
     return this.#due.size + this.#idle.size;
   }
 
-  /** Schedules a scan for the watcher, immediately or behind those already queued. */
+  /**
+   * Schedules a scan for the watcher. The scan runs immediately, or after any scans that are already queued.
+   */
   add(watcher: Watcher): void {
     if (!this.#isListening) this.#listen();
     if (this.#idle.remove(watcher.prefix, watcher)) watcher.since = Math.max(watcher.since, this.#seen);
