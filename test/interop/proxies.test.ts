@@ -1,5 +1,5 @@
 /**
- * Tests commonly configured reverse proxies in front of the nodes, and validates the metrics with promtool.
+ * Tests the nodes behind reverse proxies in common configurations, and validates the metrics with promtool.
  */
 import { execFile, execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -92,7 +92,7 @@ with Holdfast(ttl=60, timeout=60) as holdfast:
 `;
 
 it.skipIf(traefik === undefined || python === undefined)(
-  "the TypeScript and Python clients work behind a default Traefik, even across a node restart",
+  "the TypeScript and Python clients work behind Traefik with default settings, even across a node restart",
   async () => {
     // With a single node, no request can bypass the proxy.
     const single = await Cluster.start({ size: 1 });

@@ -1,6 +1,6 @@
 /**
- * Redis client libraries acquire, renew and release a lock as their own documentation describes, both
- * directly on any node and through Sentinel discovery.
+ * Tests that Redis client libraries can acquire, renew and release a lock as their own documentation
+ * describes, both when connected directly to any node and through Sentinel discovery.
  */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";

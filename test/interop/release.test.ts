@@ -1,7 +1,8 @@
 /**
- * Tests the artifacts of `npm run release` as users install them: the package with common package managers
- * and Node.js versions, and in Bun and Deno, and the standalone archive without Node.js. The latest Node.js
- * comes from the npm registry and older versions from conda-forge. All other tools are official builds.
+ * Tests the artifacts of `npm run release` the way users install them. The npm package is tested with common
+ * package managers, several Node.js versions, Bun and Deno. The standalone archive is tested without Node.js
+ * installed. The latest Node.js comes from the npm registry and older versions from conda-forge. All other
+ * tools are official builds.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -106,7 +107,7 @@ describe.skipIf(!canRelease)("a release", () => {
 
     const added = await startFile(node, [program, ...one.words, file], { cwd: folder }).ended;
 
-    // npm 12 also warns about local settings that older versions need.
+    // npm 12 also warns about local npm settings that older npm versions need.
     const localConfigWarning = /^npm warn Unknown (user|env) config .*\n/gm;
     expect(added.code).toBe(0);
     expect(added.stderr.replace(localConfigWarning, "")).toBe("");
@@ -214,7 +215,8 @@ describe.skipIf(!canRelease)("a release", () => {
     await until(async () => (await holdfast("cluster", "status")).code === 0);
 
     expect(await holdfast("run", "x", "--", "echo", "mine")).toMatchObject({ code: 0, stdout: "mine\n" });
-    // NODE_OPTIONS is meant for the child command. The bundled Node.js would fail on the missing file.
+    // NODE_OPTIONS is meant for the child command. If the bundled Node.js used these options, it would fail
+    // because the file does not exist.
     const options = { ...environment, NODE_OPTIONS: "--require=./of-the-project.js" };
     const line = ["run", "x", "-c", "echo $NODE_OPTIONS"];
     expect(await startFile(join(bin, "holdfast"), line, { environment: options }).ended).toMatchObject({

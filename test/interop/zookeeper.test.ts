@@ -1,6 +1,6 @@
 /**
- * Tests docs/bridges/zookeeper.mjs with the recipes of kazoo and Curator. Each test program also runs against
- * a real ZooKeeper, and must print the same output.
+ * Tests docs/bridges/zookeeper.mjs with the kazoo and Curator recipes. Each test program also runs against a
+ * real ZooKeeper, and must print the same output.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
@@ -135,7 +135,7 @@ it.skipIf(!hasCurator)("Curator's recipes behave the same with the bridge as wit
 });
 
 it.skipIf(!python)(
-  "a kazoo lock survives a restart of each ZooKeeper bridge, and a leader that hangs and then crashes",
+  "a kazoo lock survives a restart of each ZooKeeper bridge, as well as a leader hang followed by a crash",
   async () => {
     const first = hold("/kept");
     await first.waitForOutput("stdout", /held/);
@@ -156,7 +156,7 @@ it.skipIf(!python)(
     await cluster.ready(leader);
     second.child.stdin?.end("\n");
 
-    // kazoo reports a closed session as LOST. No session may have been lost before that.
+    // kazoo reports LOST when the client closes its session. LOST must not appear any earlier.
     expect((await first.ended).stdout).toMatch(/at the end: \['a holder', 'a holder'\] True\nLOST\n$/);
     const { stdout } = await second.ended;
     expect(stdout).toMatch(/at the end: \['a holder'\] True\nLOST\n$/);

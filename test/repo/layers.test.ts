@@ -409,8 +409,8 @@ function isPure({ pure }: Layer, file: string): boolean {
 }
 
 /**
- * Returns true if the import is a package or a pure file. Pure files, such as client/lease.ts, may import
- * only those.
+ * Returns true if the import target is a package or a pure file. Pure files, such as client/lease.ts, may not
+ * import anything else.
  */
 function isPureTarget(file: string, target: string): boolean {
   if (!target.startsWith(".")) return true;
@@ -488,7 +488,7 @@ describe("the src tree", () => {
       "src/server/node/driver.ts",
       "src/server/server.ts",
       "src/testing/node.ts",
-      // Records a release's data, using that release's code.
+      // Uses an old release's code to record that release's data.
       "test/compat/released/record-data.ts",
     ]);
   });

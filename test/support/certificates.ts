@@ -1,6 +1,6 @@
 /**
- * Test certificates, generated at run time with arbitrary validity periods, so that there are no fixtures to
- * expire.
+ * Test certificates with arbitrary validity periods. They are generated at run time, so that there are no
+ * fixtures that could expire.
  */
 import type { NodeCertificates } from "../../src/server/certs/folder.ts";
 import {

@@ -1,4 +1,4 @@
-/** The pages of the manual, for tests that check or run what they say. */
+/** The pages of the manual, for tests that check their content or run their examples. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "./root.ts";

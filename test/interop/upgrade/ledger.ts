@@ -1,7 +1,7 @@
 /**
- * Tracks what the clients of the upgrade test hold. A hold is recorded from the response that grants it until
- * just before its release is sent. Nothing in the test expires, so two conflicting holds in the ledger mean
- * that the cluster granted both.
+ * Tracks the holds of the upgrade test's clients. A hold enters the ledger when its grant response arrives,
+ * and leaves just before its release request is sent. Nothing in the test expires, so two conflicting holds
+ * in the ledger mean that the cluster granted both.
  */
 import { expect } from "vitest";
 import { present } from "../../../src/base/assert.ts";
@@ -15,7 +15,7 @@ export class Ledger {
   /** The last acknowledged note of each lock. */
   readonly notes = new Map<string, string>();
   readonly #holds = new Map<string, readonly Granted[]>();
-  /** For each lock, the highest fencing token of any hold and of any exclusive hold. */
+  /** For each lock, the highest fencing token across all holds, and the highest across exclusive holds. */
   readonly #fences = new Map<string, { readonly any: number; readonly exclusive: number }>();
 
   /** `floor` is the value that `highestFence` had when the acquire was first sent. */
@@ -32,8 +32,8 @@ export class Ledger {
   }
 
   /**
-   * Must be called before the shrink request is sent. The remaining slots are unknown until the response
-   * arrives.
+   * Must be called before the shrink request is sent. The client does not know which slots it still holds
+   * until the response arrives.
    */
   shrink(claimId: string, semaphore: string, permits: number): void {
     this.#holds.set(claimId, [{ semaphore, permits }]);

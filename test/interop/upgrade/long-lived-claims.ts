@@ -9,9 +9,9 @@ import type { Api } from "./api.ts";
 import { hourMs } from "./workload.ts";
 
 export interface LongLivedClaims {
-  /** Checks that the cluster still reports the claims as it acknowledged them. */
+  /** Checks that the cluster still reports the claims in the state that it originally acknowledged. */
   verify(): Promise<void>;
-  /** Checks that the claims still determine who is granted what. Modifies the claims. */
+  /** Checks that the claims still affect later grants as expected. Modifies the claims. */
   resolve(): Promise<void>;
 }
 
@@ -41,7 +41,8 @@ export async function createLongLivedClaims(
   const build = (number: number) => ({ ...waiter, latest: "web", ...(hasNotes && { latestNumber: number }) });
   const note = hasNotes ? { note: "row 5000" } : {};
 
-  // The remaining slot is not the lowest one, so it cannot be recomputed.
+  // The slot that this claim keeps is not the lowest one, so a node must read it from the snapshot and cannot
+  // recompute it.
   await acquire("low-slots", permits(2), 200);
   const slot = await acquire("high-slot", permits(1), 200);
   await release("low-slots");

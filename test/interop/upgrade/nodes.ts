@@ -19,9 +19,9 @@ export async function takeSnapshot(node: ClusterNode): Promise<string> {
 }
 
 /**
- * Restarts `follower` with `program` after both other nodes have dropped the entries that it needs, so
- * whichever of them leads must send a snapshot. Returns the path of the snapshot that it installed. The
- * cluster must be under load.
+ * Restarts `follower` with `program` after both other nodes have compacted away the log entries that the
+ * follower needs, so the leader must send it a snapshot. Returns the path of the snapshot that the follower
+ * installed. The cluster must be under load.
  */
 export async function restartBehindLog(
   cluster: Cluster,
@@ -30,8 +30,8 @@ export async function restartBehindLog(
 ): Promise<string> {
   await follower.stop();
   const others = cluster.nodes.filter((node) => node !== follower);
-  // The follower may have stored entries that the leader has not applied yet. Far fewer than 30 are ever in
-  // flight.
+  // The follower may have stored entries that the leader has not applied yet. A margin of 30 is far more than
+  // the number of entries ever in flight.
   const beyondFollower = (await revisionOf(await cluster.leader())) + 30;
   const compact = async (node: ClusterNode): Promise<void> => {
     // A node keeps its log back to the second-newest snapshot, so compaction takes two snapshots.

@@ -1,6 +1,6 @@
 /**
- * The CLIs of an old release and of this build alternate on the same `--once` or `--newer` job. Neither may
- * rerun a job that the other has recorded.
+ * The CLI from an old release and the CLI from this build take turns running the same `--once` or `--newer`
+ * job. Neither may rerun a job that the other has recorded.
  */
 import { expect } from "vitest";
 import { startFile } from "../../cli/process.ts";
@@ -28,8 +28,8 @@ const numberTurns: readonly Turn[] = [
 ];
 
 /**
- * Set `remembersKeys` if the cluster version keeps earlier `--once` keys. It must then also keep a key that
- * the old CLI recorded.
+ * Set `remembersKeys` if the cluster's version retains earlier `--once` keys. In that case, the cluster must
+ * also retain a key that the old CLI recorded.
  */
 export async function expectSharedJobs(
   cluster: Cluster,

@@ -1,7 +1,7 @@
 /**
- * Runs a rolling upgrade under random load from each of the last two releases, built from git. Each build
- * installs a snapshot written by the other and then leads with that state. `FC_SEED` selects a different
- * workload.
+ * Runs a rolling upgrade from each of the last two releases (built from git) under random load. The old and
+ * new builds each install a snapshot written by the other, and then serve that state as leader. `FC_SEED`
+ * selects a different workload.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync, rmSync } from "node:fs";
@@ -46,7 +46,9 @@ for (const release of releases.slice(-2))
     const workload = new Workload(api, seed, () => hasNotes);
     onTestFinished(() => workload.stop());
     const longLived: LongLivedClaims[] = [];
-    /** Makes `leader` the leader, checks that it serves all acknowledged state, and adds more. */
+    /**
+     * Transfers leadership to `leader`, checks that it serves all acknowledged state, and writes more state.
+     */
     const serveFrom = async (leader: ClusterNode): Promise<void> => {
       await moveLeadership(cluster, api, leader);
       longLived.push(await createLongLivedClaims(api, `standing-${longLived.length}`, hasNotes));
@@ -135,8 +137,8 @@ async function reachVersion(cluster: Cluster, version: number): Promise<void> {
 }
 
 /**
- * Checks that the snapshot uses the trailing fields of the claim record. Otherwise it would not test their
- * compatibility.
+ * Checks that the snapshot uses the trailing fields of the claim record. Otherwise the test would not cover
+ * the compatibility of those fields.
  */
 function expectLongLivedClaims(snapshotPath: string, hasNotes: boolean): void {
   const used = new Set<string>();

@@ -1,6 +1,6 @@
 /**
- * Seeded random clients that contend for a few locks and a semaphore, using every kind of claim and every way
- * of ending one.
+ * Seeded random clients that contend for a few locks and a semaphore. They create every kind of claim and end
+ * claims in every possible way.
  */
 import { expect } from "vitest";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";

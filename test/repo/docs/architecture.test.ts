@@ -9,7 +9,7 @@ import { type ErrorCode, errorCodes, errorEntry } from "../../../src/api/errors.
 import { codesOf } from "../../../src/api/route-responses.ts";
 import { root } from "../../support/root.ts";
 
-it("docs/internals/architecture.md shows every error code of an acquire with its HTTP status", () => {
+it("docs/internals/architecture.md shows every acquire error code with its HTTP status", () => {
   const diagram = readFileSync(join(root, "docs/internals/architecture.md"), "utf8").split("```")[3] ?? "";
   const shown = new Set<string>();
   let status = 0;

@@ -1,7 +1,8 @@
 /**
  * Comments, test titles and transcripts cite rules and faults by number. Checks that each number is defined:
- * sections, rules and invariants in docs/concepts/guarantees.md, fault codes in test/FAULTS.md, paper sections in
- * docs/internals/raft-and-chubby.md, and checker rules in test/tools/check and test/tools/sim/recorder.ts.
+ * sections, rules and invariants in docs/concepts/guarantees.md, fault codes in test/FAULTS.md, paper
+ * sections in docs/internals/raft-and-chubby.md, and checker rules in test/tools/check and
+ * test/tools/sim/recorder.ts.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -31,8 +32,9 @@ function allIn(page: string, pattern: RegExp): ReadonlySet<string> {
 }
 
 /**
- * Matches, in order: a source; a Guarantees heading; `§3`, `§3–5`; `rule 2`, `rules 4, 7 and 9`; `I8`, `E1`,
- * `L9-never-early`. A letter and number after `%` is a URL escape, not a citation.
+ * Matches, in order: the name of a cited document; a Guarantees heading; `§3`, `§3–5`; `rule 2`,
+ * `rules 4, 7 and 9`; `I8`, `E1`, `L9-never-early`. A letter and number after `%` is a URL escape, not a
+ * citation.
  */
 const pattern =
   /\b(Guarantees|Raft|RaftPaper|Chubby|RFC \d+)\b(?:,? "([^"]+)")?|§([\d.]*\d)(?:–(\d+))?|\b[Rr]ules? (\d+(?:(?:, | and |–)\d+)*)|(?<![\w%-])([EILSMRDPT]\d{1,2})(-[a-z-]+)?\b/g;
@@ -44,8 +46,8 @@ interface Citation {
 }
 
 /**
- * A citation without a source inherits the source of the previous citation in the same comment or line of
- * code.
+ * A citation that names no document refers to the same document as the previous citation in that comment or
+ * line of code.
  */
 function citationsIn(path: string, text: string): readonly Citation[] {
   const defaultSource = /\/raft\//.test(path) ? "Raft" : undefined;
@@ -74,7 +76,10 @@ function citationsIn(path: string, text: string): readonly Citation[] {
   });
 }
 
-/** Returns true if docs/internals/raft-and-chubby.md mentions this section, one of its subsections, or its parent chapter. */
+/**
+ * Returns true if docs/internals/raft-and-chubby.md mentions this section, one of its subsections, or its
+ * parent chapter.
+ */
 function isFollowed(section: string): boolean {
   return [...followed].some(
     (one) => `${one}.`.startsWith(`${section}.`) || `${section}.`.startsWith(`${one}.`),

@@ -1,6 +1,6 @@
 /**
- * Checks that test/FAULTS.md has a row for every fault that requires a test and lists only existing files,
- * and that the simulator's recorder documents all its rules.
+ * Checks that test/FAULTS.md has a row for every fault that requires a test, and that the files it lists
+ * exist. Also checks that the simulator's recorder documents all its rules.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,10 @@ import { root } from "../../support/root.ts";
 
 const text = readFileSync(join(root, "test/FAULTS.md"), "utf8");
 
-/** Returns, for each row of the table under `heading`, its first cell and the files in its last cell. */
+/**
+ * For each row of the table under `heading`, returns the row's first cell and the files listed in its last
+ * cell.
+ */
 function rowsOf(heading: string): readonly (readonly [string, readonly string[]])[] {
   const section = text.split(`## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
   return section

@@ -1,6 +1,6 @@
 /**
- * Checks that every Holdfast name that docs/guides/migrating.md offers as a replacement for another lock library's
- * API exists.
+ * docs/guides/migrating.md maps other lock libraries' APIs to Holdfast's. Checks that every Holdfast API name
+ * in the guide exists.
  */
 import { readFileSync } from "node:fs";
 import type { Redis } from "ioredis";

@@ -8,7 +8,7 @@ import { root } from "../../support/root.ts";
 const read = (name: string): string => readFileSync(join(root, name), "utf8");
 
 it.each(["CHANGELOG.md", ...manualPages])(
-  "every table in %s has a header row, so none is split by a blank line",
+  "every table in %s has a header row (no table is split by a blank line)",
   (page) => {
     const text = read(page).replace(/^```[^]*?^```/gm, "");
     const tables = text.split("\n\n").filter((block) => block.startsWith("|"));

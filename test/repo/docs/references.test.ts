@@ -9,7 +9,10 @@ import { errorsPage, reasons } from "./references/errors.ts";
 import { endpointsPage } from "./references/http.ts";
 import { logEventsPage, metricsPage } from "./references/monitoring.ts";
 
-/** Returns the distinct first capture groups of `pattern` in the TypeScript files below a folder. */
+/**
+ * Matches `pattern` against the TypeScript files under `folder`, and returns the distinct values of its first
+ * capture group.
+ */
 function matchesIn(folder: string, pattern: RegExp): readonly string[] {
   const found = readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".ts"))
@@ -39,11 +42,11 @@ it("the references list every environment variable in the source", () => {
   expect(variables.filter((name) => !pages.includes(`| \`${name}\` |`))).toEqual([]);
 });
 
-it("the CLI reference lists exactly the variables that a run sets", () => {
+it("the CLI reference lists exactly the environment variables that `holdfast run` sets", () => {
   expect(matchesIn("src/cli/run", /^ +(HOLDFAST_[A-Z_]+): /gm)).toEqual(Object.keys(runVariables));
 });
 
-it("the error reference lists every reason that the server writes as a literal", () => {
+it("the error reference lists every `reason` that appears as a literal in the server code", () => {
   const listed = Object.values(reasons).flatMap(Object.keys);
   const written = [
     ...matchesIn("src/server/frontend", /(?:\breason: |unauthenticated\(\s*)"([^"]+)"/g),

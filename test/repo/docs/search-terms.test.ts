@@ -1,4 +1,4 @@
-/** An engineer who searches the manual for a standard term lands on a heading or in the glossary. */
+/** Checks that searching the manual for a standard term finds a heading or a glossary entry. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
@@ -45,6 +45,6 @@ it.each([
   expect([...headings, glossary].join("\n").toLowerCase()).toContain(term.toLowerCase());
 });
 
-it("no page has a name that coding agents read as instructions", () => {
+it("no page has a file name that coding agents treat as an instruction file", () => {
   expect(files.filter((name) => /(^|\/)(agents|claude)\.md$/i.test(name))).toEqual([]);
 });

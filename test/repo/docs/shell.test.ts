@@ -15,7 +15,7 @@ it.each(manualPages)("shell examples in %s have no trailing comments, and no quo
 
   expect(lines.filter((line) => /\S\s+# /.test(line))).toEqual([]);
   expect(lines.filter((line) => /^#.*['"`]/.test(line))).toEqual([]);
-  // A full-line comment is harmless, but zsh prints an error for it. Avoid even that in the README, which
-  // most users paste from.
+  // A full-line comment is harmless, but zsh prints an error for it. Most users paste from the README, so
+  // avoid even full-line comments there.
   if (page === "README.md") expect(lines.filter((line) => line.startsWith("#"))).toEqual([]);
 });

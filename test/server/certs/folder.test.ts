@@ -1,6 +1,6 @@
 /**
- * Tests both sides of the certificate directory: `holdfast cert` writes it, and a node loads it completely or
- * not at all.
+ * Tests writing and loading the certificate directory. `holdfast cert` writes it, and a node loads it
+ * completely or not at all.
  */
 import { X509Certificate } from "node:crypto";
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -57,7 +57,7 @@ describe("cluster certificates", () => {
     expect(adminHash).toMatch(/^[0-9a-f]{64}$/);
   });
 
-  it("are reissued for changed hosts, for a new member, and in the last third of their lifetime", () => {
+  it("are reissued when the hosts change, when a member is added, and in the last third of their lifetime", () => {
     renewCertificates(folder, members, { now });
     const [n1, n2] = members as [MemberNames, MemberNames];
     const moved = { ...n1, hosts: ["127.0.0.1", "n1.example"] };
@@ -88,12 +88,12 @@ describe("cluster certificates", () => {
     const isKnown = (): readonly boolean[] =>
       signed.map(createVerifier(readFileSync(file("sequencer.pub"), "utf8")));
     const steps = ["both-trusted", "new-signs", "old-gone"].map((step) => {
-      // n1 is updated first, so n2 still has the files of the previous step.
+      // n1 is updated first, so n2 still has the files from the previous step.
       const [, n2] = members as [MemberNames, MemberNames];
       const { rotation } = renewCertificates(folder, [members[0] as MemberNames], { now, isRotating: true });
       expect([step, trusts("n1", "n2"), trusts("n2", "n1")]).toEqual([step, true, true]);
       signed.push(signSequencer(unsigned, read("n1").sequencerKey ?? ""));
-      // Sequencers signed under the old CA verify for as long as members trust that CA.
+      // Sequencers signed under the old CA pass verification for as long as members trust that CA.
       const isOldGone = step === "old-gone";
       expect([step, isKnown()]).toEqual([step, signed.map((_, at) => !isOldGone || at > 1)]);
       renewCertificates(folder, [n2], { now });
@@ -266,7 +266,7 @@ describe("certificate reloading", () => {
 
   beforeEach(() => void logged.splice(0));
 
-  it("loads valid files, but keeps the old certificates and logs once if the files are invalid", () => {
+  it("loads valid files; on invalid files, keeps the old certificates and logs once", () => {
     renewCertificates(folder, members, { now });
     const reloader = startReloader();
     const first = reloader.current;
@@ -293,7 +293,7 @@ describe("certificate reloading", () => {
     expect(events()).toEqual(["tls-ends"]);
   });
 
-  it("logs the expiry of the certificate that expires first", () => {
+  it("logs the earliest certificate expiry", () => {
     renewCertificates(folder, members, { now });
     const reloader = startReloader();
     writeHttp(["127.0.0.1"], 20);

@@ -147,7 +147,7 @@ describe("a valid cluster file", () => {
     expect(parse(json).config.members[0]?.peer).toEqual({ host: "::1", port: 1 });
   });
 
-  test("allows every client-facing host that it names", () => {
+  test("adds every client-facing host that it lists to the allowed hosts", () => {
     const named = `clusterName: c\nmembers:\n  - { id: a, peer: p.example:1, http: A.example:2 }\n`;
     const more = `listen: { http: 0.0.0.0:80 }\nsecurity: { open: true, hosts: "lb.example, Locks" }\n`;
 
@@ -167,7 +167,7 @@ describe("a valid cluster file", () => {
   });
 });
 
-describe("cluster file errors give the position, the problem and the fix", () => {
+describe("a cluster file error reports the position, the problem and the fix", () => {
   const cases: readonly (readonly [name: string, text: string, problems: readonly RegExp[]])[] = [
     [
       "an empty file",
@@ -484,7 +484,7 @@ describe("config overrides from the environment and flags", () => {
     ]);
   });
 
-  test("report a violated cross-key constraint at the variable that caused it", () => {
+  test("attribute a cross-key constraint violation to the variable that caused it", () => {
     const [problem] = problemsOf(base, { environment: { HOLDFAST_TIMING_HEARTBEAT_MS: "500" } });
 
     expect(problem).toMatch(

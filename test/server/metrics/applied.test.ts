@@ -82,7 +82,7 @@ describe("session metrics", () => {
     expect(valuesOf(counted.counts.sessionsEnded)).toEqual({ closed: 1, killed: 1, expired: 1 });
   });
 
-  it("ignore repeated commands, and count an expiry during another session's close as an expiry", () => {
+  it("ignore duplicate commands, and count a session as expired even if another session's close command triggered the expiry", () => {
     const counted = new CountedMachine();
     counted.run((bench) => bench.open("s"));
     counted.run((bench) => bench.open("s"));
@@ -98,7 +98,7 @@ describe("session metrics", () => {
 });
 
 describe("claim metrics", () => {
-  it("measure waits and holds in cluster time, and count each end under one reason", () => {
+  it("measure wait and hold durations in cluster time, and count each ended claim under exactly one reason", () => {
     const counted = new CountedMachine();
     for (const id of ["s", "t", "u"]) counted.run((bench) => bench.open(id, { ttlMs: 60_000 }));
     counted.run((bench) => bench.acquire("s", "c1"));
@@ -115,7 +115,8 @@ describe("claim metrics", () => {
     expect(valuesOf(counted.counts.granted)).toEqual({ exclusive: 2, shared: 1 });
     expect(valuesOf(counted.counts.waitsEnded)).toEqual({ refused: 1, "wait-timeout": 1 });
     expect(valuesOf(counted.counts.holdsEnded)).toEqual({ released: 1, "max-hold": 1, "session-closed": 1 });
-    // Waits of 0, 0 and 5 s. The max-hold ends at its 3 s deadline, although its entry came a second later.
+    // The wait times are 0, 0 and 5 s. The max-hold claim ends at its 3 s deadline, although the entry that
+    // ended it came a second later.
     expect(totalsOf(counted.waits)).toEqual([3, 5]);
     expect(totalsOf(counted.holds)).toEqual([3, 5 + 3 + 8]);
   });
@@ -140,7 +141,7 @@ describe("claim metrics", () => {
 });
 
 describe("log replay at startup", () => {
-  it("is not counted in metrics, but later ends of its sessions and holds are", () => {
+  it("is not counted in metrics, but replayed sessions and holds are counted when they later end", () => {
     const counted = new CountedMachine();
     counted.counts.noteStart({ index: counted.bench.state.revision + 3, term: 1 }, 0);
     counted.run((bench) => bench.open("s", { ttlMs: 2_000 }));
@@ -169,7 +170,7 @@ describe("log replay at startup", () => {
 });
 
 describe("installing a snapshot", () => {
-  it("does not count the skipped entries as session ends", () => {
+  it("does not count sessions that ended in the skipped entries", () => {
     const counted = new CountedMachine();
     for (const id of ["s", "t", "u"]) counted.run((bench) => bench.open(id, { ttlMs: 60_000 }));
     counted.bench.close("s");

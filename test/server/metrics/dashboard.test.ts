@@ -1,6 +1,6 @@
 /**
- * Tests that the dashboard and alerts in docs/deploy/monitoring query only published metrics, have descriptions, and
- * link to existing pages.
+ * Tests that the dashboard and alerts in docs/deploy/monitoring query only published metrics, have
+ * descriptions, and link to existing pages.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
@@ -161,7 +161,7 @@ describe("docs/deploy/monitoring/alerts.yaml", () => {
   });
 
   /** `increase()` misses the event that creates a series, so each series must exist from startup. */
-  it("takes rates only of series that a node publishes from startup", async () => {
+  it("computes rates only over series that a node publishes from startup", async () => {
     const metrics = createMetrics({ version: "1.2.3", readGauges: () => undefined });
     const published = (await metrics.text()).split("\n");
     metrics.close();

@@ -1,4 +1,6 @@
-/** Tests that the catalog, the docs pages and the published metrics agree, and that the values are correct. */
+/**
+ * Tests that the catalog, the docs pages and the published metrics agree, and that the values are correct.
+ */
 
 import { readFileSync } from "node:fs";
 import { afterEach, describe, expect, it } from "vitest";
@@ -70,7 +72,7 @@ async function samplesOf(metrics: Metrics): Promise<ReadonlyMap<string, number>>
   );
 }
 
-/** Returns true for a catalog name or one of a histogram's series. */
+/** Returns true if the name is in the catalog or belongs to one of a histogram's series. */
 function isPublished(name: string): boolean {
   const baseName = name.replace(/_(bucket|sum|count)$/, "") as keyof typeof metricCatalog;
   return name in metricCatalog || (metricCatalog[baseName] as MetricEntry | undefined)?.kind === "histogram";
@@ -167,7 +169,7 @@ describe("published metrics", () => {
     expect(second).toBeCloseTo(0.2);
   });
 
-  it("include gauges for the node, its state and its current peers only", async () => {
+  it("include gauges for the node and its state, and for current peers only", async () => {
     const inFlight = { inflightAppends: 2, inflightBytes: 700, roundTripMs: 1.5 };
     let gauges: Gauges | undefined = gaugesOf([
       memberOf("n1", { role: "leader", state: "up", matchIndex: 100, lastContactMs: 0 }),
@@ -211,7 +213,7 @@ describe("published metrics", () => {
     expect(asFollower.has('holdfast_raft_peer_lag_entries{member="n2"}')).toBe(false);
   });
 
-  it("omit a value that the node does not know instead of reporting 0", async () => {
+  it("omit an unknown value instead of reporting 0", async () => {
     const { status, ...rest } = gaugesOf([], "follower");
 
     const samples = await samplesOf(

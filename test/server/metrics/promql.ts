@@ -1,6 +1,7 @@
 /**
- * A minimal PromQL checker. Validates metric names, labels and error codes against the catalog, and other
- * words against the functions that we use. It is not a parser, so a syntactically invalid query may pass.
+ * A minimal PromQL checker. Validates metric names, labels and error codes against the catalog, and all other
+ * identifiers against the list of functions that we use. It is not a parser, so a syntactically invalid query
+ * may pass.
  */
 import { errorCodes } from "../../../src/api/errors.ts";
 import { type MetricEntry, metricCatalog, metricPrefix } from "../../../src/server/metrics/catalog.ts";
@@ -49,7 +50,9 @@ export function validatePromql(expr: string): readonly string[] {
   return errors;
 }
 
-/** Looks up a series by its metric's name, or for a histogram only by its _bucket, _sum or _count name. */
+/**
+ * Finds the metric that a series belongs to. A histogram matches only with a _bucket, _sum or _count suffix.
+ */
 function metricOf(series: string): KnownMetric | undefined {
   const name = series.slice(metricPrefix.length);
   const baseName = name.replace(/_(bucket|sum|count)$/, "");

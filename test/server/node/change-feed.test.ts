@@ -90,7 +90,7 @@ describe("the change history", () => {
     expect(machine.feed.list.map(({ state }) => state)).toEqual(["held", "ended"]);
   });
 
-  it("keeps the newest changes within its bounds and tracks the revision after which it is complete", () => {
+  it("keeps the newest changes within its size limits, and tracks the revision after which no change is missing", () => {
     const machine = new RecordingMachine({ count: 100, bytes: 1_000_000 });
     const begin = machine.feed.completeAfter;
     const all: number[] = [];
@@ -149,7 +149,7 @@ describe("the change history", () => {
     }
   });
 
-  it("calls a listener once, on the next change or when it is cleared", () => {
+  it("calls a listener once, on the next change or when the history is cleared", () => {
     const machine = new RecordingMachine();
     let calls = 0;
     const listen = (): void => machine.feed.onNext(() => calls++);

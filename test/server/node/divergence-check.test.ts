@@ -1,6 +1,6 @@
 /**
- * Tests divergence detection when members reach different states from the same entries: who notices, and who
- * must stop.
+ * Tests divergence detection when members reach different states from the same entries: which members detect
+ * it, and which must stop.
  */
 import { describe, expect, it } from "vitest";
 import type { Tally } from "../../../src/core/codec/message.ts";
@@ -48,7 +48,7 @@ describe("the divergence check", () => {
     expect(applied(installed, spanEntries + 1, 2 * spanEntries)?.index).toBe(2 * spanEntries);
   });
 
-  it("marks this node as diverged if a quorum disagrees, in either order of arrival", () => {
+  it("marks this node as diverged if a quorum disagrees, regardless of the order in which the hashes arrive", () => {
     for (const isFirst of [true, false]) {
       const check = new DivergenceCheck("n1");
       const right = differing(applied(new DivergenceCheck("n2"), 1, spanEntries));
@@ -67,7 +67,7 @@ describe("the divergence check", () => {
     }
   });
 
-  it("does not mark this node as diverged for one dissenter, or two that also differ from each other", () => {
+  it("does not mark this node as diverged if only one member disagrees, or if two do but also disagree with each other", () => {
     const check = new DivergenceCheck("n1");
     const own = applied(check, 1, spanEntries);
 

@@ -24,7 +24,7 @@ describe("cluster bootstrap", () => {
     expect(fixture.node.staleView().state.fence).toBe(1_700_000_000 * 2 ** 20);
   });
 
-  it("commands that arrive earlier wait for the bootstrap entry", () => {
+  it("commands that arrive before the bootstrap entry wait for it", () => {
     const fixture = new DriverFixture();
     while (fixture.node.status().role !== "leader") {
       fixture.pass(tickMs);
@@ -39,7 +39,7 @@ describe("cluster bootstrap", () => {
 });
 
 describe("a cluster restored from a backup", () => {
-  it("bootstraps again before any command, keeping its settings and raising fencing tokens by the clock", () => {
+  it("bootstraps again before running any command, keeps its settings, and raises the fencing token to a value derived from the wall clock", () => {
     const old = new DriverFixture({ settings: { lockDelayMs: 77 } }).lead();
     const state = old.node.staleView().state as LockState;
     Object.assign(state, { clusterId: "the old one", fence: 5 });
@@ -79,14 +79,14 @@ describe("proposal batching", () => {
     expect(second - first).toBeGreaterThanOrEqual(200);
   });
 
-  it("keepalives are delayed until the next tick at most, and share an entry", () => {
+  it("keepalives are delayed no later than the next tick, and share one entry", () => {
     const fixture = new DriverFixture().lead();
     fixture.open("s");
     fixture.open("t");
     fixture.settle();
     const before = fixture.applied.length;
     const renewals = [fixture.keepAlive("s"), fixture.keepAlive("t")];
-    // An unrelated turn between two ticks does not flush them.
+    // An unrelated event loop turn between two ticks does not flush the keepalives.
     fixture.node.read(() => undefined);
     fixture.settle();
     expect(fixture.applied.length).toBe(before);
@@ -97,7 +97,7 @@ describe("proposal batching", () => {
     for (const { reply } of renewals) expect(reply).toMatchObject({ outcome: { kind: "renewed" } });
   });
 
-  it("frequent renewals share one entry every fifth tick, unless a session has an unreported end", () => {
+  it("frequent renewals share one entry every fifth tick, unless a session has an ended claim that has not been reported", () => {
     const fixture = new DriverFixture().lead();
     for (const id of ["s", "t", "u"]) fixture.open(id);
     fixture.propose({
@@ -146,7 +146,7 @@ describe("proposal batching", () => {
 });
 
 describe("cluster time", () => {
-  it("is not logged in an idle cluster", () => {
+  it("is not written to the log in an idle cluster", () => {
     const fixture = new DriverFixture().lead();
 
     fixture.pass(120_000);
@@ -154,7 +154,7 @@ describe("cluster time", () => {
     expect(fixture.kinds()).toEqual(["noop", "found"]);
   });
 
-  it("is logged every quarter TTL while a session lives, and the session expires on time", () => {
+  it("is written to the log every quarter TTL while a session is alive, and the session expires on time", () => {
     const fixture = new DriverFixture().lead();
     fixture.open("s", 8_000);
     fixture.settle();
@@ -302,7 +302,8 @@ describe("client disconnects", () => {
       metadata: [],
       cancelOnDisconnect: true,
     });
-    // The client sends a request, loses its connection and sends another, all before the first is applied.
+    // The client sends a request, loses its connection and sends another request, all before the first
+    // request is applied.
     fixture.node.propose(claim("c1", false), () => fixture.node.abandon("c1"));
     const again = fixture.propose(claim("c2", false));
     fixture.settle();
@@ -320,8 +321,8 @@ describe("client disconnects", () => {
   it("an undelivered grant is released, and no response reveals it in the meantime", () => {
     const fixture = new DriverFixture().lead();
     fixture.contend();
-    // d's client disconnects while the release is being written. A retry of d arrives while the cancellation
-    // is in flight.
+    // The client waiting on claim `d` disconnects while the release is being written. A retry for `d` arrives
+    // while the cancellation is in flight.
     fixture.isDiskSlow = true;
     fixture.release("s", "c");
     fixture.settle();
@@ -371,7 +372,7 @@ describe("client disconnects", () => {
     expect(fixture.claimState("c")).toBe("held");
   });
 
-  it("a retry of an abandoned grant gets claim-ended, however many entries apply in between", () => {
+  it("a retry of an abandoned grant gets claim-ended, however many entries are applied before the retry", () => {
     const fixture = new DriverFixture({ queuedProposals: 20_000, logBytes: 1 << 30 }).lead();
     fixture.open("s", 60_000_000);
     fixture.settle();
@@ -379,7 +380,8 @@ describe("client disconnects", () => {
     fixture.acquire("s", "c", 0, () => fixture.node.abandon("c"));
     fixture.settle();
     const retry = fixture.acquire("s", "c");
-    // A hold that stays untouched this long is packed, so the response must not read its old record.
+    // A hold that stays untouched this long is moved to packed storage, so the response must not be built
+    // from the hold's old record.
     for (let i = 0; i < 12_000; i++)
       fixture.node.propose({ kind: "release", sessionId: "s", claimId: `x${i}` }, () => undefined);
     fixture.resumeDisk();
@@ -489,7 +491,7 @@ describe("client disconnects", () => {
     expect(fixture.claimState("d")).toBe("ended");
   });
 
-  it("claim watchers are notified once of a grant, and of the loss of leadership", () => {
+  it("claim watchers are notified once when the claim is granted, and are notified when leadership is lost", () => {
     const fixture = new DriverFixture().lead();
     fixture.contend();
     const notified: (string | undefined)[] = [];
@@ -553,7 +555,7 @@ describe("the lock machine version", () => {
     expect(fixture.kinds()).not.toContain("raise-version");
   });
 
-  it("stops a node that does not support it before the node applies any entry under it", () => {
+  it("stops a node that does not support it, before that node applies any entry at the new version", () => {
     const newer = new DriverFixture({ knownVersion: 2 }).lead();
     newer.pass(tickMs);
     const entries = newer.applied.map(({ entry }) => entry);
@@ -565,7 +567,7 @@ describe("the lock machine version", () => {
     expect(older.node.staleView().state.revision).toBe(entries.length - 1);
   });
 
-  it("is ignored by an older member that receives its own removal and the later raise together", () => {
+  it("is not raised on an older member that receives its own removal and a later version increase in one message", () => {
     const newer = new DriverFixture({ knownVersion: 2 }).lead();
     newer.pass(tickMs);
     const log = newer.applied.map(({ entry }) => entry);
@@ -628,7 +630,7 @@ describe("a connected but silent member", () => {
     ]);
   });
 
-  it("is reported down by followers after the same time without any message", () => {
+  it("is reported down by followers after the same period without any message from it", () => {
     const follower = new DriverFixture(three);
     follower.peers = [connected("n2", unreachableAfterMs - 1), connected("n3", unreachableAfterMs)];
 
@@ -698,7 +700,7 @@ describe("a long log", () => {
     expect(Math.max(...steps)).toBeLessThanOrEqual(1_500);
   });
 
-  it("stops being applied when a snapshot beyond its end is installed", () => {
+  it("is no longer applied once a snapshot beyond its last entry is installed", () => {
     const log = logOf(4_100);
     const { term, time, chain } = log[4_099] as Entry;
     const last = { index: 4_100, term, time, chain };
@@ -754,7 +756,7 @@ describe("a follower's count of missing entries", () => {
   const previous = { prevLogIndex: 0, prevLogTerm: 0, prevLogChain: 0 };
   const missing = ({ node }: DriverFixture): number => node.status().missing;
 
-  it("includes what peers had applied when they connected, even before the leader reports it", () => {
+  it("includes entries that peers had applied when they connected, even before the leader reports them", () => {
     const follower = new DriverFixture(three);
     const fields = { connected: true, lastContactMs: 0, knownVersion: 1 };
     follower.peers = [{ name: "n2", member: "n2@1", ...fields, revision: 25 }];
@@ -769,7 +771,7 @@ describe("a follower's count of missing entries", () => {
     expect([before, notified, missing(follower)]).toEqual([25, 25, 0]);
   });
 
-  it("includes what the leader has committed since, except for a small backlog in flight", () => {
+  it("includes entries that the leader has committed since then, except for a small backlog in flight", () => {
     const follower = new DriverFixture(three);
     const committed = (leaderCommit: number): number => {
       follower.node.message("n2@1", { kind: "append", ...common, ...previous, entries: log, leaderCommit });
@@ -819,7 +821,7 @@ describe("a follower's count of missing entries", () => {
 });
 
 describe("a joining member", () => {
-  it("takes no snapshot until its log has a configuration, which the snapshot must contain", () => {
+  it("takes no snapshot until its log has a configuration, because a snapshot must contain one", () => {
     const log = logOf(60);
     const [first, last] = [log[0] as Entry, log[59] as Entry];
     const joiner = new DriverFixture({ founders: [], snapshotEveryBytes: 500 });
@@ -1027,7 +1029,7 @@ describe("driver limits", () => {
 
     expect(fixture.keepAlive("s").reply).toEqual({ kind: "overloaded", reason: "log-full" });
     expect(fixture.release("s", "c").reply).toEqual({ kind: "overloaded", reason: "log-full" });
-    // The leader's own proposals are held back too, such as cancelling an abandoned claim.
+    // The leader's own proposals, such as the cancellation of an abandoned claim, are also held back.
     fixture.node.abandon("d");
     fixture.pass(60_000);
 
@@ -1040,7 +1042,7 @@ describe("driver limits", () => {
     expect(fixture.claimState("d")).toBe("ended");
   });
 
-  it("a full log recovers by taking an early snapshot, after a no-op entry if nothing is new", () => {
+  it("a full log recovers by taking an early snapshot, first appending a no-op if there are no new entries", () => {
     const steps: (() => void)[] = [];
     const files = new MemoryFolder().open({ later: (step) => steps.push(step) });
     const fixture = new DriverFixture({ logBytes: 1_000, snapshotFiles: files }).lead();
@@ -1059,8 +1061,8 @@ describe("driver limits", () => {
 
     pass(2_000);
 
-    // The first snapshot covers the existing entries. Compaction lags by one snapshot, so it still keeps the
-    // whole log.
+    // The first snapshot covers the existing entries. Compaction lags by one snapshot, so the first
+    // compaction still keeps the whole log.
     expect(compactions()).toEqual([0, lastIndex]);
     const [before, after] = fixture.applied.slice(lastIndex - 1);
     expect(after?.kind).toBe("advance-time");
@@ -1083,7 +1085,7 @@ describe("driver limits", () => {
     for (const { reply } of [...boxes, later, renewed]) expect(reply?.kind).toBe("applied");
   });
 
-  it("a follower that fetches a snapshot delays compaction only while the log is under half its limit", () => {
+  it("a follower that is fetching a snapshot delays compaction only while the log is below half its size limit", () => {
     const boundaries = (logBytes: number): readonly number[] => {
       const folder = new MemoryFolder();
       const files = folder.open({ later: (step) => steps.push(step) });

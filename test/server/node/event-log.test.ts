@@ -43,7 +43,7 @@ describe("the event log", () => {
     expect(new LogRecorder().of(event)).toEqual([["info", kind, fields]]);
   });
 
-  it("names a leader without its incarnation", () => {
+  it("logs a leader's name without its incarnation", () => {
     const hint = { kind: "leader-lost", leader: "n2@123", term: 4 } as const;
     expect(new LogRecorder().of(hint)).toEqual([["info", "leader-lost", { leader: "n2", term: 4 }]]);
   });
@@ -52,7 +52,7 @@ describe("the event log", () => {
     expect(new LogRecorder().of({ kind: "mismatch", member: "n2@1", next: 3 })).toEqual([]);
   });
 
-  it("logs why an election started, once for all attempts, and how long there was no leader", () => {
+  it("logs why an election started (once, not per attempt) and how long the cluster had no leader", () => {
     const recorder = new LogRecorder();
     const campaign = { kind: "campaign", phase: "pre-vote", term: 3, reason: "timeout" } as const;
     recorder.quietMs = 1_200.4;
@@ -90,7 +90,7 @@ describe("logging of involuntarily ended holds", () => {
     expect(others).toEqual([]);
   });
 
-  it("reports a killed session and the reason once, even if it held nothing", () => {
+  it("reports a killed session once, with the reason, even if the session held no locks", () => {
     const bench = new Bench();
     bench.open("s");
     const recorder = new LogRecorder();

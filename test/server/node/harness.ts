@@ -43,7 +43,7 @@ export class DriverFixture {
   readonly traced: NodeEvent[] = [];
   monotonicMs = 1_000_000;
   failure: Error | undefined;
-  /** The index at which the node's state diverged from a quorum's. */
+  /** The index at which the node's state diverged from the quorum's state. */
   divergedAt: number | undefined;
   isRemoved = false;
   logBytes = 0;
@@ -265,7 +265,9 @@ export class DriverFixture {
     return this.propose({ kind: "release", sessionId, claimId });
   }
 
-  /** Opens session `s`, which holds the lock with claim `c` and waits for it with claim `d`. */
+  /**
+   * Opens session `s`, which holds the lock with claim `c` and also waits for the same lock with claim `d`.
+   */
   contend(ttlMs = 6_000): void {
     this.open("s", ttlMs);
     this.acquire("s", "c");

@@ -123,7 +123,7 @@ describe("membership change planning", () => {
       "n5@b",
     ]);
     expect(targetOf(plan({ kind: "remove", name: "n4" }, ["n4@b"], inProgress))).toEqual(three);
-    // A repeated request is done, even while the node still advertises itself as a joiner.
+    // A repeated request is reported as "done", even while the node still advertises itself as a joiner.
     expect(targetOf(plan({ kind: "add", name: "n4" }, ["n4@b"], inProgress))).toBe("done");
     expect(targetOf(plan({ kind: "add", name: "n4" }, [], inProgress))).toBe("done");
   });
@@ -137,7 +137,7 @@ describe("membership change planning", () => {
     expect(targetOf(plan({ kind: "remove", name: "n2" }, ["n5@b"], byOther))).toEqual(["n1@a", "n5@b"]);
   });
 
-  it("treats a repeated request during the change as done", () => {
+  it("reports a request that is repeated during the change as already done", () => {
     const shrinking = jointOf(stable, ["n1@a", "n3@a"]);
 
     expect(targetOf(plan({ kind: "remove", name: "n2" }, [], shrinking))).toBe("done");
@@ -162,7 +162,7 @@ describe("membership reporting", () => {
     ]);
   });
 
-  it("resolves a shared name to the leader, or else to the incoming member, and an ID to itself", () => {
+  it("resolves a name that two members share to the leader, or else to the incoming member; resolves a member ID to itself", () => {
     const replacing = withTargetVoters(stable, ["n1@a", "n2@a", "n3@b"]);
 
     expect(resolveMember(replacing, "n3", "n3@a")).toBe("n3@a");

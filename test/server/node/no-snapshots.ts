@@ -1,5 +1,5 @@
 /**
- * Driver options for tests in which the node never takes a snapshot. It may still fetch one into
+ * Driver options for tests in which the node never takes a snapshot. The node may still fetch a snapshot into
  * `snapshotFiles`.
  */
 import { createLockState } from "../../../src/core/locks/packed/state.ts";

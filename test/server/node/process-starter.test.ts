@@ -1,6 +1,6 @@
 /**
- * Tests running child processes one after another, with or without a helper shell: their messages, exit
- * status and cleanup.
+ * Tests running child processes one after another, with or without a helper shell. Covers the children's
+ * messages, exit status and cleanup.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

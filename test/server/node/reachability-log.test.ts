@@ -6,8 +6,8 @@ import {
 } from "../../../src/server/node/reachability-log.ts";
 
 /**
- * Returns a function that holds a cluster state for `ms`, checking once per second, and returns the lines
- * logged.
+ * Returns a function that keeps the cluster in a given state for `ms`, runs the check once per second, and
+ * returns the logged lines.
  */
 function watch() {
   let nowMs = 0;
@@ -27,7 +27,7 @@ function watch() {
   };
 }
 
-it("logs an unreachable member once, and again when it returns", () => {
+it("logs once when a member becomes unreachable, and again when it becomes reachable", () => {
   const during = watch();
 
   expect(during(["n2"], "n1", 10 * unreachableAfterMs)).toEqual(["warn member-unreachable n2"]);

@@ -1,6 +1,6 @@
 /**
  * Tests that the snapshot process lowers its CPU priority where allowed, and that a node tolerates a failure
- * to spawn it.
+ * to spawn the process.
  */
 import { expect, it } from "vitest";
 import { noMembers } from "../../../src/core/raft/configuration.ts";

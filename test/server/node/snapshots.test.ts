@@ -1,7 +1,7 @@
 /**
- * Tests a member's snapshots: creation by a trailing state machine, loading at startup, and transfer between
- * members. Files are in memory and the test steps the disk, with a focus on corruption, restarts and lost
- * messages.
+ * Tests a member's snapshots: creation by a second state machine that trails the live one, loading at
+ * startup, and transfer between members. The focus is on corruption, restarts and lost messages. Files are in
+ * memory, and the test runs disk operations one at a time.
  */
 import { beforeEach, describe, expect, it } from "vitest";
 import { createPrng } from "../../../src/base/prng.ts";
@@ -164,7 +164,7 @@ beforeEach(() => {
 });
 
 describe("snapshot creation by log replay", () => {
-  it("reaches the node's state, starting from empty or from any earlier snapshot", () => {
+  it("reproduces the node's state, starting from the empty state or from any earlier snapshot", () => {
     const last = entries.length;
 
     expect(disk.make(0, last)).toMatchObject({ kind: "made", stateHash: hash });
@@ -180,7 +180,7 @@ describe("snapshot creation by log replay", () => {
     expect(disk.load(120).state.revision).toBe(120);
   });
 
-  it("produces identical bytes from any base, so a transfer can resume from another member", () => {
+  it("produces identical bytes from any base snapshot, so a transfer can resume from another member", () => {
     const other = new Disk();
     disk.make(0, 300);
     other.make(0, 100);
@@ -208,7 +208,7 @@ describe("snapshot creation by log replay", () => {
     expect(String((disk.make(120, 300) as { error?: Error }).error)).toContain("120 is no longer readable");
   });
 
-  it("is cancelled instead of failing if an install removed its base snapshot", () => {
+  it("is cancelled instead of failing if a snapshot install removed its base snapshot", () => {
     disk.make(0, 100);
     disk.damage(100);
     const cancelled: EntrySource = (_from, take) => take(undefined);
@@ -304,7 +304,7 @@ describe("loading a snapshot at startup", () => {
     expect(disk.folder.indexes).toEqual([]);
   });
 
-  it("falls back to the previous snapshot if the newest is corrupt, which it reports and deletes", () => {
+  it("reports and deletes the newest snapshot if it is corrupt, and falls back to the previous one", () => {
     disk.damage(200);
 
     const load = disk.start(stored);
@@ -431,7 +431,7 @@ class Member {
 }
 
 describe("the snapshot manager", () => {
-  it("takes a snapshot once enough was applied since the last, one at a time", () => {
+  it("takes one snapshot at a time, whenever enough has been applied since the last snapshot", () => {
     const member = new Member(4_000);
     member.apply(20);
     expect(member.kinds()).toEqual([]);
@@ -452,7 +452,7 @@ describe("the snapshot manager", () => {
     expect(stateHash(member.disk.load(181).state)).toHaveLength(14);
   });
 
-  it("takes snapshots on demand, one at a time, and reuses a current one", () => {
+  it("takes snapshots on demand, one at a time, and reuses a snapshot that is up to date", () => {
     const member = new Member(1 << 20);
     const responses: (OnDemandResult | undefined)[] = [];
     const request = (): void => {
@@ -474,7 +474,7 @@ describe("the snapshot manager", () => {
     member.disk.settle();
 
     // The second and third requests arrived during the first snapshot, and each needs a later index than the
-    // one before.
+    // previous request.
     expect(member.taken).toEqual([boundaryAt(20), boundaryAt(50), boundaryAt(60)]);
     expect(responses).toEqual([20, 50, 60].map((index) => ({ kind: "made", index })));
     request();
@@ -516,7 +516,7 @@ describe("the snapshot manager", () => {
     expect(member.taken).toEqual([boundaryAt(80)]);
   });
 
-  it("cancels a snapshot in progress on an install and resets its byte count", () => {
+  it("cancels a snapshot in progress and resets the byte count when another snapshot is installed", () => {
     const member = new Member(4_000);
     member.apply(80);
     member.snapshots.noteInstalled(boundaryAt(200));
@@ -556,7 +556,7 @@ describe("the snapshot manager", () => {
     });
   });
 
-  it("marks the next snapshots as overdue if two intervals' worth of entries arrived during one", () => {
+  it("marks subsequent snapshots as overdue if two intervals' worth of entries arrived while one was being taken", () => {
     const orders: (boolean | undefined)[] = [];
     let end: ((made: SnapshotJobResult) => void) | undefined;
     const maker: SnapshotMaker = {
@@ -583,7 +583,7 @@ describe("the snapshot manager", () => {
     expect(orders).toEqual([false, false, false, ...Array.from({ length: 16 }, () => true), false]);
   });
 
-  it("keeps a snapshot that a backup is reading, until it has gone unread for a while", () => {
+  it("keeps a snapshot that a backup is reading until no reads have occurred for a while", () => {
     const member = new Member(4_000);
     for (const index of [50, 100, 150]) member.disk.make(0, index);
     member.restart();
@@ -655,7 +655,9 @@ describe("a snapshot transfer", () => {
       return isBusy || requests.length + parts.length > 0;
     }
 
-    /** Offers the snapshot on each heartbeat until it has arrived, at most `heartbeats` times. */
+    /**
+     * Offers the snapshot on each heartbeat until the receiver has it, for at most `heartbeats` heartbeats.
+     */
     run(heartbeats = 100): void {
       for (let i = 0; i < heartbeats && this.to.fetched.length === 0; i++) {
         this.to.snapshots.offer("n1@1", last);
@@ -717,7 +719,8 @@ describe("a snapshot transfer", () => {
       // Use small parts, so that a transfer can be partly complete.
       pair.change = (part) => ({ ...part, bytes: part.bytes.slice(0, 1_500) });
       for (let life = 0; life < 3 && pair.to.fetched.length === 0; life++) {
-        // Often crash with all bytes received but the file not yet finalized.
+        // Make it likely that the crash happens after all bytes are received but before the file is
+        // finalized.
         const bytes = random.pick([random.between(1, whole), whole]);
         while (pair.to.disk.folder.fetchedBytes < bytes && pair.to.fetched.length === 0) {
           pair.to.snapshots.offer("n1@1", last);
@@ -765,7 +768,7 @@ describe("a snapshot transfer", () => {
     expect(pair.to.disk.folder.fetchedBytes).toBe(0);
   });
 
-  it("is dropped if the sender no longer has the snapshot, until the next offer", () => {
+  it("is abandoned until the next offer if the sender no longer has the snapshot", () => {
     pair.from.disk.folder.wipe();
     pair.run(3);
 
@@ -784,7 +787,7 @@ describe("a snapshot transfer", () => {
     expect(pair.to.kinds()).toEqual(["fetch-begun", "fetch-dropped", "fetch-begun", "fetch-done"]);
   });
 
-  it("is dropped when offers stop, keeping the bytes received so far", () => {
+  it("is abandoned when offers stop, but the bytes received so far are kept", () => {
     pair.change = (part) => ({ ...part, bytes: part.bytes.slice(0, 1_500) });
     pair.to.snapshots.offer("n1@1", last);
     for (let i = 0; i < 12; i++) pair.pass();

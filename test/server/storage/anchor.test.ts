@@ -149,7 +149,7 @@ describe("the anchor", () => {
     expect(() => openAnchorFile(path)).toThrow(DamageError);
   });
 
-  test("reports a newer format with a valid CRC as such, not as damage", async () => {
+  test("reports a newer format with a valid CRC as a newer format, not as damage", async () => {
     await written(3);
     const bytes = readFileSync(path);
     bytes.writeUInt16LE(2, 4);

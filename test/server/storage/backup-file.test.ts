@@ -38,7 +38,7 @@ test("two concurrent backups to the same path leave one complete file", async ()
   expect(readdirSync(temporary.path)).toEqual(["latest.backup"]);
 });
 
-test("a truncated backup, or one whose target is a directory, leaves no file behind", async () => {
+test("a backup that is truncated or targets a directory leaves no file behind", async () => {
   const half = receiveBackup(slowly(recorded.subarray(0, 5_000), 1_000), join(temporary.path, "half.backup"));
   await expect(half).rejects.toMatchObject({ kind: "damaged" });
   await expect(receiveBackup(slowly(recorded, 9_000), temporary.path)).rejects.toMatchObject({

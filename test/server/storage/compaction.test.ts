@@ -85,7 +85,7 @@ describe("a store that compacted 32 MiB of log", () => {
       last = await fill(storage, 32, before, () => {
         peak = Math.max(peak, storeBytes());
       });
-      // As a node does, compact up to the second-newest snapshot.
+      // Compact up to the second-newest snapshot, as a real node does.
       const cutAt = before && { boundary: boundaryOf(before), last: boundaryOf(last) };
       if (cutAt !== undefined) await mustWrite(storage, { snapshot: { ...cutAt, isInstalled: false } });
     }
@@ -113,11 +113,11 @@ describe("a store that compacted 32 MiB of log", () => {
 
     await storage.close();
     const infoLog = readFileSync(join(path, "store/LOG"), "latin1");
-    // The second log line is LevelDB finding that nothing is left to do.
+    // The second log line comes from LevelDB finding that there is nothing left to compact.
     expect(infoLog.match(/Manual compaction at level-0/g)).toHaveLength(2);
   });
 
-  test("reclaims entries that an older release only deleted, after its next snapshot", async () => {
+  test("after its next snapshot, reclaims space from entries that an older version deleted but never compacted", async () => {
     const { storage } = await bootstrapAt(path);
     const last = await fill(storage, 32);
     const [next] = entriesAfter(last, { count: 1, term: 1 });
@@ -183,7 +183,7 @@ describe("the compactor", () => {
     throw error;
   };
 
-  test("waits until enough is reclaimable, and continues from the end of the last range", async () => {
+  test("waits until enough space is reclaimable, and continues from the end of the last range", async () => {
     const store = new FakeStore(mebibyte);
     const compactor = new Compactor(store);
     compactor.free(7, rethrow);
@@ -204,7 +204,7 @@ describe("the compactor", () => {
     await compactor.end();
   });
 
-  test("compacts a large backlog in ranges, and closing waits only for the current one", async () => {
+  test("compacts a large backlog in ranges, and waits only for the current range when it is closed", async () => {
     const store = new FakeStore(mebibyte);
     const compactor = new Compactor(store);
     compactor.free(1_000, rethrow);

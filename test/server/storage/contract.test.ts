@@ -192,7 +192,7 @@ test.each([
   temporary.remove();
 });
 
-test("with two corruptions, opening reports the one before the log entries and stops reading", async () => {
+test("if two records are corrupt, opening the store reports the one that precedes the log entries and stops reading", async () => {
   const temporary = temporaryDirectory();
   const path = join(temporary.path, "data");
   const { storage } = await bootstrapAt(path);
@@ -231,7 +231,7 @@ test("corrupt LevelDB bloom filters do not hide any record", async () => {
     await db.close();
     return found;
   };
-  // Opening flushes the latest writes into a table, which has a bloom filter.
+  // Opening the store flushes the latest writes into a table, which has a bloom filter.
   const before = await content();
 
   expect(clearFilters(store)).toBeGreaterThan(0);

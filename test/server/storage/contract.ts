@@ -7,7 +7,7 @@ import type { RaftStorage } from "../../../src/server/storage/contract.ts";
 import { boundaryOf, entriesAfter, hardState, mustWrite, plain, stepOf, writeStep } from "./log-builder.ts";
 
 export interface StorageHarness {
-  /** Opens the storage on this disk. The previous storage must have been closed, or `crash` called. */
+  /** Opens the storage on this disk. The caller must first close the previous storage or call `crash`. */
   open(): Promise<RaftStorage>;
   /** Simulates a process crash: the storage is not closed, and writes that were not durable may be lost. */
   crash(): Promise<void>;
@@ -180,7 +180,7 @@ export function storageContract(name: string, createHarness: () => StorageHarnes
       expect(await writeStep(storage, { hardState: hardState(1) })).toBeInstanceOf(Error);
     });
 
-    test("a compacted log continues after its boundary, and logBytes counts only retained entries", async () => {
+    test("a compacted log resumes after the compaction boundary, and logBytes counts only retained entries", async () => {
       const all = entriesAfter(undefined, { count: 24, term: 1 });
       const first = await harness.open();
       await mustWrite(first, { hardState: hardState(1), entries: all.slice(0, 10) });
@@ -293,7 +293,7 @@ export function storageContract(name: string, createHarness: () => StorageHarnes
       await second.close();
     });
 
-    test("a crash keeps every acknowledged step, and an unacknowledged one completely or not at all", async () => {
+    test("a crash preserves every acknowledged step, and preserves an unacknowledged step either completely or not at all", async () => {
       const first = await harness.open();
       const reported = entriesAfter(undefined, { count: 4, term: 1 });
       const pending = entriesAfter(reported.at(-1), { count: 3, term: 1 });

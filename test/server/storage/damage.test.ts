@@ -3,9 +3,9 @@
  * every file is truncated, zeroed, removed or rolled back. Outside the deep run, only a sample of the bytes
  * is tested.
  *
- * Opening must either fail or restore exactly what was acknowledged. If the anchor lags, as it can just
- * before a crash, an exact earlier step no older than the anchor is also allowed. Any other state is a test
- * failure.
+ * Opening the directory must either fail or restore exactly what was acknowledged. If the anchor lags the
+ * store, as it can just before a crash, opening may instead restore the exact state of an earlier step, as
+ * long as that step is no older than the anchor. Any other state is a test failure.
  */
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -69,8 +69,8 @@ interface Result {
   readonly damage: Case;
   readonly outcome: Outcome;
   /**
-   * The outcome of opening the same copy again, since a failure must persist. Only every eighth successful
-   * open is repeated.
+   * The outcome of opening the same copy a second time, which checks that a failure persists. If the first
+   * open succeeded, only every eighth case is reopened.
    */
   readonly again: Outcome | undefined;
 }
@@ -103,8 +103,8 @@ beforeAll(async () => {
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 /**
- * Writes 36 durable steps with truncations, term changes, compactions and an install. Reopens the store
- * twice, so that both the tables and the write-ahead log contain data.
+ * Writes 36 durable steps with truncations, term changes, compactions and a snapshot install. Reopens the
+ * store twice, so that both the tables and the write-ahead log contain data.
  */
 async function buildHistory(): Promise<void> {
   const random = createPrng(20, "damage");
@@ -192,8 +192,8 @@ function sweep(base: string, file: string, op: Case["op"], stride: number): read
 }
 
 /**
- * Runs the cases in a child process, or in two if there are many. A child that dies is restarted after the
- * case that killed it.
+ * Runs the cases in one child process, or in two if there are many cases. If a child dies, it is restarted
+ * and resumes with the case after the one that killed it.
  */
 async function run(cases: readonly Case[]): Promise<readonly Result[]> {
   const file = join(root, "cases.json");
@@ -293,7 +293,8 @@ describe("after a clean shutdown, opening fails or restores exactly the acknowle
   const last = 36;
 
   test("with any byte of any file flipped", async () => {
-    // Only sample the padding between the anchor's slots and LevelDB's info log, which LevelDB never reads.
+    // Two regions are only sampled: the padding between the anchor's slots, and LevelDB's info log, which
+    // LevelDB never reads.
     const isSampled = (file: string, at: number): boolean =>
       file.startsWith("store/LOG") || (file === "anchor" && at >= 512 && at < 4096);
     const cases = filesOf(closed)

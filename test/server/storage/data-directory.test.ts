@@ -85,7 +85,7 @@ async function withHistory(): Promise<void> {
 }
 
 describe("initializing a data directory", () => {
-  test("creates the directory and its parents, and it opens as new", async () => {
+  test("creates the directory and its parents, and the directory then opens in the new state", async () => {
     path = join(path, "deep", "er");
     const identity = initDataDirectory({ path, ...expected });
 
@@ -150,7 +150,7 @@ describe("initializing a data directory", () => {
     expect(readIdentity(path)).toEqual(first);
   });
 
-  test("rejects a path that is or passes through a file", () => {
+  test("rejects a path that is a file or has a file as one of its parents", () => {
     writeFileSync(path, "");
 
     for (const target of [path, join(path, "below")]) {
@@ -214,7 +214,7 @@ describe("bootstrapping a data directory", () => {
     await (await reopenAt(path)).close();
   });
 
-  test("throws if the initial members lack this node's incarnation", async () => {
+  test("throws if the initial member list does not include this node's incarnation", async () => {
     initDataDirectory({ path, ...expected });
     const opened = await openNew();
 
@@ -288,7 +288,7 @@ describe("a data directory initialized from a backup", () => {
     await again.close();
   });
 
-  test("must be bound at the backup's index, which other directories reject", async () => {
+  test("must be bound at the backup's index, whereas a directory without a backup rejects that index", async () => {
     initDataDirectory({ path, ...expected, backup: backup() });
     const opened = await openNew();
     await expect(opened.bind(bootstrapParamsOf(opened.identity))).rejects.toThrow(

@@ -86,7 +86,8 @@ test.each([64, 200])(
 
 test("a failed anchor write is reported as a storage error", async () => {
   const limited = `ulimit -f 8; exec "$0" "$@"`;
-  // The 4,096-byte limit excludes the second slot, so the write on open or the next one fails.
+  // The second slot lies beyond the 4,096-byte file size limit, so either the write during open or the
+  // following write fails.
   const child = spawnSync("sh", ["-c", limited, process.execPath, script, path], { encoding: "utf8" });
 
   const lines = child.stdout.trim().split("\n");

@@ -87,11 +87,11 @@ test("every bit flip and truncation of the identity file is detected", () => {
   }
 });
 
-test("a newer identity format with a valid CRC is reported as such, not as damage", () => {
+test("a newer identity format with a valid CRC is reported as a newer format, not as damage", () => {
   expect(() => decodeIdentity(withFormat(encodeIdentity(fresh), 3))).toThrow(NewerFormatError);
 });
 
-test("identities that need format 2 are written in it, and a mismatched format is rejected", () => {
+test("identities that need format 2 are written in that format, and a mismatched format is rejected", () => {
   for (const identity of [joining, joined, removed, seeded]) {
     const bytes = encodeIdentity(identity);
     expect(new TextDecoder().decode(bytes)).toContain('"format": 2');

@@ -1,6 +1,6 @@
 /**
- * Tests reading the errors that LevelDB wrote to its info log during this open, while other processes try to
- * open the same store.
+ * Tests reading the errors that LevelDB wrote to its info log while opening the store, even when other
+ * processes try to open the same store at the same time.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,7 +26,7 @@ beforeEach(async () => {
 
 afterEach(() => temporary.remove());
 
-test("finds errors in LevelDB's info log after a competing open rotated it", async () => {
+test("finds errors in LevelDB's info log after another process rotated the log by trying to open the store", async () => {
   const db = await openDatabase(store, false);
   expect(readComplaints(store, [])).toEqual([]);
   writeFileSync(join(store, "LOG"), `${complaint}\n`, { flag: "a" });
@@ -50,7 +50,7 @@ test("ignores info log errors from an earlier open", async () => {
   expect(() => readComplaints(store, [], before)).toThrow(unusable);
 });
 
-test("finds info log errors in mid-rotation, and fails if the log is missing", () => {
+test("finds info log errors while the log is being rotated, and fails if the log is missing", () => {
   writeFileSync(join(store, "LOG"), `${complaint}\n`);
   renameSync(join(store, "LOG"), join(store, "LOG.old"));
   expect(readComplaints(store, [])).toEqual([complaint]);

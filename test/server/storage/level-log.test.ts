@@ -91,7 +91,7 @@ describe("the LevelDB write-ahead log scan", () => {
     }
   });
 
-  test("treats a torn log as damage if a later log has data, but not if it is empty", async () => {
+  test("treats a torn log as damage if a later log has data, but not if the later log is empty", async () => {
     const bytes = await logOf([10, 20]);
     const path = join(temporary.path, "store");
     mkdirSync(path);
@@ -106,7 +106,7 @@ describe("the LevelDB write-ahead log scan", () => {
     );
   });
 
-  test("reads the live log number from a manifest edit, or undefined if it is absent or malformed", () => {
+  test("reads the live log number from a manifest edit, or returns undefined if the number is absent or malformed", () => {
     const edit = (...bytes: number[]): number | undefined => logNumberOf(Uint8Array.from(bytes));
     const table = [7, 0, 5, 0x80, 1, 2, 97, 98, 1, 99];
 
@@ -128,7 +128,7 @@ describe("the LevelDB write-ahead log scan", () => {
     expect(checkLevelLogs(path)).toEqual(["1000000.log"]);
   });
 
-  test("reports a database without a write-ahead log as having lost it", () => {
+  test("reports a missing write-ahead log as lost", () => {
     writeFileSync(join(temporary.path, "CURRENT"), "MANIFEST-000002\n");
 
     expect(() => checkLevelLogs(temporary.path)).toThrow(/write-ahead log is missing/);

@@ -75,7 +75,10 @@ export function boundaryOf(entry: LogBoundary | undefined): LogBoundary {
   return { index, term, time, chain };
 }
 
-/** Converts entries to plain data for comparison, because their bytes may be different kinds of views. */
+/**
+ * Converts entries to plain data for comparison, because their payloads may be different kinds of typed array
+ * views.
+ */
 export function plain(entries: readonly Entry[]): readonly unknown[] {
   return entries.map((entry) => ({ ...entry, data: Buffer.from(entry.data).toString("hex") }));
 }
@@ -93,7 +96,7 @@ export function temporaryDirectory(): TemporaryDirectory {
 export const expected = { clusterName: "test", name: "n1" };
 export const clusterId = "0123456789abcd";
 
-/** Returns bootstrap parameters for a directory of `expected`, with two fictitious other members. */
+/** Returns bootstrap parameters for the node that `expected` describes, plus two fictitious members. */
 export function bootstrapParamsOf(identity: Identity): {
   readonly clusterId: string;
   readonly founders: Readonly<Record<string, string>>;

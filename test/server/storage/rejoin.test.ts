@@ -15,7 +15,7 @@ beforeEach(() => {
 
 afterEach(() => temporary.remove());
 
-test("a new directory switches to joining, with a new incarnation, after 20 s of being rejected as late", async () => {
+test("a new directory switches to joining, with a new incarnation, after being rejected for 20 s as too late to bootstrap", async () => {
   const { incarnation } = initDataDirectory({ path, ...expected });
   expect(joinIfLate(path)).toBe(false);
   for (const [ms, isLate] of [
@@ -34,7 +34,7 @@ test("a new directory switches to joining, with a new incarnation, after 20 s of
   if (opened.kind === "new") await opened.close();
 });
 
-test("a directory with a backup or a cluster never switches to joining", async () => {
+test("a directory that has a backup or is bound to a cluster never switches to joining", async () => {
   const identity = initDataDirectory({ path, ...expected });
   recordLate(path, 0);
   recordLate(path, 100_000);

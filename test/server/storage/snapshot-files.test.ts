@@ -1,5 +1,6 @@
 /**
- * Runs the snapshot files contract on disk and in memory, plus tests that need a real directory or a crash.
+ * Runs the `SnapshotFiles` contract tests on disk and in memory, plus tests that need a real directory or a
+ * crash.
  */
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,6 +1,6 @@
 /**
- * Tests that an operating system error at startup is not mistaken for corruption, so the next start can still
- * open the data.
+ * Tests that an operating system error at startup is not mistaken for corruption, so the data can still be
+ * opened at the next startup.
  */
 import {
   appendFileSync,
@@ -76,7 +76,7 @@ describe.runIf(existsSync(unreadable))("a read error at startup", () => {
 });
 
 test.runIf(existsSync(unreadable))(
-  "a read error does not mask a record that LevelDB dropped during the same start",
+  "a read error does not mask the loss of a record that LevelDB dropped during the same startup",
   async () => {
     const store = join(path, "store");
     const [log = "", manifest = ""] = [/\.log$/, /^MANIFEST/].map((name) =>
@@ -101,7 +101,7 @@ test.runIf(existsSync(unreadable))(
 );
 
 describe("storage error classification", () => {
-  /** Builds an error as Node.js does for an errno that it has no name for. */
+  /** Builds the error that Node.js produces for an errno that has no symbolic name. */
   const systemError = (errno: number): Error =>
     Object.assign(new Error(`Unknown system error -${errno}: Unknown system error -${errno}, read`), {
       errno: -errno,
@@ -115,7 +115,7 @@ describe("storage error classification", () => {
     });
   };
 
-  test("treats every errno as unusable, not damaged, and names it", () => {
+  test("classifies the directory as unusable, not damaged, for every errno, and reports the errno's name", () => {
     for (const [name, errno] of Object.entries(constants.errno)) {
       const error = asDirectoryError("data", systemError(errno));
 
@@ -126,7 +126,7 @@ describe("storage error classification", () => {
   });
 
   test.each(["Stale file handle", "Connection timed out", "Structure needs cleaning", "Disk quota exceeded"])(
-    "treats a LevelDB I/O error as unusable, not damaged: %s",
+    "classifies the directory as unusable, not damaged, after a LevelDB I/O error: %s",
     (text) => {
       const error = levelError("LEVEL_IO_ERROR", `IO error: data/store/000005.ldb: ${text}`);
 
@@ -142,7 +142,7 @@ describe("storage error classification", () => {
     ["Function not implemented", "unusable"],
     ["Input/output error", "unusable"],
     ["Invalid argument", "unusable"],
-  ])("reports in-use only for lock errors that indicate another process: %s", (text, code) => {
+  ])("reports in-use only for lock errors that indicate that another process holds the lock: %s", (text, code) => {
     const error = levelError("LEVEL_LOCKED", `IO error: lock data/store/LOCK: ${text}`);
 
     expect(asDirectoryError("data", error)).toMatchObject({ code, exitCode: 73 });

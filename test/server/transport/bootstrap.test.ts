@@ -80,7 +80,7 @@ describe("cluster bootstrap", () => {
   });
 });
 
-describe("a new node that meets a bootstrapped member", () => {
+describe("a new node that connects to a bootstrapped member", () => {
   const foundedN2 = helloOf(bootstrappedIdentity("n2", three));
 
   it("adopts the cluster if its own incarnation is an initial member, as after a crash mid-bootstrap", () => {
@@ -108,7 +108,7 @@ describe("a new node that meets a bootstrapped member", () => {
     expect(decide(foreign, n3)).toMatchObject({ kind: "refuse", refusal: { code: "not-a-member" } });
   });
 
-  it("is rejected if it meets two different clusters", () => {
+  it("is rejected if it connects to members of two different clusters", () => {
     const other = helloOf({ ...bootstrappedIdentity("n3", three), clusterId: "d".repeat(32) });
 
     expect(decide(foundedN2, other)).toMatchObject({ kind: "refuse", refusal: { code: "wrong-cluster" } });
@@ -192,7 +192,7 @@ describe("a joining node", () => {
     });
   const waiting = { kind: "waiting", members: ["n1", "n2"] };
 
-  it("follows the newest configuration, so a reverted addition does not bind it", () => {
+  it("follows the newest configuration, so it is not bound to the cluster if its addition was reverted", () => {
     const stale = knowing("n2", 10, "n1", "n2", "n3", "n4");
     const named = knowing("n1", 14, "n1", "n2", "n3", "n4");
 

@@ -221,7 +221,7 @@ describe("HELLO validation", () => {
     expect(outcome(checkHello(hello, context))).toBe(expected);
   });
 
-  it("reports the first failing check, in the designed order", () => {
+  it("runs the checks in the intended order and reports the first failure", () => {
     const wrong: Partial<Hello>[] = [
       { protocolMin: 9, protocolMax: 9 },
       { clusterName: "other" },
@@ -238,7 +238,7 @@ describe("HELLO validation", () => {
     expect(codes).toEqual(["protocol", "wrong-name", "wrong-target", "wrong-cluster", "duplicate-member"]);
   });
 
-  it("names a remedy and exits with 70 for lost writes, 72 for removal and 78 otherwise", () => {
+  it("suggests a remedy and exits with 70 for lost writes, 72 for removal and 78 otherwise", () => {
     const rejected: [Hello, HelloContext][] = [
       [bootstrapped({ protocolMin: 4, protocolMax: 5 }), atBootstrapped],
       [bootstrapped(), { ...atBootstrapped, version: 2 }],
@@ -267,7 +267,7 @@ describe("HELLO validation", () => {
 
   it.each([
     [["n1", "n3"], "it was removed", "--id n2"],
-    // Under its old name it would displace its own replacement.
+    // If it rejoined under its old name, the removed member would displace its own replacement.
     [["n1", "n2"], "another node has replaced it as n2", "--id NEW-NAME"],
   ])("tells a removed member how to rejoin when the members are %j", (members, why, command) => {
     const verdict = checkHello(helloOf(joinedIdentity("n2", three, 7, "c")), atLater(...members));
@@ -301,7 +301,7 @@ describe("HELLO encoding", () => {
     }
   });
 
-  it("yields only the protocol range if no protocol is shared, whatever follows", () => {
+  it("decodes only the protocol range if the two sides share no protocol version, regardless of the remaining bytes", () => {
     const bytes = packr.pack(["holdfast-peer", 4, 7, { future: true }.future]);
 
     expect(decodeHello(bytes)).toEqual({ protocolMin: 4, protocolMax: 7 });
@@ -402,7 +402,7 @@ describe("HELLO encoding", () => {
     expect(() => decodeHello(packr.pack(fields.slice(0, 17)))).toThrow(DecodeError);
   });
 
-  it("decodes or throws DecodeError for 20,000 fuzzed HELLOs and rejections", () => {
+  it("either decodes or throws DecodeError for each of 20,000 fuzzed HELLOs and rejections", () => {
     const good = [
       Uint8Array.from(encodeHello(bootstrapped())),
       Uint8Array.from(encodeRejection(createRejection("protocol", "x"))),
@@ -475,7 +475,7 @@ describe("per-member boot tracking", () => {
 describe("a peer's rejection", () => {
   const alone = { isMember: true, others: ["n2"], knowsLeader: false, code: "wrong-cluster" } as const;
 
-  it("is final for a new node, or if only the rejected node can be at fault", () => {
+  it("is final if the rejected node is new, or if only the rejected node can be at fault", () => {
     const weight = new RejectionPolicy();
 
     expect(weight.classify({ ...alone, from: "n2", isMember: false })).toBe("final");

@@ -87,7 +87,7 @@ const helloOfN3 = (): Uint8Array => {
   return frame(1, encodeHello(helloOf(bootstrappedIdentity("n3", three), { digest })));
 };
 
-describe("the peer port closes the connection, logs why and keeps serving after", () => {
+describe("the peer port closes the connection, logs the reason and keeps serving after receiving", () => {
   it.each<[string, () => Uint8Array]>([
     ["an HTTP request", () => Buffer.from("GET / HTTP/1.1\r\nHost: x\r\n\r\n")],
     ["zeros", () => new Uint8Array(64)],

@@ -83,7 +83,7 @@ const establish = (dial: Dial): Connection => {
 };
 
 describe("detecting a peer's process exit", () => {
-  it("reports the peer lost on a refused connect that began after the connection closed", () => {
+  it("reports the peer as lost if a connection attempt that began after the connection closed is refused", () => {
     peer.dial();
     const first = establish(last());
 
@@ -95,7 +95,7 @@ describe("detecting a peer's process exit", () => {
   });
 
   it.each(["ECONNRESET", "ETIMEDOUT", "EHOSTUNREACH", "ENETUNREACH", "EMFILE", "ENOTFOUND", "EADDRNOTAVAIL"])(
-    "ignores a connect that failed with %s",
+    "ignores a connection attempt that failed with %s",
     (code) => {
       peer.dial();
       peer.closed(establish(last()));
@@ -106,7 +106,7 @@ describe("detecting a peer's process exit", () => {
     },
   );
 
-  it("ignores a connect that timed out or closed during the handshake", () => {
+  it("ignores a connection attempt that timed out or closed during the handshake", () => {
     peer.dial();
     peer.closed(establish(last()));
 
@@ -120,7 +120,7 @@ describe("detecting a peer's process exit", () => {
     expect(lost).toEqual([]);
   });
 
-  it("ignores a refused connect that began while an inbound connection was still open", () => {
+  it("ignores a refused connection attempt that began while an inbound connection was still open", () => {
     peer.dial();
     const out = establish(last());
     const inbound = connection("in");
@@ -138,7 +138,7 @@ describe("detecting a peer's process exit", () => {
     expect(lost).toEqual([member]);
   });
 
-  it("ignores a refused connect to an address where the member never responded", () => {
+  it("ignores a refused connection attempt to an address where the member never responded", () => {
     peer.dial();
     peer.opened(connection("in"));
     fail(last(), "ECONNREFUSED");
@@ -165,7 +165,7 @@ describe("detecting a peer's process exit", () => {
 });
 
 describe("a peer with several addresses", () => {
-  it("is dialed at each in turn, then at the one that responded", () => {
+  it("is dialed at each address in turn, and afterwards at the address that responded", () => {
     peer.setAddresses(["h:1", "other:2"]);
     fail(last(), "ECONNREFUSED");
     vi.advanceTimersByTime(20);
@@ -175,7 +175,7 @@ describe("a peer with several addresses", () => {
     expect(addresses).toEqual(["h:1", "other:2", "other:2"]);
   });
 
-  it("is reported lost only at its last working address, which is also the one probed", () => {
+  it("is probed at its last working address, and is reported lost only based on that address", () => {
     peer.setAddresses(["h:1", "other:2"]);
     fail(last(), "ECONNREFUSED");
     vi.advanceTimersByTime(20);
@@ -223,7 +223,7 @@ describe("dialing a peer", () => {
     expect(pauses).toEqual([10, 20, 40, 80, 160, 250, 250, 250, 250, 250]);
   });
 
-  it("is immediate after a stable connection drops, an inbound connection opens, or a probe", () => {
+  it("happens immediately after a stable connection drops, an inbound connection opens, or a probe is requested", () => {
     peer.dial();
     peer.closed(establish(last()));
     expect(dials).toHaveLength(2);

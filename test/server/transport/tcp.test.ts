@@ -60,7 +60,7 @@ describe("peer messages", () => {
 
   it.each([
     ["far larger than the pre-handshake frame limit", 300_000],
-    // In those releases, a Redis script could write this much in one entry.
+    // In early releases, a Redis script could write an entry of this size.
     ["as large as the largest entry that early releases could write", 41_000_000],
   ])("may be %s", async (_, bytes) => {
     const members = await freeAddresses(names);
@@ -263,7 +263,7 @@ it("forwarded client messages cannot crowd Raft messages out of the send queue",
 });
 
 describe("a leader is reported lost", () => {
-  it("when its connections close and the next connect is refused", async () => {
+  it("when its connections close and the next connection attempt is refused", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const dead = await startFakeMember(members, "n2");
@@ -275,7 +275,7 @@ describe("a leader is reported lost", () => {
     expect(n1.lost[0]).toBe(dead.member);
   });
 
-  it("when it sends a goodbye frame, even though it still listens", async () => {
+  it("when it sends a goodbye frame, even though it is still listening", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const polite = await startFakeMember(members, "n2");
@@ -319,7 +319,7 @@ describe("a leader is reported lost", () => {
     silent.kill();
   });
 
-  it("again each time a probe's connect is refused", async () => {
+  it("again each time a probe's connection attempt is refused", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members, { timing: { backoffMsMax: 1_000_000 } });
     const dead = await startFakeMember(members, "n2");
@@ -336,7 +336,7 @@ describe("a leader is reported lost", () => {
 });
 
 describe("a leader is not reported lost", () => {
-  it("when its connections are reset while it still listens", async () => {
+  it("when its connections are reset while it is still listening", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const alive = await startFakeMember(members, "n2");
@@ -352,7 +352,7 @@ describe("a leader is not reported lost", () => {
     alive.kill();
   });
 
-  it("when it accepts and immediately closes connections, as when out of file descriptors", async () => {
+  it("when it accepts and immediately closes connections, as happens when it runs out of file descriptors", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const starved = await startFakeMember(members, "n2");
@@ -368,7 +368,7 @@ describe("a leader is not reported lost", () => {
     starved.kill();
   });
 
-  it("when a connect is refused while its inbound connection is still open", async () => {
+  it("when a connection attempt is refused while its inbound connection is still open", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const unreachable = await startFakeMember(members, "n2");
@@ -516,7 +516,7 @@ describe("membership changes over TCP", () => {
       since,
     });
 
-  it("a joiner is listed while it waits, binds when it is added, and then exchanges messages", async () => {
+  it("a joiner is listed while it waits, binds to the cluster when it is added, and then exchanges messages", async () => {
     const members = await freeAddresses(all);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members);
@@ -597,7 +597,7 @@ describe("membership changes over TCP", () => {
     await until(() => isConnected(n1, "n4"));
   });
 
-  it("a replacement at a member's own address gets none of its messages and is not seen as a duplicate", async () => {
+  it("a replacement at the old member's address receives none of that member's messages and is not treated as a duplicate", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const wiped = `n2@${incarnationOf("n2", "b")}`;
@@ -699,7 +699,7 @@ describe("membership changes over TCP", () => {
     expect(n2.refusals).toMatchObject([{ code: "removed" }]);
   });
 
-  it("members of a possibly uncommitted configuration are dialed, and it removes no member", async () => {
+  it("a configuration that may be uncommitted adds members to dial, but does not remove any", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(joinedIdentity("n1", ["n0"], 4), members);
     const n2 = await startMember(joinedIdentity("n2", ["n0"], 4), members);
@@ -729,7 +729,7 @@ describe("membership changes over TCP", () => {
 });
 
 describe("peer rejections", () => {
-  it("stop a node on an older copy of its data directory with exit code 70", async () => {
+  it("make a node that runs on an older copy of its data directory exit with code 70", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members, { step: () => 50 });
@@ -744,7 +744,7 @@ describe("peer rejections", () => {
     expect(n1.refusals).toEqual([]);
   });
 
-  it("stop a copy that is behind the last step that the original reported after connecting", async () => {
+  it("stop a node on a copied directory that is behind the last step that the original node reported after connecting", async () => {
     const members = await freeAddresses(names);
     let step = 50;
     const n1 = await startMember(founded("n1"), members);
@@ -779,7 +779,7 @@ describe("peer rejections", () => {
     expect(n1.lost).toEqual([]);
   });
 
-  it("stop a member of another cluster only if a majority rejects it and it knows no leader", async () => {
+  it("stop a member of another cluster only if a majority rejects it and it has no known leader", async () => {
     const three = ["n1", "n2", "n3"];
     const members = await freeAddresses(three);
     const other = { clusterId: "d".repeat(32) };
@@ -796,7 +796,7 @@ describe("peer rejections", () => {
     expect(foreign.refusals[0]).toMatchObject({ code: "wrong-cluster", exitCode: 78 });
   });
 
-  it("do not stop a member that knows a leader", async () => {
+  it("do not stop a member that has a known leader", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember({ ...founded("n1"), clusterId: "d".repeat(32) }, members, {
       knowsLeader: () => true,
@@ -810,7 +810,7 @@ describe("peer rejections", () => {
 });
 
 describe("a HELLO response", () => {
-  it("with the wrong name is logged, but one from this same process is not", async () => {
+  it("with the wrong name is logged, unless it comes from this same process", async () => {
     const members = await freeAddresses(names);
     const responses = [helloAs(members, "n9", "n1", {}), helloAs(members, "n2", "n1", { bootId: "boot-n1" })];
     let dials = 0;
@@ -848,7 +848,10 @@ describe("a half-open connection", () => {
 interface FakeMember {
   readonly member: string;
   readonly sockets: Socket[];
-  /** True once it has responded to a HELLO, after which the first redial on a close is immediate. */
+  /**
+   * True once the fake member has responded to a HELLO. After that, the first redial after a disconnect is
+   * immediate.
+   */
   readonly hasResponded: boolean;
   readonly ended: number;
   mode: "respond" | "end";

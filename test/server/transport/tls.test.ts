@@ -1,6 +1,6 @@
 /**
  * Tests mutual TLS between members, each identified by its certificate. The certificates are generated at run
- * time, so the tests never go stale.
+ * time, so there are no fixtures that could expire.
  */
 import { once } from "node:events";
 import { connect as connectPlain, type Socket } from "node:net";

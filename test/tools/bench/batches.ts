@@ -1,6 +1,6 @@
 /**
- * Sends operations in batches, for workloads that fill a cluster. Checks the responses and retries operations
- * whose outcome is unknown.
+ * Sends operations in batches, for workloads that populate a cluster. Checks the responses and retries
+ * operations whose outcome is unknown.
  */
 import type { ClusterNode } from "../../e2e/cluster.ts";
 import type { BenchCluster } from "./cluster.ts";

@@ -1,8 +1,8 @@
 /**
- * Measures another system in the same run. Its `--beside` command is started once, keeps its servers warm,
- * and measures one window per request. Both sides exchange JSON lines, as described in
- * `npm run bench -- --help`. The command stops its servers when its stdin closes. It runs in its own process
- * group, so that leftover processes can be killed.
+ * Benchmarks another system in the same run. That system's `--beside` command is started once, keeps its
+ * servers warm, and measures one window per request. The benchmark and the command exchange JSON lines, as
+ * described in `npm run bench -- --help`. The command stops its servers when its stdin closes. It runs in its
+ * own process group, so that leftover processes can be killed.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";

@@ -1,6 +1,6 @@
 /**
- * Renders the chart at the top of docs/reference/benchmarks.md: the throughput of other systems relative to Holdfast's.
- * Pure.
+ * Renders the chart at the top of docs/reference/benchmarks.md: the throughput of other systems relative to
+ * Holdfast's. This module does no I/O.
  */
 import type { BenchResult } from "./result.ts";
 import { comparisonsOf, isUnreplicated } from "./summary.ts";

@@ -1,6 +1,6 @@
 /**
  * The cluster under test: real processes that sync every write to the configured disk. If a node exits
- * unexpectedly, pending waits reject.
+ * unexpectedly, any promise that is waiting on the cluster rejects.
  */
 import { appendFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ export interface ClusterOptions {
   /** The parent folder of the data directories. */
   readonly data: string;
   readonly cleanUps: CleanUps;
-  /** If set, each node writes a CPU profile of its whole run when it exits. */
+  /** If set, each node is CPU-profiled for its whole run and writes the profile when it exits. */
   readonly isProfiled?: boolean;
   /** Defaults to 3, as in the example cluster file. */
   readonly nodes?: 1 | 3;

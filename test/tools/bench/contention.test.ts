@@ -61,7 +61,7 @@ describe("the benchmark's tracker for a contended semaphore", () => {
   it("throws if there are more holders than permits", () => {
     const contention = new Contention(3, 2);
     contention.recordGrant(0, 2, at(1));
-    // Granted before the previous one, but received after it.
+    // This grant was issued before the previous one, but received after it.
     contention.recordGrant(1, 1, at(2));
 
     expect(() => contention.recordGrant(2, 3, at(3))).toThrow("3 holders, but the limit is 2");

@@ -1,6 +1,6 @@
 /**
- * Generates the documentation that contains measurements, solely from the result files in
- * test/tools/bench/results: docs/reference/benchmarks.md, its charts, and the sizing table in docs/operations/sizing.md.
+ * Generates the docs that contain measurements: docs/reference/benchmarks.md, its charts, and the sizing
+ * table in docs/operations/sizing.md. The only inputs are the result files in test/tools/bench/results.
  * test/repo/docs/benchmarks.test.ts checks that the committed files are up to date.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";

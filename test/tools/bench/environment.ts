@@ -32,8 +32,8 @@ export function machine(): Machine {
 }
 
 /**
- * Describes the git checkout in `root`. Untracked files and the generated benchmark pages do not make it
- * dirty.
+ * Describes the git checkout in `root`. Untracked files and the generated benchmark pages are ignored when
+ * deciding whether the checkout is dirty.
  */
 export function checkout(root: string): Pick<BenchResult, "version" | "commit" | "isDirty"> {
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };

@@ -73,7 +73,7 @@ it.each([5, 29, 32, 60])(
 );
 
 it.each([1, 20, 40, 100])(
-  "an event loop pause in a %i s gap between two benchmark windows counts toward neither",
+  "an event loop pause in a %i s gap between two benchmark windows counts toward neither window",
   async (seconds) => {
     const { turn, windowOf, close } = node();
     const found: number[] = [];

@@ -1,13 +1,13 @@
 /**
- * Reads a node's maximum event loop delay from its metrics (`docs/operations/monitoring.md`). The metric covers the current
- * window, which began at an earlier scrape, and the previous window.
+ * Reads a node's maximum event loop delay from its metrics (`docs/operations/monitoring.md`). The metric
+ * covers two windows: the current one, which began at an earlier scrape, and the one before it.
  */
 import { pause } from "./spec.ts";
 
 /** A node starts a new window only on a scrape, and only if the current window is at least 30 s old. */
 const windowMs = 31_000;
 
-/** The duration of `resetEventLoopDelay`, in seconds. */
+/** How long `resetEventLoopDelay` takes, in seconds. */
 export const delayResetSeconds = (2 * windowMs) / 1_000;
 
 /**

@@ -23,7 +23,7 @@ const expected = [
 ];
 
 describe("the benchmark's HTTP response parser", () => {
-  it("parses the same responses from one chunk as byte by byte", () => {
+  it("parses the same responses whether the input arrives in one chunk or byte by byte", () => {
     expect(statusesOf([stream])).toEqual(expected);
     expect(statusesOf(Array.from(stream, (byte) => Buffer.from([byte])))).toEqual(expected);
   });

@@ -1,10 +1,13 @@
 /**
- * A minimal HTTP/1.1 response parser, kept cheap because the load generator shares the CPU with the servers
- * that it measures. Pure. Supports only what Holdfast sends (bodies with Content-Length), and throws
- * ResponseError for anything else instead of guessing where a response ends.
+ * A minimal HTTP/1.1 response parser that does no I/O. It is kept cheap because the load generator shares the
+ * CPU with the servers that it measures. Supports only what Holdfast sends (bodies with Content-Length), and
+ * throws ResponseError for anything else instead of guessing where a response ends.
  */
 
-/** The stream is not a response that this parser supports. The connection is unusable afterwards. */
+/**
+ * Thrown if the stream contains a response that this parser does not support. The connection is unusable
+ * afterwards.
+ */
 export class ResponseError extends Error {
   override readonly name = "ResponseError";
 }
@@ -84,7 +87,7 @@ function readHead(head: string): { readonly status: number; readonly length: num
   );
 }
 
-/** Detects garbage from its first bytes, without waiting for it to exceed the size limit. */
+/** Detects garbage from the first few bytes, without waiting for the input to exceed the size limit. */
 function checkBeginning(bytes: Buffer): void {
   const beginning = bytes.toString("latin1", 0, 9);
   if (!"HTTP/1.1 ".startsWith(beginning))

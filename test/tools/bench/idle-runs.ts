@@ -14,7 +14,9 @@ export interface IdlePlan {
 }
 
 const ttlMs = 30_000;
-/** Each session is renewed once per interval, or twice if the interval starts with a renewal. */
+/**
+ * Each session is renewed once per interval, or twice if a renewal falls at the very start of the interval.
+ */
 const renewalMs = ttlMs / 3;
 
 function windowMs({ isQuick }: IdlePlan): number {

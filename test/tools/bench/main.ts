@@ -1,6 +1,6 @@
 /**
  * The entry point of `npm run bench`: parses the arguments, runs the selected workloads, and writes and
- * prints the result. Progress goes to stderr and the result to stdout. Does no measuring itself.
+ * prints the result. Progress goes to stderr and the result to stdout. Takes no measurements itself.
  */
 
 import { mkdirSync, writeFileSync } from "node:fs";

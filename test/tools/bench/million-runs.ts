@@ -1,8 +1,8 @@
 /**
  * W5: the cluster holds a million locks. Measures how long a follower takes from startup until it is ready,
- * with 100,000 log entries after its snapshot. Also measures the leader's longest event loop pause under
- * load, with and without a snapshot in progress: first with all nodes on this machine, then with only the
- * leader and the clients.
+ * when it has 100,000 log entries after its snapshot. Also measures the leader's longest event loop pause
+ * under load, with and without a snapshot in progress. The pause is measured first with all nodes running on
+ * this machine, then with only the leader and the clients.
  */
 
 import type { ClusterNode } from "../../e2e/cluster.ts";
@@ -35,8 +35,8 @@ function roundsAlone(rounds: number): number {
 }
 
 /**
- * Returns twice the time that a snapshot of `locks` locks takes under this load: more than 30 s for a
- * million.
+ * Returns twice the time that a snapshot of `locks` locks takes under this load. For a million locks, the
+ * returned value is more than 30 s.
  */
 function windowMs(locks: number): number {
   return 10_000 + Math.ceil(locks / 10_000) * 250;
@@ -151,8 +151,8 @@ async function fill(poster: Poster, sessionIds: readonly string[], locks: number
 }
 
 /**
- * Acquires and releases locks until the log of `node` has `entriesBehind` entries after its snapshot, but no
- * more.
+ * Acquires and releases locks until the log of `node` has `entriesBehind` entries after its snapshot, without
+ * exceeding that number.
  */
 async function appendEntries(
   poster: Poster,
@@ -178,7 +178,7 @@ function range(from: number, to: number): readonly number[] {
   return Array.from({ length: to - from }, (_, i) => from + i);
 }
 
-/** Runs `work` on ranges of at most 250 items, eight ranges concurrently. */
+/** Runs `work` on ranges of at most 250 items, eight ranges at a time. */
 async function inBatches(count: number, work: (from: number, to: number) => Promise<void>): Promise<void> {
   let next = 0;
   const worker = async (): Promise<void> => {

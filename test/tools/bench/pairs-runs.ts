@@ -1,6 +1,7 @@
 /**
  * Runs W1a and its CPU profile breakdown: starts, warms up, measures and destroys the clusters. Each client
- * count gets a fresh cluster, so that the log left by earlier counts does not affect its memory usage.
+ * count gets a fresh cluster, so that memory usage is not affected by the log entries from earlier
+ * measurements.
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -80,7 +81,8 @@ export async function runPairsWindows(
         );
       }
     }
-    // The other transports run last, because they write enough to trigger snapshots during later windows.
+    // The other transports run last, because they write enough to trigger snapshots, which would disturb any
+    // later windows.
     for (let round = 1; round <= plan.rounds; round++)
       for (const via of otherTransports(clients)) {
         progress.begin();

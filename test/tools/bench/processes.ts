@@ -1,7 +1,7 @@
 /**
- * Reads the CPU time and memory of processes from /proc. On systems without /proc (anything but Linux) every
- * reading is undefined, and the result file records that. Also holds the cleanup actions that must run
- * however the benchmark exits. Only stops what was registered for cleanup.
+ * Reads the CPU time and memory usage of processes from /proc. On systems without /proc (anything but Linux)
+ * every reading is undefined, and the result file records that. Also tracks the cleanup actions that must run
+ * no matter how the benchmark exits. Stops only the processes that were registered for cleanup.
  */
 import { readdirSync, readFileSync } from "node:fs";
 

@@ -1,10 +1,10 @@
 /**
  * Aggregates a V8 CPU profile by component. Each sample counts as self time of the running function, and is
  * assigned to a bucket by that function's file. Native functions have no file, so they are assigned by name,
- * or else to their caller's bucket. Pure.
+ * or else to their caller's bucket. This module does no I/O.
  */
 
-/** The fields of a `.cpuprofile` that are used. Times are in microseconds on the monotonic clock. */
+/** The `.cpuprofile` fields that this module uses. Times are in microseconds on the monotonic clock. */
 export interface CpuProfile {
   readonly nodes: readonly ProfileNode[];
   readonly startTime: number;
@@ -52,7 +52,7 @@ const natives: readonly (readonly [RegExp, string])[] = [
   [/^(parse|stringify|JSON\.parse|JSON\.stringify)$/, "JSON"],
 ];
 
-/** The bucket for functions without a file that the schema compilers generate at startup. */
+/** The bucket for functions that the schema compilers generate at startup. These functions have no file. */
 const compiledBucket = "fastify and its schemas";
 
 /**

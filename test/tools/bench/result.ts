@@ -1,6 +1,6 @@
 /**
- * The JSON result file of one benchmark run, which is the only input to docs/reference/benchmarks.md. An absent field
- * was not measured or is unavailable on that system. A "pair" is one acquire-release cycle.
+ * The JSON result file of one benchmark run, which is the only input to docs/reference/benchmarks.md. An
+ * absent field was not measured or is unavailable on that system. A "pair" is one acquire-release cycle.
  */
 import type { Connections, ContendedResult, PairsResult, Via } from "./spec.ts";
 import type { Distribution } from "./stats.ts";
@@ -56,7 +56,7 @@ export interface DiskResult extends Distribution {
 export interface WindowRow {
   readonly via: Via;
   readonly clients: number;
-  /** Starts at 1. The other system's window of the same round ran immediately afterwards. */
+  /** Starts at 1. The other system's window for the same round ran immediately after this window. */
   readonly round: number;
   readonly windowMs: number;
   readonly pairsPerSecond: number;
@@ -164,7 +164,7 @@ export interface WatchWindow {
 export interface NodeLoad {
   /** The average number of cores used. */
   readonly cores: number;
-  /** The increase in resident memory over the node's usage without clients. */
+  /** The increase in resident memory, relative to the node's usage without clients. */
   readonly bytes: number;
 }
 
@@ -175,7 +175,10 @@ export interface CrowdResult {
   readonly ttlMs: number;
   readonly clients: number;
   readonly speaksTls?: boolean;
-  /** Where the clients were connected. `all nodes` spreads them evenly, as a load balancer would. */
+  /**
+   * Which nodes the clients were connected to. `all nodes` spreads the clients evenly, as a load balancer
+   * would.
+   */
   readonly at: "all nodes" | "another node" | "the leader";
   /** The number of additional CPU-bound processes. */
   readonly busy: number;
@@ -185,7 +188,10 @@ export interface CrowdResult {
   readonly other?: NodeLoad;
   /** The number of clients that were disconnected. */
   readonly cutOff: number;
-  /** The time from the kill until half, and all, of the disconnected clients had renewed their lease. */
+  /**
+   * The time from the kill until half of the disconnected clients had renewed their leases, and until all of
+   * them had.
+   */
   readonly halfBackMs?: number;
   readonly lastBackMs?: number;
   readonly lost: number;
@@ -199,7 +205,7 @@ export interface MillionResult {
   readonly rounds: readonly MillionRound[];
   /** Rounds with only the leader, which approximates each node having its own machine. */
   readonly alone: readonly MillionRound[];
-  /** The time from each start of a follower's process until it reported ready. */
+  /** For each restart of a follower, the time from process start until the follower reported ready. */
   readonly start: { readonly readyMs: readonly number[]; readonly entriesBehind: number };
 }
 

@@ -6,8 +6,9 @@ import type { Distribution } from "./stats.ts";
 
 /**
  * The transport. `net`: the benchmark's own HTTP client. `fetch`: Node's built-in client, which most
- * applications would use. `library`: one Holdfast client shared by all callers. `redis` and `redis-shared`:
- * the Redis protocol, with a connection per client or one for all.
+ * applications would use. `library`: one Holdfast client shared by all callers. `redis`: the Redis protocol,
+ * with one connection per client. `redis-shared`: the Redis protocol, with one connection shared by all
+ * clients.
  */
 export type Via = "net" | "fetch" | "library" | "redis" | "redis-shared";
 
@@ -83,8 +84,8 @@ export interface IdleSpec {
 }
 
 /**
- * W8: lightweight clients with one connection, session and lock each. After the window, the leader is killed
- * and they must find the new one.
+ * W8: lightweight clients, each with one connection, one session and one lock. After the window, the leader
+ * is killed and the clients must find the new leader.
  */
 export interface CrowdSpec {
   readonly work: "crowd";
@@ -93,7 +94,7 @@ export interface CrowdSpec {
   /** If true, the clients are spread across all endpoints instead of starting at the first. */
   readonly isSpread: boolean;
   readonly ttlMs: number;
-  /** Clients start evenly over this period. */
+  /** Client startup is spread evenly over this period. */
   readonly warmupMs: number;
   readonly windowMs: number;
   /** How long the clients keep running after the window closes. */
@@ -136,7 +137,8 @@ export interface ContendedResult extends PairsResult {
   /** Locks only: the time from one holder's `release` call to the next holder's grant. */
   readonly handOffMs?: Distribution;
   /**
-   * The longest wait for a single grant. A wait still pending when the window closed counts up to that point.
+   * The longest wait for a single grant. A wait that was still pending when the window closed is measured up
+   * to that point.
    */
   readonly longestWaitMs: number;
   /** The lowest and highest number of grants to any one client. */

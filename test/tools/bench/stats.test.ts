@@ -54,7 +54,7 @@ describe("the longest gap between acquires in a failover benchmark", () => {
     expect(longestGap([4_000], { after: 25, until: 5_000 }).ms).toBe(3_975);
   });
 
-  it("accepts events in any order, and clamps late ones to the end of the window", () => {
+  it("accepts events in any order, and clamps late events to the end of the window", () => {
     expect(longestGap([30, 10, 20, 99], { after: 15, until: 50 })).toEqual({ from: 30, to: 50, ms: 20 });
   });
 });

@@ -1,6 +1,6 @@
 /**
- * Benchmark statistics: percentiles, the longest gap between events, and pairwise ratios. Pure. Never rounds,
- * which is left to the tables.
+ * Pure functions for benchmark statistics: percentiles, the longest gap between events, and pairwise ratios.
+ * Values are not rounded here; the tables do the rounding.
  */
 
 /** Latencies in milliseconds, computed from every sample in a window. */
@@ -12,8 +12,8 @@ export interface Distribution {
 }
 
 /**
- * Returns the smallest sample that is at least as large as `share` (0 to 1) of all samples, so the result is
- * always a measured value. `sorted` must be ascending and non-empty.
+ * Returns the smallest sample that is greater than or equal to the fraction `share` (0 to 1) of all samples,
+ * so the result is always a measured value. `sorted` must be ascending and non-empty.
  */
 export function percentile(sorted: readonly number[] | Float64Array, share: number): number {
   const rank = Math.min(sorted.length, Math.max(1, Math.ceil(share * sorted.length)));
@@ -51,9 +51,9 @@ export interface Gap {
 }
 
 /**
- * Returns the longest interval without events that ends after `after`. The interval from the last event to
+ * Returns the longest event-free interval that ends later than `after`. The interval from the last event to
  * `until` also counts, so that a client that never recovers is not reported with a short gap. Times are in
- * milliseconds, in any order, and are clamped to `until`.
+ * milliseconds, may be in any order, and are clamped to `until`.
  */
 export function longestGap(
   times: readonly number[],
@@ -91,7 +91,7 @@ export function pairRows<
   });
 }
 
-/** Returns ours / theirs for each pair in which both values are known and theirs is not zero. */
+/** Returns `ours / theirs` for each pair in which both values are known and `theirs` is not zero. */
 export function ratios<A, B>(
   pairs: readonly Pairing<A, B>[],
   ofOurs: (row: A) => number | undefined,

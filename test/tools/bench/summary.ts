@@ -1,6 +1,7 @@
 /**
- * Summarizes a result. The first table in docs/reference/benchmarks.md has a row per usage pattern and a column per
- * system in the run, and the README quotes the headline figures. Pure.
+ * Pure functions that summarize a result for the docs. They produce the first table in
+ * docs/reference/benchmarks.md (one row per usage pattern and one column per system) and the headline figures
+ * that the README quotes.
  */
 import type { BenchResult, BesideResult, BesideRow } from "./result.ts";
 import { median, pairRows, ratios } from "./stats.ts";
@@ -25,8 +26,8 @@ export function isUnreplicated(name: string): boolean {
 }
 
 /**
- * Returns the summary table without the rows titled in `leftOut`. Returns undefined if no rows remain or the
- * run measured no other system.
+ * Returns the summary table, omitting the rows whose titles are in `leftOut`. Returns undefined if no rows
+ * remain or the run measured no other system.
  */
 export function summaryOf(result: BenchResult, leftOut: ReadonlySet<string> = new Set()): string | undefined {
   const { beside } = result;
@@ -125,8 +126,8 @@ export function headlinesOf(result: BenchResult): string | undefined {
 }
 
 /**
- * Returns Holdfast's throughput as a multiple of the other system's in the paired windows, and the other
- * system's throughput.
+ * Returns two figures: Holdfast's throughput as a multiple of the other system's in the paired windows, and
+ * the other system's own throughput.
  */
 function compare(
   { ours, workload }: Line,

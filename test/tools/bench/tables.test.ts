@@ -95,7 +95,7 @@ describe("benchmark tables", () => {
     expect(figure(undefined)).toBe("–");
   });
 
-  it("show every window, including those of fetch and of the other system", () => {
+  it("show every window, including the fetch windows and the other system's windows", () => {
     const lines = linesOf("W1a: uncontended acquire-release cycles");
 
     expect(lines.length).toBe(2 + 5);
@@ -142,7 +142,7 @@ describe("benchmark tables", () => {
     ]);
   });
 
-  it("show a contended lock with separate and shared connections, and the other system", () => {
+  it("show contended-lock results for separate connections, a shared connection and the other system", () => {
     const lines = linesOf("W2: 16 clients contending for one lock", { ...result, contended });
 
     expect(lines.slice(2)).toEqual([
@@ -249,7 +249,7 @@ describe("benchmark arguments", () => {
 });
 
 describe("a response from a --beside command", () => {
-  it("is parsed without its unknown and incomplete fields", () => {
+  it("is parsed, ignoring unknown and incomplete fields", () => {
     const response = {
       pairsPerSecond: 5,
       pairMs: { p50: 1, p99: 2, max: 3 },

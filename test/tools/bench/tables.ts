@@ -1,6 +1,6 @@
 /**
- * Formats a result as tables, for both the terminal and docs/reference/benchmarks.md. Pure. Rounds values, and shows
- * "–" for those that were not measured.
+ * Pure functions that format a result as tables, for both the terminal and docs/reference/benchmarks.md.
+ * Values are rounded, and values that were not measured are shown as "–".
  */
 import { idleBucket } from "./profile.ts";
 import type {
@@ -210,7 +210,10 @@ function ratioSections(result: BenchResult, other: BesideResult): readonly Secti
 
 type RatedRow = Omit<WindowRow, "via">;
 
-/** Divides each Holdfast window by the other system's window that immediately followed it. */
+/**
+ * Divides the throughput of each Holdfast window by that of the other system's window that immediately
+ * followed it.
+ */
 function ratioSection(
   { isQuick }: BenchResult,
   other: BesideResult,
@@ -289,8 +292,8 @@ function spread(values: readonly number[]): readonly string[] {
 }
 
 /**
- * Describes the CPU time in the unprofiled windows that have the same client count as the breakdown, and so
- * no profiler overhead.
+ * Describes the CPU time without profiler overhead, using the unprofiled windows that have the same client
+ * count as the breakdown.
  */
 function formatCpuTime({ windows, breakdown }: BenchResult): string {
   const rows = windows.filter(({ via, clients }) => via === "net" && clients === breakdown?.clients);

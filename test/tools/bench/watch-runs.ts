@@ -1,5 +1,6 @@
 /**
- * W9: measures what watchers of all changes cost the leader, compared with the same load without watchers.
+ * W9: measures the leader's overhead from watchers that follow all changes, compared with the same load
+ * without watchers.
  */
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { runLoad } from "./load-run.ts";

@@ -1,5 +1,5 @@
 /**
- * An application that exercises the whole public client API, and works under its locks for as long as the
+ * An application that exercises the whole public client API, and does work under its locks for as long as the
  * library reports them as held. It restarts repeatedly, and each incarnation either shuts down cleanly or is
  * killed mid-operation.
  */
@@ -157,7 +157,7 @@ export class ChaosApplication {
         if (random.chance(0.3)) await pause(random.between(1, 12));
         if (read !== undefined && hold.isHeld()) await client.use(lock, { name, mode }, read);
       }
-      // Hold long enough for any lease event to occur during the hold.
+      // Hold the lock long enough for any kind of lease event to occur in the meantime.
       const isLong = resources.some(({ name }) => name === longHeld) && random.chance(0.04);
       const until = nowMs() + (isLong ? random.between(500, 3_000) : (maxHoldMs ?? 0) * 1.2);
       while (nowMs() < until && hold.isHeld()) await pause(50);

@@ -1,7 +1,7 @@
 /**
  * Gives each member a dedicated disk: an ext4 image on a loop device, which can fill up or lose power without
- * affecting the rest of the machine. Support is detected by probing, and the reason is reported if it is
- * missing. Only unmounts what it mounted.
+ * affecting the rest of the machine. Probes whether the machine supports this, and reports the reason if it
+ * does not. Unmounts only the disks that it mounted.
  */
 import { spawnSync } from "node:child_process";
 import {
@@ -23,9 +23,9 @@ export interface DiskCapability {
 }
 
 export interface DiskCapabilities {
-  /** Mounting a dedicated file system, needed for full-disk faults. */
+  /** The ability to mount a dedicated file system, which full-disk faults require. */
   readonly mount: DiskCapability;
-  /** Shutting down a file system abruptly, needed for power cuts. */
+  /** The ability to shut down a file system abruptly, which power cuts require. */
   readonly cut: DiskCapability;
 }
 
@@ -86,7 +86,7 @@ export class Disk {
   fill(): void {
     const file = openSync(join(this.path, "ballast"), "w");
     try {
-      // Shrink the writes down to single bytes, to fill the last free block too.
+      // Reduce the write size step by step to a single byte, so that the last free block is filled too.
       for (let size = 1024 * 1024; size >= 1; ) {
         try {
           writeSync(file, Buffer.alloc(size, 0x5a));
@@ -141,7 +141,7 @@ export class Disk {
 /** How long the child processes of a killed node may keep running on a busy machine. */
 const orphanExitMsMax = 10_000;
 
-/** Unmounts a disk that a dead run left mounted. Throws if the disk is in use. */
+/** Unmounts a disk that a crashed run left mounted. Throws if the disk is in use. */
 export function unmountStale(path: string): void {
   run("umount", [path]);
 }

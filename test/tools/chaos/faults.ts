@@ -1,6 +1,7 @@
 /**
- * Injects one planned fault: selects the victims, applies the fault, checks the expected behavior, and heals
- * it. docs/operations/troubleshooting.md specifies the expected behavior. Affects only the members that it is given.
+ * Injects one planned fault: selects the victims, applies the fault, checks for the expected behavior, and
+ * heals the fault. docs/operations/troubleshooting.md specifies the expected behavior. Affects only the
+ * members passed to it.
  */
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -370,8 +371,8 @@ async function flip(
     if (!wasReady) await pause(30);
   }
   if (member.isUp) {
-    // The checkers decide whether the node behaves correctly. Its pre-corruption copy is now stale and must
-    // never be restored.
+    // The checkers decide whether the node behaves correctly. The copy of its directory taken before the
+    // corruption is now stale and must never be restored.
     member.isDamaged = true;
     rmSync(kept, { recursive: true, force: true });
     if (!wasReady) reportViolation(`${member.id} with ${what} neither exited nor became ready`);

@@ -1,19 +1,22 @@
-/** Computes the statistics of a chaos run. Pure. */
+/** Pure functions that compute the statistics of a chaos run. */
 import type { History } from "../check/history.ts";
 
 export interface Figures {
   readonly operations: number;
   readonly unknown: number;
   /**
-   * Operations completed before the first fault, including the warm-up. Never less than the clients' own
-   * count at that point.
+   * Number of operations completed before the first fault, including the warm-up. Never less than the
+   * clients' own count at that point.
    */
   readonly operationsBefore: number;
   readonly perSecondBefore: number;
-  /** Throughput during faults that leave a quorum that clients can reach. */
+  /** Throughput during faults under which clients can still reach a quorum. */
   readonly perSecondDuring: number;
   readonly safeSeconds: number;
-  /** The longest gap between two responses to any client, from the first fault until the last one healed. */
+  /**
+   * The longest gap between two consecutive responses across all clients, from the start of the first fault
+   * until the last fault healed.
+   */
   readonly longestOutageMs: number;
   readonly recoveryMs: number | undefined;
   readonly grants: number;

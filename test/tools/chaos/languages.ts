@@ -1,6 +1,6 @@
 /**
  * Runs applications that use the Python and Go clients and contend for the same locks while nodes fail. Each
- * communicates in JSON lines, as described in `drivers/driver.py`.
+ * application communicates with the controller in JSON lines, as described in `drivers/driver.py`.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
@@ -100,8 +100,8 @@ export class Languages {
   }
 
   /**
-   * Lets all processes finish their current work. Any that exceeds `limitMs` is aborted, which is reported as
-   * a failure.
+   * Lets all processes finish their current work. A process that takes longer than `limitMs` is aborted and
+   * reported as a failure.
    */
   async end(limitMs = 0): Promise<void> {
     for (const child of this.#running.keys()) child.stdin?.end();

@@ -15,8 +15,8 @@ import { type RunArtifacts, type RunResult, runCluster } from "./run.ts";
 import { shareOfKinds } from "./schedule.ts";
 
 /**
- * Resolves to the exit code: 0 if all checks passed, 1 if any failed, 64 for invalid arguments. A signal
- * exits with 130.
+ * Resolves to the exit code: 0 if all checks passed, 1 if any failed, 64 for invalid arguments. On a signal,
+ * the process exits with 130.
  */
 export async function main(args: readonly string[], root: string): Promise<number> {
   let options: ChaosOptions;
@@ -63,8 +63,8 @@ interface RunSummary {
 }
 
 /**
- * The run fails if a larger share of its faults is indeterminate, because it then did not test what it claims
- * to.
+ * The run fails if more than this fraction of its faults are indeterminate, because such a run has not tested
+ * what it claims to test.
  */
 const indeterminateShareMax = 0.15;
 
@@ -152,7 +152,7 @@ class ChaosSession {
     for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
   }
 
-  /** Saves the files and logs next to the history, if one was written. Returns the directory. */
+  /** Saves the files and logs, next to the history if one was written. Returns the directory. */
   #keepFiles(artifacts: RunArtifacts, files: Readonly<Record<string, string>>): string {
     const directory = this.#directoryOf(artifacts);
     this.#write(artifacts, files);

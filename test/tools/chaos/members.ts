@@ -1,8 +1,8 @@
 /**
  * A cluster under chaos testing. Each member is a real process with its own cluster file, in which the other
- * members' addresses point at proxies, so that every directed link can be cut. During bootstrap the initial
- * members compare addresses, so they bootstrap with a common file and then restart with their own. Every
- * process exit is checked against what the current fault expects.
+ * members' addresses point at proxies, so that every directed link can be cut. The initial members compare
+ * addresses during bootstrap, so they bootstrap with a common cluster file and then restart with their own
+ * files. Every process exit is checked against what the current fault expects.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -22,7 +22,7 @@ export interface MembersOptions {
   readonly random: Prng;
 }
 
-/** Shorter than the defaults, so that TTLs can be short and a run spans many of them. */
+/** Shorter than the defaults, so that TTLs can be short and a run spans many TTLs. */
 export const timing = { tickMs: 50, heartbeatMs: 100, electionTimeoutMs: 400 };
 /** The minimum session TTL: four times the longest election timeout. */
 export const ttlMs = 8 * timing.electionTimeoutMs;
@@ -40,7 +40,7 @@ export class Member {
   readonly id: string;
   readonly node: ClusterNode;
   readonly disk: Disk | undefined;
-  /** Set to the reason if the member is permanently out of this run. Its later behavior is ignored. */
+  /** If the member has permanently left this run, the reason why. The member's later behavior is ignored. */
   outBecause: string | undefined;
   /** True if the member started despite a corrupted directory. It may detect the corruption later. */
   isDamaged = false;
@@ -94,7 +94,7 @@ export class Member {
     });
   }
 
-  /** Sets which exits are expected until the next start. */
+  /** Sets which exits are expected until the member is next started. */
   expect(expected: Expectation): void {
     this.#expected = expected;
   }
@@ -126,8 +126,8 @@ export class Member {
 
 /**
  * Classifies a process exit. A member with a corrupted directory may detect the corruption at any time, and
- * is then out of the run. An expected exit takes precedence: a power cut, for example, has the same exit
- * code, but the member restarts.
+ * is then excluded from the run. An expected exit takes precedence over detected corruption. For example, a
+ * power cut produces the same exit code, but the member is restarted.
  */
 export function classifyExit(
   exit: Exit,
@@ -138,8 +138,8 @@ export function classifyExit(
 }
 
 /**
- * Returns true for untrustworthy storage (70), a directory that is unusable (73) or may not join (78), or an
- * abort in LevelDB.
+ * Returns true if the exit indicates untrustworthy storage (70), an unusable directory (73), a directory that
+ * is not allowed to join the cluster (78), or an abort in LevelDB.
  */
 export function isStorageRejection({ code, signal }: Exit): boolean {
   return code === 70 || code === 73 || code === 78 || signal === "SIGABRT";
@@ -245,8 +245,8 @@ export class Members {
       })),
       timing,
       settings: { disconnectGraceMs: 3_000 },
-      // Frequent snapshots make a member that was down for a few seconds catch up by snapshot install.
-      // Clients stay on the node that they connect to.
+      // With frequent snapshots, a member that was down for a few seconds must catch up by installing a
+      // snapshot. Clients are not redirected away from the node that they connect to.
       node: { snapshotEveryBytes: 65_536, redirectedClients: 0 },
       listen: { http: `127.0.0.1:${self.httpPort}`, peer: `127.0.0.1:${self.peerPort}` },
     };

@@ -13,14 +13,14 @@ export interface ApplicationSpec {
   readonly locks: readonly string[];
   /** Semaphores and their capacities. The first client to request permits creates the semaphore. */
   readonly semaphores: readonly (readonly [name: string, capacity: number])[];
-  /** The mean pause between an application's operations. */
+  /** The mean think time between an application's operations. */
   readonly thinkMs: number;
 }
 
 export interface WorkloadSpec extends ApplicationSpec {
   /**
-   * The names of the applications that this process runs. If empty, it only handles `sleep` and `rival`
-   * requests.
+   * The names of the applications that this process runs. If the list is empty, the process only handles
+   * `sleep` and `rival` requests.
    */
   readonly clients: readonly string[];
   /**

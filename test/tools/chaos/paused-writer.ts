@@ -1,6 +1,6 @@
 /**
- * A holder that is paused for longer than its lease between checking the lock and writing, and a rival that
- * uses the lock in the meantime. Only the fencing token can reject the stale write.
+ * Simulates a holder that checks its lock, is paused for longer than its lease, and then writes. Meanwhile, a
+ * rival client acquires and uses the lock. Only a fencing token check can reject the stale write.
  */
 import { HoldfastError, LockLostError } from "../../../src/index.ts";
 import type { SleepOutcome } from "./messages.ts";

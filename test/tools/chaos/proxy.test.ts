@@ -76,7 +76,7 @@ async function openProxied(): Promise<ProxiedConnection> {
   return { near, far: ends[0] as End, up, down, proxy };
 }
 
-it("the chaos proxy forwards data and half-closes in both directions", async () => {
+it("the chaos proxy forwards both data and TCP half-close in each direction", async () => {
   const { near, far } = await openProxied();
 
   near.socket.write("to ");
@@ -131,7 +131,7 @@ it("the chaos proxy delivers held data complete and in order once the link heals
   await until(() => far.read() === all);
 });
 
-it("overlapping link faults combine to the worst effect and can be undone one by one", async () => {
+it("when link faults overlap, the most severe effect applies, and each fault can be undone separately", async () => {
   const valve = new Valve();
 
   const slow = valve.apply({ delayMs: 20, bytesPerSecond: 1_000 });
@@ -216,7 +216,7 @@ it("resetting the chaos proxy closes both ends of a connection with ECONNRESET",
   expect(proxy.connections).toBe(0);
 });
 
-it("cutting the link from one member to another blocks that direction on both their connections, and no other", async () => {
+it("cutting the link from one member to another blocks that direction on both of their connections, and blocks nothing else", async () => {
   const [a, b, c] = await Promise.all([listening(), listening(), listening()]);
   const portsOf = (id: string, { port }: { readonly port: number }) => ({
     id,
@@ -225,7 +225,7 @@ it("cutting the link from one member to another blocks that direction on both th
   });
   const network = await Network.open([portsOf("a", a), portsOf("b", b), portsOf("c", c)]);
   open.push(() => network.close());
-  // The dialer sends its name, so that its connection can be identified among the accepted ones.
+  // The dialer sends its name, so that its connection can be identified among the accepted connections.
   const between = async (from: string, to: string, accepted: End[]) => {
     const near = dial(network.peerAddress(from, to));
     near.socket.write(from);

@@ -1,8 +1,8 @@
 /**
- * A TCP proxy that injects link faults without root. In either direction, data can be forwarded, delayed,
- * throttled, held or dropped. The proxy never alters or reorders data, and never resumes a stream that lost
- * some: that connection is reset as soon as the link heals, as it would be with TCP. Unlike a real partition,
- * a cut link still accepts new connections, which then receive nothing.
+ * A TCP proxy that injects link faults without root privileges. In either direction, data can be forwarded,
+ * delayed, throttled, held or dropped. The proxy never alters or reorders data, and never resumes a stream
+ * that has lost data: that connection is reset as soon as the link heals, as it would be with TCP. Unlike a
+ * real partition, a cut link still accepts new connections, which then receive nothing.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 
@@ -20,7 +20,7 @@ export interface Flow {
 
 export const openFlow: Flow = { passes: "all", delayMs: 0, bytesPerSecond: Number.POSITIVE_INFINITY };
 
-/** One direction of one link. Faults may overlap, and combine to the worst effect. */
+/** One direction of one link. Faults may overlap, in which case the most severe effect applies. */
 export class Valve {
   readonly #faults = new Set<Partial<Flow>>();
   readonly #pipes = new Set<() => void>();
@@ -221,8 +221,8 @@ class Pair {
     for (const pipe of this.#pipes) pipe.stop();
     for (const socket of [this.#near, this.#far]) {
       if (socket === undefined || socket.destroyed) continue;
-      // A socket that is still connecting has nothing to reset. Resetting one with a pending FIN fails with
-      // EINVAL, after which Node never closes it and spins forever at process exit.
+      // A socket that is still connecting has nothing to reset. Resetting a socket with a pending FIN fails
+      // with EINVAL, after which Node never closes the socket and spins forever at process exit.
       if (socket.connecting || (socket.writableEnded && !socket.writableFinished)) socket.destroy();
       else socket.resetAndDestroy();
     }

@@ -1,5 +1,5 @@
 /**
- * A client of the public library whose requests and responses are recorded in the history. `kill` simulates a
+ * Wraps the public client library and records its requests and responses in the history. `kill` simulates a
  * process crash, after which nothing is sent or received.
  */
 import type { ApiRequest } from "../../../src/clients/typescript/attempt.ts";
@@ -34,8 +34,8 @@ export interface Transport {
    */
   readonly isConnected: boolean;
   /**
-   * If true, a thread renews the session, as with `createHoldfast`. Its renewals are not recorded, and it
-   * outlives `kill`.
+   * If true, a thread renews the session, as with `createHoldfast`. The thread's renewals are not recorded,
+   * and the thread keeps running after `kill`.
    */
   readonly hasThread: boolean;
 }
@@ -138,7 +138,7 @@ export class RecordedClient {
   }
 
   /**
-   * Reads the resource with the lock's fencing token, or writes the value derived from `read`. Returns
+   * Uses the lock's fencing token to read the resource, or to write a value derived from `read`. Returns
    * undefined if the resource rejects the token.
    */
   use(

@@ -1,4 +1,4 @@
-/** Formats the results of a run: the final statistics, and the timeline of a failure. Pure. */
+/** Pure functions that format the results of a run: the final statistics, and the timeline of a failure. */
 import { formatFindings } from "../check/format.ts";
 import type { Operation } from "../check/history.ts";
 import type { Figures } from "./figures.ts";
@@ -89,7 +89,7 @@ export function formatTimeline({ timeline, history, done, checks, findings }: Ru
   ].join("\n");
 }
 
-/** Formats the events in chronological order, with times in seconds since the first. */
+/** Formats the events in chronological order, with times in seconds since the first event. */
 export function formatEvents(moments: readonly TimelineEvent[]): string {
   const sorted = moments.toSorted((a, b) => a.at - b.at);
   const start = sorted[0]?.at ?? 0;

@@ -1,7 +1,7 @@
 /**
  * Runs one cluster from bootstrap to verdict: fault-free traffic, the scheduled faults, healing, and final
- * reads and writes. Findings are returned in the result, and only progress is printed. Always heals and
- * cleans up, however the run ends.
+ * reads and writes. Findings are returned in the result, and only progress is printed. Always heals the
+ * faults and cleans up, no matter how the run ends.
  */
 import { createPrng } from "../../../src/base/prng.ts";
 import type { ApiRequest } from "../../../src/clients/typescript/attempt.ts";
@@ -29,17 +29,17 @@ export interface RunOptions {
   readonly kinds: readonly FaultKind[];
   readonly abilities: DiskCapabilities;
   readonly progress: (line: string) => void;
-  /** Returns true after a signal, when no more faults should be injected. */
+  /** Returns true once a signal has been received, after which no more faults should be injected. */
   readonly isStopping: () => boolean;
   /** Registers a function that tears the run down. Returns a function that unregisters it. */
   readonly onOpen: (end: () => Promise<void>) => () => void;
   /** Called before the history is checked, so that it is saved even if a checker hangs or throws. */
   readonly onHistory: (history: History) => void;
-  /** Called before the run rejects, while its files still exist. */
+  /** Called before the run's promise rejects, while the run's files still exist. */
   readonly onCollapse: (artifacts: RunArtifacts) => void;
 }
 
-/** The artifacts that are available for debugging, however far the run got. */
+/** The artifacts that are available for debugging, no matter how far the run got. */
 export interface RunArtifacts {
   readonly seed: number;
   readonly nodes: number;
@@ -71,7 +71,9 @@ export interface RunResult extends RunArtifacts {
 }
 
 const floors = { operationsBefore: 800, perSecondDuring: 20, unknownShareMax: 0.2 };
-/** With less time than this in quorum-safe fault windows, their throughput is not meaningful. */
+/**
+ * Throughput during quorum-safe faults is meaningful only if those faults lasted at least this long in total.
+ */
 const safeSecondsMin = 8;
 const waitMsMax = 2_500;
 /** Twice the longest election timeout, plus time for a loaded machine to start processes. */
@@ -185,7 +187,7 @@ class Run {
 
   /**
    * Control experiment: without fencing, a stale write must succeed and the checkers must detect it. With
-   * fencing, it must be rejected.
+   * fencing, the write must be rejected.
    */
   async #control(workers: Workers): Promise<void> {
     const [open, guarded] = await Promise.all([
@@ -284,7 +286,7 @@ class Run {
   }
 
   /**
-   * Waits until all abandoned sessions must have expired, so that the checkers can flag any that have not.
+   * Waits until all abandoned sessions should have expired, so that the checkers can flag any that have not.
    */
   async #aftermath(): Promise<void> {
     if (this.#options.isStopping()) return;
@@ -426,7 +428,7 @@ class Run {
       operationsBefore >= floors.operationsBefore,
       String(operationsBefore),
     );
-    // Skip short totals, which a single election would dominate.
+    // Skip this check if the total time is short, because a single election would dominate the result.
     if (safeSeconds >= safeSecondsMin) {
       this.#check(
         `at least ${floors.perSecondDuring} op/s while a quorum is available`,

@@ -39,7 +39,7 @@ it("the fault schedules of two clusters together cover every kind exactly once",
   }
 });
 
-it("about 80% of scheduled faults leave a quorum, and half target the leader", () => {
+it("about 80% of scheduled faults preserve the quorum, and half target the leader", () => {
   const all = Array.from({ length: 20 }, (_, seed) => allFaults(scheduleOf(seed))).flat();
   const share = (is: (fault: PlannedFault) => boolean) => all.filter(is).length / all.length;
 
@@ -48,7 +48,7 @@ it("about 80% of scheduled faults leave a quorum, and half target the leader", (
   expect(share(({ wantsLeader }) => wantsLeader)).toBeCloseTo(0.5, 1);
 });
 
-it("quorum-safe faults never take down more members than the cluster tolerates, even combined", () => {
+it("quorum-safe faults never take down more members than the cluster tolerates, even when combined", () => {
   const light = ["client-pause", "slow-link", "reset"];
   for (const nodes of [3, 5]) {
     for (let seed = 0; seed < 30; seed++) {
@@ -66,7 +66,7 @@ it("quorum-safe faults never take down more members than the cluster tolerates, 
   }
 });
 
-it("a fault schedule injects one or two faults at a time, and sometimes two", () => {
+it("a fault schedule injects at most two faults at a time, and does sometimes inject two", () => {
   const sizes = Array.from({ length: 20 }, (_, seed) =>
     scheduleOf(seed).map(({ faults }) => faults.length),
   ).flat();

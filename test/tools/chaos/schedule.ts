@@ -1,11 +1,12 @@
 /**
  * Plans a run's faults (order, duration, severity and victims) from one seed, before anything runs. Each
- * fault has its own random stream, so removing one does not change the others. Pure: the leader at injection
- * time is unknown here, so victims are only preferences (the leader, or a member by position).
+ * fault has its own random stream, so removing one fault does not change the others. Planning is pure and
+ * cannot know which member will be the leader at injection time, so victims are only preferences (the leader,
+ * or a member by position).
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 
-/** Listed in the order of the report. */
+/** Listed in the order in which they appear in the report. */
 export const faultKinds = [
   "kill",
   "restart",
@@ -148,7 +149,10 @@ function holdMsOf(kind: FaultKind, ttlMs: number, random: Prng): number {
   }
 }
 
-/** Groups the faults into strikes. About a third of those that can be combined are paired with another. */
+/**
+ * Groups the faults into strikes. About a third of the faults that can be combined are paired with another
+ * fault.
+ */
 function inStrikes(planned: readonly PlannedFault[], { seed, nodes }: ScheduleOptions): readonly Strike[] {
   const strikes: Strike[] = [];
   const left = [...planned];
@@ -161,7 +165,7 @@ function inStrikes(planned: readonly PlannedFault[], { seed, nodes }: ScheduleOp
   return strikes;
 }
 
-/** Returns true if both faults together leave a quorum and neither masks the other's effect. */
+/** Returns true if the quorum survives both faults together, and neither fault masks the other's effect. */
 function canShare(a: PlannedFault, b: PlannedFault, nodes: number): boolean {
   if (a.kind === b.kind || !a.isQuorumSafe || !b.isQuorumSafe) return false;
   if (exclusiveKinds.has(a.kind) || exclusiveKinds.has(b.kind)) {

@@ -1,7 +1,7 @@
 /**
- * Two watchers of all changes. Each fails over when its member dies, so they usually read from different
- * members. In the end both must have received the same changes, exactly once and in order, except for those
- * that no member still retained.
+ * Two watchers that follow all changes. Each fails over when the member that it reads from dies, so they
+ * usually read from different members. At the end, both must have received the same changes, exactly once and
+ * in order, except for changes that every member had already discarded.
  */
 import type { ChangeView, MissedChanges } from "../../../src/index.ts";
 import { createHoldfast } from "../../../src/index.ts";

@@ -1,6 +1,6 @@
 /**
- * The controller's side of the client processes: starts them, hosts the resource that they protect, resumes
- * the paused writers, and assembles the history. Kills only the processes that it forked.
+ * Manages the client processes for the controller: starts them, hosts the resource that their locks protect,
+ * resumes the paused writers, and assembles the history. Kills only the processes that it forked.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -12,7 +12,10 @@ import type { Injection } from "./faults.ts";
 import type { FromWorkload, ToWorkload, WorkloadReport, WorkloadSpec } from "./messages.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** Two processes run the workload. Two more act as paused holders, and one takes over their locks. */
+/**
+ * Two processes run the workload. Two more act as paused holders, and a fifth takes over the paused holders'
+ * locks.
+ */
 const players = 2;
 const clientsEach = 12;
 export const unfencedName = "control/unfenced";
@@ -58,8 +61,8 @@ class Worker {
   }
 
   /**
-   * Waits for the next message of one of these kinds, and about `name` if given. Returns undefined on
-   * timeout.
+   * Waits for the next message that has one of these kinds and, if `name` is given, concerns that name.
+   * Returns undefined on timeout.
    */
   next<K extends Kind>(
     kinds: readonly K[],
@@ -135,8 +138,8 @@ export class Workers {
   }
 
   /**
-   * Has a client acquire a lock, pause for longer than its TTL while another client takes over, and write
-   * when resumed.
+   * Makes a client acquire a lock, pause for longer than its TTL while another client takes over the lock,
+   * and write when resumed.
    */
   async pauseClient(name: string): Promise<PauseResult> {
     const sleeper = this.#sleepers.find(({ isBusy }) => !isBusy);

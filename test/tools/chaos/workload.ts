@@ -1,7 +1,7 @@
 /**
- * A client process that runs applications against the cluster, and acts as the paused writer or its rival on
- * request. The controller forks it and communicates over IPC, and it exits when the channel closes. It is a
- * separate process so that SIGSTOP pauses only a client.
+ * A client process that runs applications against the cluster and, on request, acts as the paused writer or
+ * that writer's rival. The controller forks this process and communicates with it over IPC. The process exits
+ * when the IPC channel closes. It is separate from the controller so that SIGSTOP pauses only a client.
  */
 import type { FencedAccess } from "../check/resource.ts";
 import { HistoryWriter } from "../check/writer.ts";
@@ -30,7 +30,7 @@ function reportViolation(text: string): void {
   complaints.push(text);
 }
 
-/** Forwards the use to the controller, which hosts the resource. */
+/** Forwards the resource access to the controller, which hosts the resource. */
 function use(grip: FencedAccess, read: number | undefined): Promise<number | undefined> {
   const id = ++uses;
   return new Promise((resolve) => {

@@ -1,7 +1,7 @@
 /**
  * Checks client-side lease validity (Guarantees §11 I10): no two clients consider conflicting holds valid at
- * the same time, and the permits they consider held never exceed the capacity. Checks the recorded intervals,
- * not how a client computed them.
+ * the same time, and the total number of permits that clients believe they hold never exceeds the capacity.
+ * Checks the recorded intervals, not how a client computed them.
  */
 
 import type { Checker, Finding, History, LeaseInterval } from "./history.ts";
@@ -38,7 +38,7 @@ function checkName(history: History, name: string, intervals: readonly LeaseInte
   return findings;
 }
 
-/** A client stops counting on the released permits as soon as it sends a shrink request. */
+/** A client stops relying on the permits that it is releasing as soon as it sends the shrink request. */
 function permitsAt(history: History, { claimId, asked }: LeaseInterval, time: number): number {
   const shrinks = historyIndexOf(history).claims.get(claimId)?.shrinks ?? [];
   return shrinks.reduce(

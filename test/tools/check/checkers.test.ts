@@ -136,7 +136,7 @@ describe("history checkers", () => {
     expect(checkHistory(not)).toStrictEqual([]);
   });
 
-  it("report a holder that is listed after its release, both by revision and by time", () => {
+  it("report a holder that is still listed after its release, in both the revision-based and the timestamp-based checks", () => {
     const history = historyOf([
       open(1, "a", 1),
       acquire(2, "a", 2),
@@ -202,7 +202,7 @@ describe("history checkers", () => {
     expect(rulesOf(historyOf([], { uses: [exclusive, { ...use, fence: 4 }] }))).toStrictEqual(["I11-fenced"]);
   });
 
-  it("report an abandoned session that outlives its expiry bound only while the cluster is healthy", () => {
+  it("report an abandoned session that outlives its expiry bound, but only if the cluster was healthy", () => {
     const abandoned = [{ sessionId: "a", at: 25 }];
     const bound = 25 + latestExpiryMs(6_000, 0.1);
     const shownAt = (sentAt: number): Operation => ({
@@ -220,7 +220,7 @@ describe("history checkers", () => {
     expect(rulesOf(historyOf([...operations, shownAt(bound + 1)], { abandoned, healthy }))).toStrictEqual([]);
   });
 
-  it("report an unpolled claim that outlives its grace period only while the cluster is healthy", () => {
+  it("report an unpolled claim that outlives its grace period, but only if the cluster was healthy", () => {
     const waiting = {
       ...getLock(4, 3, ["a-1"]),
       kind: "look-claim",
@@ -242,7 +242,7 @@ describe("history checkers", () => {
     );
   });
 
-  it("print a finding with its operations and the neighboring ones", () => {
+  it("print a finding with its operations and the surrounding operations", () => {
     const history = historyOf([open(1, "a", 1), acquire(2, "a", 2), acquire(4, "b", 4)]);
 
     const output = formatFindings(history, checkHistory(history));
@@ -279,7 +279,7 @@ describe("history checkers on multi-lock claims", () => {
     expect(checkHistory(historyOf(broken)).map(({ rule }) => rule)).toContain("I1-exclusion");
   });
 
-  it("infer nothing about one resource from a rejection caused by another", () => {
+  it("infer nothing about one resource from a rejection caused by another resource", () => {
     const rejected = {
       kind: "refused",
       code: "locked",

@@ -65,8 +65,8 @@ function heldButRejected(claim: ClaimHistory, ended: readonly ClaimObservation[]
 }
 
 /**
- * The server may cancel a silent client's hold only if no response to an acquire or a read has reported it as
- * held. Being listed as a blocker in another claim's rejection does not count.
+ * The server may cancel an unresponsive client's hold only if no acquire response or read response has
+ * reported the claim as held. Being listed as a blocker in another claim's rejection does not count.
  */
 function canceledAfterReported(claim: ClaimHistory, ended: readonly ClaimObservation[]): readonly Finding[] {
   const cancelled = ended.find(({ reason }) => reason === "cancelled");
@@ -99,7 +99,10 @@ function stateRegressions(claim: ClaimHistory): readonly Finding[] {
   return [];
 }
 
-/** Of acquires that reuse a claim ID with a different session, resource or owner, at most one may succeed. */
+/**
+ * If several acquires use the same claim ID with a different session, resource or owner, at most one may
+ * succeed.
+ */
 function reusedIds(claim: ClaimHistory): readonly Finding[] {
   const shown = claim.acquires.filter(
     (operation) =>

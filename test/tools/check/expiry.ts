@@ -1,9 +1,9 @@
 /**
- * Checks that sessions expire neither early nor late (Guarantees §1 rules 2, 5 and 6, §2). Early: an expiry is
- * reported before the last acknowledged renewal can have run out on any clock. Late: an abandoned session
- * still appears as a holder, waiter or blocker after the cluster has been healthy for longer than any grace
- * period. Sessions that may still be renewed, and periods in which the cluster was not continuously healthy,
- * are not checked for lateness.
+ * Checks that sessions expire neither early nor late (Guarantees §1 rules 2, 5 and 6, §2). Early: an expiry
+ * is reported before the last acknowledged renewal could have run out on any clock. Late: an abandoned
+ * session still appears as a holder, waiter or blocker after the cluster has been healthy for longer than any
+ * grace period. The lateness check skips sessions that may still be renewed, and periods in which the cluster
+ * was not continuously healthy.
  */
 
 import type { Acquire, Checker, Finding, History, Operation } from "./history.ts";
@@ -23,9 +23,9 @@ export const checkExpiry: Checker = (history) => {
 
 /**
  * Returns how long a session may outlive its last renewal in a healthy cluster, in milliseconds. The bound is
- * one TTL, plus one TTL of failover grace, a quarter TTL that a leader change may lose, and half a TTL for
- * the election that ends the outage (a TTL is at least four election timeouts), on a clock that is slow by
- * `drift`. Two more seconds cover in-flight requests, batching and a busy machine.
+ * the sum of one TTL, one TTL of failover grace, a quarter TTL that a leader change may lose, and half a TTL
+ * for the election that ends the outage (a TTL is at least four election timeouts). The sum is scaled for a
+ * clock that runs slow by `drift`. Two more seconds cover in-flight requests, batching and a busy machine.
  */
 export function latestExpiryMs(ttlMs: number, drift: number): number {
   return (2.75 * ttlMs) / (1 - drift) + 2_000;
@@ -114,7 +114,8 @@ function claimsShownLive(history: History, operation: Operation): readonly strin
     case "shown":
       return [...answer.holders.map(({ claimId }) => claimId), ...answer.queue];
     case "refused":
-      // A retried acquire replays the original rejection, so only the first one is current.
+      // A retried acquire replays the original rejection, so only the first rejection reflects the current
+      // state.
       return operation.kind === "acquire" && answer.code === "locked" && isFirstAcquire(history, operation)
         ? answer.blockedBy
         : [];

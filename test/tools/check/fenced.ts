@@ -1,8 +1,8 @@
 /**
  * Checks the fenced resource (Guarantees §6, I11): regardless of client state, the resource accepted no stale
- * fencing token, and no accepted write overwrote an update that it had not read. Checks the resource's own
- * log, in order. Permit holders are unordered, so their accesses are ignored. A rejection is never a
- * violation.
+ * fencing token, and no accepted write overwrote an update that the writer had not read. Checks the
+ * resource's own log, in order. Permit holders are unordered, so their accesses are ignored. A rejection is
+ * never a violation.
  */
 
 import type { Checker, Finding, Use } from "./history.ts";
@@ -17,7 +17,8 @@ export const checkFenced: Checker = (history) => {
 };
 
 /**
- * Checks tokens against the exclusive and shared high-water marks, and that each write read the previous one.
+ * Checks tokens against the exclusive and shared high-water marks, and checks that each write is based on a
+ * read of the previous write.
  */
 function checkName(uses: readonly Use[]): readonly Finding[] {
   const findings: Finding[] = [];

@@ -1,7 +1,7 @@
 /**
- * Checks FIFO order as clients observe it (Guarantees §3 no barging, §4, §5; I6): a claim reported as waiting
- * before another claim was sent must be granted first. Does not order claims whose requests overlapped, or
- * two shared claims, which are granted in one batch.
+ * Checks FIFO order as clients observe it (Guarantees §3 no barging, §4, §5; I6): if one claim was reported
+ * as waiting before another claim was sent, the first claim must be granted first. No order is required
+ * between claims whose requests overlapped, or between two shared claims, which are granted in one batch.
  */
 
 import type { Checker, Finding, History, Mode } from "./history.ts";
@@ -51,8 +51,8 @@ function queuedAtOf({ acquires }: ClaimHistory): number | undefined {
 }
 
 /**
- * Returns a function that finds the lowest fencing token among claims sent after a given time that cannot
- * share a batch with the given mode.
+ * Returns a function that takes a time and a mode, and finds the lowest fencing token among the claims that
+ * were sent after that time and cannot share a batch with a claim of that mode.
  */
 function earliestFences(bySendTime: readonly Granted[]): (after: number, mode: Mode) => Granted | undefined {
   const exclusiveFrom: (Granted | undefined)[] = [];
@@ -88,13 +88,13 @@ function isOvertakenWithoutGrant(
   const isSeenLater = waiter.observations.some(
     ({ as, operation }) => as === "waiting" && operation.sentAt > heldAt,
   );
-  // With no observed grant, the waiter may still have been granted in order without its client finding out.
+  // Even if no grant was observed, the waiter may have been granted in order without its client finding out.
   return (
     isSeenLater || (wasNeverHeld(waiter) && heldAt < earliestEnd(history, waiter, endOf(waiter)?.reason))
   );
 }
 
-/** Returns the latest time at which the claim can have been granted. */
+/** Returns the latest time at which the claim could have been granted. */
 function heldBy(claim: ClaimHistory): number {
   const known = heldTimes.get(claim);
   if (known !== undefined) return known;

@@ -106,7 +106,7 @@ function encodeValue(_key: string, value: unknown): unknown {
   return sign === undefined ? value : { $: sign };
 }
 
-/** Not a JSON reviver, because a reviver drops properties that become undefined. */
+/** This is not implemented as a JSON reviver, because a reviver drops properties that become undefined. */
 function decodeValue(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(decodeValue);
   if (typeof value !== "object" || value === null) return value;

@@ -1,7 +1,7 @@
 /**
- * Generates valid histories from a seed, using a lock service whose clock may run slow and clients that lose
- * responses, retry, disconnect, pause and crash. There is no cluster, and no code is shared with the
- * checkers.
+ * Generates valid histories from a seed. It simulates a lock service whose clock may run slow, and clients
+ * that lose responses, retry, disconnect, pause and crash. There is no cluster, and no code is shared with
+ * the checkers.
  */
 import type { Acquire, ClaimTarget, History, LeaseInterval, Mode, Operation, Use } from "./history.ts";
 import { type Bug, lockDelayMs, type OperationResponse, Service, ttlMs } from "./service.ts";
@@ -147,7 +147,10 @@ class World {
     return this.#lastId >= this.#recipe.operations;
   }
 
-  /** Schedules `run`. Timers are sorted in descending order, so the next one is last. */
+  /**
+   * Schedules `run`. Timers are sorted by descending due time, so the next timer to fire is at the end of the
+   * array.
+   */
   #schedule(delay: number, run: () => void): void {
     const timer = { at: this.#now + delay, order: ++this.#order, run };
     let low = 0;
@@ -456,7 +459,7 @@ class World {
         if (!session.isOver) this.#send(client, input);
       });
     }
-    // Some clients never release, and leave the hold to session expiry or `maxHoldMs`.
+    // Some clients never release, and let the hold end through session expiry or `maxHoldMs`.
     if (this.#chance(0.1)) this.#pause(client, session);
     else this.#schedule(holdMs, () => this.#release(client, session, claimId));
   }

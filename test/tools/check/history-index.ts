@@ -1,7 +1,7 @@
 /**
  * Indexes a history by claim, by session, and by the highest revision known at each time. All checkers use
- * this index. It infers only what Guarantees guarantees to an external observer, and reports no findings
- * itself.
+ * this index. It infers only what the Guarantees page promises to an external observer, and reports no
+ * findings itself.
  */
 import type {
   Acquire,
@@ -30,7 +30,7 @@ export interface ClaimObservation {
   readonly permits: number | undefined;
   /** The end reason, if the response includes it. */
   readonly reason: string | undefined;
-  /** The revision of the grant, the last shrink or the end. */
+  /** The revision at which the claim was granted, was last shrunk, or ended. */
   readonly claimRevision: number | undefined;
   /** For reads, the exact revision at which this state was observed. */
   readonly exactRevision: number | undefined;
@@ -50,8 +50,8 @@ export interface ClaimHistory {
 }
 
 /**
- * A response that proves the session was live when its entry was applied. `ttlMs` starts no earlier than
- * `sentAt`.
+ * A response that proves that the session was live when the request's entry was applied. `ttlMs` starts no
+ * earlier than `sentAt`.
  */
 export interface Renewal {
   readonly operation: Open | KeepAlive;
@@ -73,7 +73,9 @@ export interface SessionHistory {
   readonly opens: readonly Open[];
   readonly keepAlives: readonly KeepAlive[];
   readonly closes: readonly Close[];
-  /** Includes kills of refs that no response maps to a session, because they may target this one. */
+  /**
+   * Includes kills of refs that no response maps to a session, because those kills may target this session.
+   */
   readonly kills: readonly Kill[];
   readonly renewals: readonly Renewal[];
   /** Every response that reports the session as ended. */
@@ -142,9 +144,9 @@ export const uncleanReasons: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Returns the earliest time at which the session can have expired, or -Infinity if no renewal was
- * acknowledged. A TTL starts no earlier than the renewal's send time, on a clock that is at most `drift`
- * faster.
+ * Returns the earliest time at which the session could have expired, or -Infinity if no renewal was
+ * acknowledged. A TTL starts no earlier than the renewal's send time, and is measured on a clock that runs
+ * fast by at most `drift`.
  */
 export function earliestExpiry({ renewals }: SessionHistory, drift: number): number {
   return renewals.reduce(
@@ -154,8 +156,8 @@ export function earliestExpiry({ renewals }: SessionHistory, drift: number): num
 }
 
 /**
- * Returns the earliest time at which the claim can have ended: for `reason` if given, otherwise for any cause
- * that the history allows. Returns Infinity if nothing in the history can end it.
+ * Returns the earliest time at which the claim could have ended. Considers only `reason` if it is given, and
+ * otherwise any cause that the history allows. Returns Infinity if nothing in the history can end the claim.
  */
 export function earliestEnd(history: History, claim: ClaimHistory, reason?: string): number {
   const { sessions } = historyIndexOf(history);
@@ -202,7 +204,7 @@ export function firstSent(operations: readonly Operation[]): number {
   return operations.reduce((first, { sentAt }) => Math.min(first, sentAt), Infinity);
 }
 
-/** Returns the observed end of a claim, preferring one that includes its revision. */
+/** Returns an observation that shows the claim as ended, preferring one that includes the end revision. */
 export function endOf({ observations }: ClaimHistory): ClaimObservation | undefined {
   const ends = observations.filter(({ as }) => as === "ended");
   return ends.find(({ claimRevision }) => claimRevision !== undefined) ?? ends[0];
@@ -356,8 +358,8 @@ function acquireObservations(operation: Acquire): readonly Seen[] {
 }
 
 /**
- * A blocker listed in the first rejection is a holder at that time. A replayed rejection describes an earlier
- * time.
+ * A blocker listed in the first rejection is a holder at the time of that response. A replayed rejection
+ * describes an earlier time.
  */
 function blockers(operation: Acquire): readonly Seen[] {
   return blockingHolders(operation).map((claimId): Seen => {

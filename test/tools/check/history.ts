@@ -24,19 +24,20 @@ interface OperationBase {
   /** When the first attempt was sent. */
   readonly sentAt: number;
   /**
-   * When the final response arrived. If undefined, none did and the operation may or may not have taken
-   * effect.
+   * When the final response arrived. If undefined, no response arrived, and the operation may or may not have
+   * taken effect.
    */
   readonly answeredAt: number | undefined;
   /**
    * The response's `Holdfast-Revision`, a log index. A write took effect at or before this entry, and a read
-   * shows the state right after it. Undefined without a response.
+   * shows the state right after this entry. Undefined if there was no response.
    */
   readonly revision: number | undefined;
 }
 
 /**
- * The session has ended, with the reason and revision. `unknown` is a 404: the server has no record of it.
+ * Reports that the session has ended, with the reason and revision. `unknown` is a 404: the server has no
+ * record of the session.
  */
 export interface SessionEndedResult {
   readonly kind: "gone";
@@ -124,7 +125,7 @@ export type ObservedClaim =
     };
 
 /**
- * An acquire that reuses a claim ID after the first one got its response is a separate operation. It must
+ * An acquire that reuses a claim ID after the first acquire got its response is a separate operation. It must
  * return the same claim.
  */
 export interface Acquire extends OperationBase {
@@ -132,7 +133,7 @@ export interface Acquire extends OperationBase {
   readonly sessionId: string;
   readonly claimId: string;
   readonly asked: ClaimTarget;
-  /** Additional resources with different names, granted atomically with the first. Never empty. */
+  /** Additional resources with different names, granted atomically with the first resource. Never empty. */
   readonly also?: readonly ClaimTarget[];
   /** The semaphore's capacity, if the request specifies one. */
   readonly capacity: number | undefined;
@@ -236,8 +237,8 @@ export type Operation =
   | Check;
 
 /**
- * The interval in which a client considered a hold valid (Guarantees, "Lease validity"). `to` is exclusive, and
- * infinite if the hold was still valid when the run ended.
+ * The interval in which a client considered a hold valid (Guarantees, "Lease validity"). `to` is exclusive,
+ * and infinite if the hold was still valid when the run ended.
  */
 export interface LeaseInterval {
   readonly client: string;
@@ -250,8 +251,8 @@ export interface LeaseInterval {
 }
 
 /**
- * An access to a protected resource by a current or stale holder. Recorded in the order that the resource
- * saw.
+ * An access to a protected resource by a current or stale holder. Accesses are recorded in the order in which
+ * the resource received them.
  */
 export interface Use {
   readonly client: string;
@@ -304,12 +305,18 @@ export interface JobCall {
   /** A string for `--once`, a number for `--newer`. */
   readonly key: string | number;
   readonly calledAt: number;
-  /** The cluster rejected one of its requests as too new, so it used the rules from before version 9. */
+  /**
+   * True if the cluster rejected one of the call's requests as too new, so the call used the rules from
+   * before version 9.
+   */
   readonly isLegacy: boolean;
   /** When the job started, and when it returned without an error. */
   readonly workAt?: number;
   readonly succeededAt?: number;
-  /** Absent if the caller does not know whether it wrote the note. `failed`: it did not. */
+  /**
+   * Absent if the caller does not know whether it wrote the note. `failed` means that it did not write the
+   * note.
+   */
   readonly end?:
     | { readonly kind: "recorded" | "failed"; readonly at: number }
     | { readonly kind: "skipped"; readonly at: number; readonly note: string };

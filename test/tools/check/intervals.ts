@@ -1,6 +1,7 @@
 /**
- * Represents holds as revision intervals, as far as responses prove them: from the grant to the known end, or
- * to the last revision at which the hold is known to be live. Computes lower and upper bounds only.
+ * Represents holds as revision intervals, to the extent that responses prove them: from the grant to the
+ * known end of the hold, or to the last revision at which the hold is known to be live. Computes lower and
+ * upper bounds only.
  */
 
 import type { History, KeepAlive, Shrink } from "./history.ts";
@@ -83,8 +84,8 @@ export function wasNeverHeld({ observations }: ClaimHistory): boolean {
 }
 
 /**
- * Returns bounds on the permits that the claim held at a revision: those requested, minus those that shrinks
- * released or may have released.
+ * Returns bounds on the number of permits that the claim held at a revision: the number requested, minus the
+ * number that shrink requests released or may have released.
  */
 export function keptAt(
   claim: ClaimHistory,
@@ -102,8 +103,8 @@ export function keptAt(
 }
 
 /**
- * The revision is unknown without a response, and also after an error, because an earlier attempt may have
- * succeeded.
+ * The revision is unknown if there was no response. It is also unknown after an error, because an earlier
+ * attempt may have succeeded.
  */
 function shrinkRevision({ answer }: Shrink): number | undefined {
   return answer?.kind === "held" ? answer.claimRevision : undefined;
@@ -146,8 +147,8 @@ function intervalOf(history: History, claim: ClaimHistory): Interval {
 }
 
 /**
- * Returns the revision by which this observation proves the grant. One entry can both grant a claim and end
- * it.
+ * Returns the revision by which the claim must have been granted, according to this observation. One entry
+ * can both grant a claim and end it.
  */
 function grantedBy({ wasHeld, claimRevision, exactRevision, operation }: ClaimObservation): number {
   return wasHeld ? (claimRevision ?? exactRevision ?? operation.revision ?? Infinity) : Infinity;
@@ -161,9 +162,10 @@ function lastWaiting(observations: readonly ClaimObservation[]): number {
 }
 
 /**
- * Returns the highest revision at which renewals prove that the hold was live. A renewal lists every hold
- * that ended other than by the session's own request. If it omits this hold and no release was sent, the hold
- * was live at the renewal's revision, which is higher than any revision returned before the renewal was sent.
+ * Returns the highest revision at which renewals prove that the hold was live. A renewal response lists every
+ * hold that ended, except holds that the session itself ended. If the response omits this hold and no release
+ * was sent, the hold was live at the renewal's revision, which is higher than any revision returned before
+ * the renewal was sent.
  */
 function provenByRenewals(
   history: History,

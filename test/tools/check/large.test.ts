@@ -6,7 +6,10 @@ import { createRandom, generateHistory, type HistoryRecipe } from "./generate.ts
 import { budgetRule, linearizabilityRule } from "./linearizability.ts";
 import { type Mutation, mutations } from "./mutate.ts";
 
-/** History sizes that the checkers must decide within their work budget, whether valid or not. */
+/**
+ * The checkers must reach a verdict within their work budget on histories of these sizes, whether the history
+ * is valid or not.
+ */
 const sizes: readonly Omit<HistoryRecipe, "seed">[] = [
   { clients: 200, operations: scaled(3_000, 600), isOneLock: true },
   { clients: 15, operations: 1_000, isOneLock: true },

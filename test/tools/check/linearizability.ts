@@ -1,9 +1,9 @@
 /**
  * Checks each resource for linearizability using timestamps only, so a server that reports wrong revisions
  * cannot hide a violation. Each operation becomes a step between its request and its response, and
- * `search.ts` searches for a valid order. Ends that no client requests (expiry, max-hold, kills, disconnects)
- * are separate steps, bounded by their earliest possible time and the first response that reports them
- * (Guarantees §1 rules 2 and 9, §2, §3).
+ * `search.ts` searches for a valid order. When a claim ends without its client requesting that (expiry,
+ * max-hold, kill, disconnect), the end is a separate step, bounded by its earliest possible time and the
+ * first response that reports it (Guarantees §1 rules 2 and 9, §2, §3).
  */
 
 import type { Acquire, Checker, ClaimTarget, Finding, History, Operation } from "./history.ts";
@@ -22,7 +22,10 @@ export const linearizabilityRule = "L5-linearizability";
 /** The search ran out of budget, which counts as a failure. */
 export const budgetRule = "linearizability-budget";
 
-/** The search budget per resource, about ten seconds. A typical search uses 30,000. */
+/**
+ * The search budget per resource, in work units. It corresponds to about ten seconds. A typical search uses
+ * 30,000 units.
+ */
 export const workMax = 30_000_000;
 
 export const checkLinearizability: Checker = (history) =>
@@ -136,7 +139,10 @@ function endedBy({ observations }: ClaimHistory): readonly number[] {
   );
 }
 
-/** Returns when the claim's session was first reported as ended, which also ends the claim. */
+/**
+ * Returns the time at which the claim's session was first reported as ended. Ending the session also ends the
+ * claim.
+ */
 function sessionEndedBy(history: History, { sessionId }: ClaimHistory): number {
   const session = historyIndexOf(history).sessions.get(sessionId ?? "");
   // An `unknown` response may predate the opening of the session.

@@ -1,6 +1,6 @@
 /**
- * Mutations that each make a valid history invalid in one way, to test the checkers. A mutation searches for
- * a point where its change is certain to violate a rule, and returns undefined if there is none.
+ * Mutations for testing the checkers. Each one makes a valid history invalid in one specific way. A mutation
+ * searches for a point where its change is certain to violate a rule, and returns undefined if there is none.
  */
 
 import { latestExpiryMs } from "./expiry.ts";
@@ -24,7 +24,7 @@ export interface Mutation {
   readonly name: string;
   /** Every mutated history violates at least one of these rules. */
   readonly rules: readonly string[];
-  /** A checker that is the only one to detect this mutation in at least some histories. */
+  /** The checker that, in at least some histories, is the only one to detect this mutation. */
   readonly soleDetector?: string;
   readonly mutate: (history: History, random: () => number) => History | undefined;
 }
@@ -399,7 +399,10 @@ function growByShrink(history: History, random: () => number): History | undefin
 
 // ---- order and identity -----------------------------------------------------------------------------------
 
-/** Rewrites a later grant so that it was already queued before the earlier one was requested. */
+/**
+ * Rewrites a claim that was granted later, so that it was already queued before the claim that was granted
+ * earlier was requested.
+ */
 function overtake(history: History, random: () => number): History | undefined {
   const first = pick(heldAcquires(history), random);
   if (first === undefined) return undefined;

@@ -15,7 +15,7 @@ it("the note checker requires each grant to return the last written note, in any
   expect(found([1, "written", "x"], [1, "written", "y"], [2, "seen", "x"])).toBe(1);
 });
 
-it("the note checker allows either outcome of an unconfirmed write until a grant reveals it", () => {
+it("the note checker allows either outcome of an unconfirmed write until a grant reveals the actual outcome", () => {
   for (const text of ["", "x"]) expect(found([1, "tried", "x"], [2, "seen", text])).toBe(0);
   expect(found([1, "tried", "x"], [2, "seen", ""], [3, "seen", "x"])).toBe(1);
 });

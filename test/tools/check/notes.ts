@@ -1,7 +1,7 @@
 /**
- * Checks lock notes (Guarantees §4): each grant returns the last note written by an earlier holder, so no note
- * is lost and none is written after its hold has ended. If the outcome of a write is unknown, both values are
- * allowed until a grant reveals one.
+ * Checks lock notes (Guarantees §4): each grant returns the last note written by an earlier holder, so no
+ * note is lost and no note is written after its writer's hold has ended. If the outcome of a write is
+ * unknown, both the old and the new value are allowed until a grant reveals which one is current.
  */
 
 import type { Checker, Finding, NoteRecord } from "./history.ts";

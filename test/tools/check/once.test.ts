@@ -28,13 +28,13 @@ const skipped = (at: number, key: Key, note = String(key)): JobCall =>
 const legacy = (job: JobCall): JobCall => ({ ...job, isLegacy: true });
 
 describe("the run-once job checker", () => {
-  it("reports a recorded key that runs again, even after another key or in parallel", () => {
+  it("reports a job that runs again with a recorded key, even after a different key was recorded or when the runs overlap", () => {
     expect(rulesOf(recorded(0, "a"), recorded(10, "b"), skipped(20, "a", "b"))).toEqual([]);
     expect(rulesOf(recorded(0, "a"), recorded(10, "b"), failed(20, "a"))).toEqual([rerunRule]);
     expect(rulesOf(recorded(0, "a"), recorded(2, "a"))).toEqual([rerunRule]);
   });
 
-  it("allows failed or unconfirmed work to run again until a skip proves that it was recorded", () => {
+  it("allows failed or unconfirmed work to run again until a skipped call proves that the work was recorded", () => {
     expect(rulesOf(failed(0, "a"), unconfirmed(10, "a"), recorded(20, "a"))).toEqual([]);
     expect(rulesOf(unconfirmed(0, "a"), skipped(10, "a"), recorded(20, "a"))).toEqual([rerunRule]);
   });
@@ -45,7 +45,7 @@ describe("the run-once job checker", () => {
     expect(rulesOf(recorded(0, 41), recorded(10, 42), skipped(20, 41))).toEqual([numberRule]);
   });
 
-  it("reports a skip that no successful work justifies", () => {
+  it("reports a skipped call that is not justified by any successful work", () => {
     expect(rulesOf(failed(0, "a"), skipped(10, "a"))).toEqual([skipRule]);
     expect(rulesOf(recorded(0, 41), skipped(10, 42, "41"))).toEqual([skipRule]);
   });
@@ -58,7 +58,7 @@ describe("the run-once job checker", () => {
     expect(rulesOf(legacy(recorded(0, "a")), recorded(10, "b"), failed(20, "a"))).toEqual([rerunRule]);
   });
 
-  it("allows the recorded number to decrease below cluster version 9 only after an unconfirmed write", () => {
+  it("below cluster version 9, allows the recorded number to decrease only after an unconfirmed write", () => {
     expect(rulesOf(legacy(unconfirmed(0, 40)), recorded(10, 42), recorded(20, 41))).toEqual([]);
     expect(rulesOf(...[recorded(0, 42), recorded(10, 43), failed(20, 41)].map(legacy))).toEqual([numberRule]);
   });

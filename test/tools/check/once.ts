@@ -1,8 +1,8 @@
 /**
- * Checks run-once jobs (docs/reference/run.md, "Run a job once"): a recorded key never runs again, the recorded number never
- * decreases, and only a job that has succeeded is skipped. Work whose caller got no confirmation may run
- * again. Assumes that no lock sees more keys than it remembers, and that each lock is used either for keys or
- * for numbers.
+ * Checks run-once jobs (docs/reference/run.md, "Run a job once"): a job with a recorded key never runs again,
+ * the recorded number never decreases, and a job is skipped only if it has already succeeded. Work whose
+ * caller got no confirmation may run again. Assumes that no lock is used with more keys than it can remember,
+ * and that each lock is used either for keys or for numbers.
  */
 
 import type { Checker, Finding, JobCall } from "./history.ts";
@@ -28,8 +28,8 @@ export const checkOnce: Checker = ({ jobs = [] }) =>
 
 function proofOf(call: JobCall): readonly Proof[] {
   const { key, workAt, end } = call;
-  // A confirmed call was exclusive from its check to its record, so no other work may start in between
-  // either.
+  // A confirmed call held the lock exclusively from checking the note until recording its result, so no other
+  // work may start in that interval either.
   if (end?.kind === "recorded" && workAt !== undefined) return [{ call, value: key, at: workAt }];
   if (end?.kind === "skipped") return [{ call, value: skippedFor(key, end.note), at: end.at }];
   return [];
@@ -68,9 +68,9 @@ function covers(recorded: JobCall["key"], key: JobCall["key"]): boolean {
 }
 
 /**
- * Below version 9 a lock remembers only its last key, and a write cannot name the note that it replaces. So
- * the record of another key erases a key, and a write without a response may arrive at any later time and
- * erase a key or a number.
+ * Below version 9, a lock remembers only its last key, and a write cannot specify which note it replaces.
+ * Recording a new key therefore erases the previous key, and a write that got no response may take effect at
+ * any later time and erase a key or a number.
  */
 function mayHaveErased(legacy: JobCall, proof: Proof, later: JobCall): boolean {
   const { key, calledAt, end } = legacy;

@@ -19,7 +19,10 @@ export const checkPermits: Checker = (history) => [
   ...[...historyIndexOf(history).claims.values()].flatMap(growth),
 ];
 
-/** Checks at each grant that its permits, plus all those definitely held, fit the capacity. */
+/**
+ * At each grant, checks that the granted permits plus all permits that are definitely held do not exceed the
+ * capacity.
+ */
 function sums(history: History, name: string, capacity: number): readonly Finding[] {
   const intervals = intervalsOf(history);
   const held = historyIndexOf(history)
@@ -73,8 +76,8 @@ function shownSum(
 }
 
 /**
- * Checks that a claim's permits never exceed the request or increase, and that later requests see a completed
- * shrink.
+ * Checks that a claim's permit count never increases and never exceeds the requested count, and that later
+ * requests see a completed shrink.
  */
 function growth(claim: ClaimHistory): readonly Finding[] {
   const { asked, claimId } = claim;

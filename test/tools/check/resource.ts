@@ -47,7 +47,9 @@ export class Resource {
     return fence >= (mode === "exclusive" ? Math.max(exclusiveMark, sharedMark) : exclusiveMark);
   }
 
-  /** Checks the fencing token and updates the mark atomically. Returns false if the token is stale. */
+  /**
+   * Atomically checks the fencing token and updates the high-water mark. Returns false if the token is stale.
+   */
   #admit(access: FencedAccess): boolean {
     if (!this.#isNewEnough(access)) return false;
     const { mode, fence, name } = access;
@@ -96,15 +98,15 @@ export class Resource {
   }
 
   /**
-   * Entry point for remote clients: reads if `read` is undefined, otherwise writes the successor of `read`.
-   * Returns the value read, or undefined if the access was rejected.
+   * Entry point for remote clients: reads if `read` is undefined, and otherwise writes `read + 1`. Returns
+   * the value read, or undefined if the access was rejected.
    */
   use(access: FencedAccess, read: number | undefined): number | undefined {
     if (read === undefined) return this.read(access);
     return this.write(access, read) ? read : undefined;
   }
 
-  /** Writes the successor of the value that was read. Returns false if the write was rejected. */
+  /** Writes `read + 1`. Returns false if the write was rejected. */
   write(access: FencedAccess, read: number): boolean {
     const { client, name, mode, fence } = access;
     const accepted = this.#admit(access);

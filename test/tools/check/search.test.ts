@@ -199,9 +199,9 @@ function corrupted(steps: readonly Step[], int: (below: number) => number): read
 // ---- a hard case ------------------------------------------------------------------------------------------
 
 /**
- * Builds a case like the aftermath of an outage: single-permit holders whose ends are all pending, unobserved
- * grants, and rejections that list no blockers. Large grants follow, each of which needs many holders to have
- * ended, and there is one more of them than can fit.
+ * Builds a case that resembles the aftermath of an outage: single-permit holders whose end steps are all
+ * pending, unobserved grants, and rejections that list no blockers. These are followed by large grants, each
+ * of which requires many holders to have ended. There is one more large grant than the capacity allows.
  */
 function hardCase(holders: number, unobserved: number): readonly Step[] {
   const want = (permits: number): Grant["want"] => ({ mode: "permits", permits, least: permits });
@@ -276,7 +276,7 @@ describe("the linearizability search", () => {
     expect(result.kind).toBe("out-of-budget");
   });
 
-  it("tries each set of hold ends once instead of in every order", () => {
+  it("tries each set of ended holds once, instead of trying every order in which they could end", () => {
     expect(search(hardCase(12, 20), { capacity: 12, workMax: 1_000_000 }).kind).toBe("refuted");
   });
 

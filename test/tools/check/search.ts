@@ -2,8 +2,8 @@
  * Just-in-time linearization of the steps on one resource (Lowe, "Testing for linearizability", 2017). Sweeps
  * through time and keeps every possible state. When a step ends, extends each state only as far as that step
  * requires. A pending read that matches is applied immediately, which is safe because it changes nothing. If
- * no state remains, no order exists. Knows nothing of sessions, responses or revisions. Exceeding the work
- * budget counts as a failure.
+ * no state remains, no valid order exists. The search is independent of sessions, responses and revisions.
+ * Exceeding the work budget counts as a failure.
  */
 import { unreachable } from "../../../src/base/assert.ts";
 import type { Mode } from "./history.ts";
@@ -20,16 +20,16 @@ interface TimeRange {
   /** The earliest time at which the step can take effect. */
   readonly from: number;
   /**
-   * The latest time at which the step can take effect. Infinity means possibly never, unless the step is
-   * certain.
+   * The latest time at which the step can take effect. Infinity means that the step may never take effect,
+   * unless it is marked as certain.
    */
   readonly to: number;
 }
 
 export type Step =
   /**
-   * Either a certain grant, with its fencing token if known, or an unobserved one that may never have
-   * happened.
+   * Either a grant that certainly happened, with its fencing token if known, or an unobserved grant that may
+   * never have happened.
    */
   | (TimeRange & {
       readonly kind: "grant";
@@ -38,7 +38,7 @@ export type Step =
       readonly fence: number | undefined;
       readonly isCertain: boolean;
     })
-  /** By `to` the claim has ended, if it was granted, and it cannot be granted later. */
+  /** If the claim was granted, it has ended by `to`. It cannot be granted after `to`. */
   | (TimeRange & { readonly kind: "end"; readonly claimId: string })
   /** A read that returned exactly these holders. */
   | (TimeRange & { readonly kind: "look"; readonly holders: readonly string[] })
@@ -53,7 +53,10 @@ export type Step =
 
 export type LinearizationResult =
   | { readonly kind: "linearizable"; readonly work: number }
-  /** `at` is the first step that cannot be linearized. `holders` comes from one of the states before it. */
+  /**
+   * `at` is the first step that cannot be linearized. `holders` comes from one of the states that precede
+   * that step.
+   */
   | { readonly kind: "refuted"; readonly at: Step; readonly holders: readonly string[] }
   | { readonly kind: "out-of-budget"; readonly at: Step };
 
@@ -158,7 +161,7 @@ class Search {
     this.#configurations = this.#withoutDominated([...reached.values()]);
   }
 
-  /** Removes a grant from the individual states once they all agree on it. */
+  /** Removes a grant from the individual states once all states agree on it. */
   #settle(grant: Grant, reached: Map<string, Configuration>): void {
     this.#grants.delete(grant);
     this.#settled.add(grant);
@@ -184,7 +187,7 @@ class Search {
     for (const next of this.#moves(configuration, target)) this.#reach(next, target, found);
   }
 
-  /** Charges work in items examined, so that the budget also bounds the running time for any input. */
+  /** Charges the budget per item examined, so that the budget also bounds the running time for any input. */
   #spend(work: number): void {
     this.#work += work;
     if (this.#work > this.#limits.workMax) throw new OutOfBudget();
@@ -211,7 +214,10 @@ class Search {
     }
   }
 
-  /** An unobserved grant cannot follow its own end, so reads that depend on it must be resolved now. */
+  /**
+   * An unobserved grant cannot take effect after its own end step, so reads that depend on the grant must be
+   * resolved now.
+   */
   #isLastChance(configuration: Configuration, step: Step): boolean {
     if (step.kind !== "end" || configuration.unread.length === 0) return false;
     const grant = this.#grantOf.get(step.claimId);
@@ -219,7 +225,7 @@ class Search {
   }
 
   /**
-   * Returns the successor states. Ends are deferred until a grant, a read or their own deadline requires
+   * Returns the successor states. End steps are deferred until a grant, a read or their own deadline requires
    * them. A pending read may need a state that is not on the direct path to the target.
    */
   #moves(configuration: Configuration, target: Step): readonly Configuration[] {
@@ -264,8 +270,9 @@ class Search {
   }
 
   /**
-   * Returns the states after each possible next grant and the ends it requires. Fencing tokens increase, so
-   * the next certain grant has either the lowest remaining token or an unknown one.
+   * Returns the states that result from each possible next grant, together with the end steps that the grant
+   * requires. Fencing tokens increase, so the next certain grant has either the lowest remaining token or an
+   * unknown token.
    */
   #nextGrants(configuration: Configuration, wanted: Grant | undefined): readonly Configuration[] {
     const { taken, lastFence } = configuration;
@@ -314,8 +321,9 @@ class Search {
   }
 
   /**
-   * Returns one unobserved grant per equivalence class. Grants whose ends are pending differ only in how long
-   * they can last, so the one that must end first suffices: another can replace it afterward.
+   * Returns one unobserved grant per equivalence class. Grants whose end steps are pending differ only in how
+   * long they can last, so it is enough to try the one that must end first. Another grant can replace it
+   * afterward.
    */
   #unobservedGrants(taken: ReadonlySet<Grant>): readonly Grant[] {
     this.#spend(this.#grants.size);
@@ -340,7 +348,9 @@ class Search {
     });
   }
 
-  /** Returns the state after each minimal set of ends that lets the grant fit. */
+  /**
+   * For each minimal set of end steps that frees enough capacity for the grant, returns the resulting state.
+   */
   #freeCapacity(configuration: Configuration, grant: Grant): readonly Configuration[] {
     if (this.#hasCapacity(configuration.holders, grant.want)) return [configuration];
     const blockers =
@@ -356,8 +366,8 @@ class Search {
   }
 
   /**
-   * Many sets of holders can free enough permits. States that differ only in the order of their ends are
-   * explored once, unless they matched different reads along the way.
+   * Many different sets of holders can free enough permits. States that differ only in the order in which the
+   * holders ended are explored once, unless they matched different reads along the way.
    */
   #freePermits(configuration: Configuration, grant: Grant): readonly Configuration[] {
     const freedStates: Configuration[] = [];
@@ -382,7 +392,7 @@ class Search {
     return held + want.least <= this.#limits.capacity;
   }
 
-  /** Returns the state without this holder, if its end is pending. */
+  /** Returns the state without this holder, if the holder's end step is pending. */
   #ended(configuration: Configuration, holder: Grant): readonly Configuration[] {
     const end = this.#endOf.get(holder.claimId);
     if (end === undefined || !this.#begun.has(end)) return [];
@@ -441,7 +451,9 @@ class Search {
     return numbers.sort((a, b) => a - b).join();
   }
 
-  /** Among equal states, one that has matched a superset of the reads dominates the others. */
+  /**
+   * Among otherwise equal states, a state dominates the others if it has matched a superset of their reads.
+   */
   #withoutDominated(configurations: readonly Configuration[]): readonly Configuration[] {
     if (configurations.length < 2) return configurations;
     const kept: Configuration[] = [];
@@ -464,11 +476,14 @@ interface Event {
   readonly isEnd: boolean;
 }
 
-/** At equal times, starts sort before ends, so steps that touch count as concurrent. */
+/**
+ * At equal times, start events sort before end events, so steps whose time ranges touch count as concurrent.
+ */
 function eventsOf(steps: readonly Step[]): readonly Event[] {
   const events: Event[] = [];
   for (const step of steps) {
-    // A step whose start is after its deadline never happens, and its end event refutes the history.
+    // A step that starts after its deadline can never take effect, so its end event proves the history
+    // invalid.
     if (step.from < Infinity) events.push({ at: step.from, step, isEnd: false });
     if (step.to < Infinity) events.push({ at: step.to, step, isEnd: true });
   }

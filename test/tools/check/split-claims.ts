@@ -11,8 +11,8 @@ export function originalClaimId(claimId: string): string {
 }
 
 /**
- * The reason for a rejection caused by another resource of the same claim. It implies nothing about this
- * resource.
+ * The reason recorded for a rejection that was caused by another resource of the same claim. Such a rejection
+ * implies nothing about this resource.
  */
 const elsewhere = "elsewhere";
 

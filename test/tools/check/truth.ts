@@ -1,7 +1,7 @@
 /**
- * Detects responses that are never valid (Guarantees §1 rule 1, §2, §3, §4): a live session reported as ended,
- * an end without a cause, an impossible error code, or a grant during lock-delay (I8). Uses only timestamps
- * and requests, never revisions.
+ * Detects responses that are never valid (Guarantees §1 rule 1, §2, §3, §4): a live session reported as
+ * ended, a claim or session that ended without a cause, an impossible error code, or a grant during
+ * lock-delay (I8). Uses only timestamps and requests, never revisions.
  */
 
 import type { Acquire, Checker, Finding, History, Operation, Release } from "./history.ts";
@@ -41,7 +41,9 @@ const tombstoneMs = 3_600_000;
 
 // ---- sessions ---------------------------------------------------------------------------------------------
 
-/** Detects a session that was reported as ended and then as live in response to a later request. */
+/**
+ * Detects a session that was reported as ended, but was reported as live in the response to a later request.
+ */
 function resurrections({ drift }: History, session: SessionHistory): readonly Finding[] {
   const end = session.ends.find(({ reason }) => reason !== "unknown");
   if (end === undefined) return [];
@@ -89,7 +91,7 @@ function forgotten({ drift }: History, session: SessionHistory): readonly Findin
 /** Cluster time has millisecond resolution, so a measured duration may exceed the true one by this much. */
 const clusterResolutionMs = 1;
 
-/** Checks that every end was caused by a request or a deadline, and did not happen too early. */
+/** Checks that the claim ended only because of a request or a deadline, and did not end too early. */
 function causeless(history: History, claim: ClaimHistory): readonly Finding[] {
   if (claim.acquires.length === 0) return [];
   const checkedReasons = new Set([
@@ -115,8 +117,8 @@ function causeless(history: History, claim: ClaimHistory): readonly Finding[] {
 const lostReasons = new Set(["session-expired", "session-killed", "max-hold", "revoked", "forced"]);
 
 /**
- * A release tells the caller whether its work may have run unprotected: the result is "lost" if and only if
- * the hold ended uncleanly.
+ * A release response indicates whether the caller's work may have run unprotected: the result is "lost" if
+ * and only if the hold ended uncleanly.
  */
 function releases(claim: ClaimHistory): readonly Finding[] {
   const wasHeld = claim.observations.some(({ as, fence }) => as === "held" || fence !== undefined);
@@ -255,9 +257,9 @@ function isSameRequest(a: Acquire, b: Acquire): boolean {
 // ---- lock-delay -------------------------------------------------------------------------------------------
 
 /**
- * After an unclean end, no conflicting claim may be granted during the lock-delay. Compares the earliest
- * possible end with the first response that reports the next grant. Applies to locks only: while lost permits
- * are cooling, others may be free.
+ * After a hold ends uncleanly, no conflicting claim may be granted during the lock-delay. Compares the
+ * earliest time at which the hold could have ended with the first response that reports the next grant.
+ * Applies only to locks, because a semaphore may have free permits while its lost permits are in lock-delay.
  */
 function delays(history: History, claims: readonly ClaimHistory[]): readonly Finding[] {
   const granted = claims.filter(({ fence, asked }) => fence !== undefined && asked?.mode !== "permits");
@@ -279,8 +281,8 @@ function delays(history: History, claims: readonly ClaimHistory[]): readonly Fin
 }
 
 /**
- * The lock-delay starts when the hold ends. After a kill or a max-hold, the lease must also have expired or
- * the end been acknowledged.
+ * The lock-delay starts when the hold ends. After a kill or a max-hold expiry, there is a second condition
+ * for freeing the lock: the lease has expired, or the client has acknowledged the end of the hold.
  */
 function earliestFree(history: History, claim: ClaimHistory): number {
   const reason = endOf(claim)?.reason;

@@ -1,9 +1,9 @@
 /**
  * The main checker: linearizability by revision. Every response includes its log index, so the log order is a
- * candidate linearization that only needs verifying. It must agree with real time, and all responses must
- * agree on one state per resource and revision (Guarantees §1 rule 1, §3–§6, I1, I2, I3, I5). A wrong revision
- * violates one of the two, so the server need not be trusted. Responses without a meaningful revision are
- * ignored.
+ * candidate linearization that only needs to be verified. That order must agree with real time, and all
+ * responses must agree on one state per resource and revision (Guarantees §1 rule 1, §3–§6, I1, I2, I3, I5).
+ * A wrong revision violates one of these two conditions, so the server need not be trusted. Responses without
+ * a meaningful revision are ignored.
  */
 
 import type { Acquire, Checker, Finding, GetResourceOperation, History, Operation } from "./history.ts";
@@ -39,7 +39,10 @@ export const checkWitness: Checker = (history) => {
 
 // ---- real time --------------------------------------------------------------------------------------------
 
-/** Checks that no response has a lower revision than one received before its request was sent. */
+/**
+ * Checks that a response never has a lower revision than any response that was received before its request
+ * was sent.
+ */
 function realTime(history: History): readonly Finding[] {
   const { floorBefore } = historyIndexOf(history);
   return history.operations.filter(isDecided).flatMap((operation): readonly Finding[] => {
@@ -220,7 +223,10 @@ function reads(history: History, operation: Operation): readonly Finding[] {
   return [{ rule: readRule, detail, operations: [operation.id] }];
 }
 
-/** Checks that a read lists every claim that must be held at its revision, and none that cannot be. */
+/**
+ * Checks that a read lists every claim that must be held at the read's revision, and no claim that cannot be
+ * held at that revision.
+ */
 function checkResourceRead(
   history: History,
   read: GetResourceOperation,
@@ -269,7 +275,8 @@ function checkResourceRead(
 // ---- rejections -------------------------------------------------------------------------------------------
 
 /**
- * Checks that a rejected try-lock can have been blocked at some revision at which it can have been applied.
+ * Checks that a rejected try-lock could have been blocked in at least one of the revisions at which it could
+ * have been applied.
  */
 function rejections(history: History, operation: Operation): readonly Finding[] {
   if (operation.kind !== "acquire" || operation.answer?.kind !== "refused") return [];
@@ -277,7 +284,7 @@ function rejections(history: History, operation: Operation): readonly Finding[] 
   const first = historyIndexOf(history).claims.get(claimId)?.acquires[0];
   if (answer.code !== "locked" || revision === undefined || first === undefined) return [];
   const window = { from: historyIndexOf(history).floorBefore(first.sentAt), to: revision };
-  // A claim sent after the response arrived cannot have been a blocker.
+  // A claim that was sent after this response arrived cannot have been a blocker.
   const others = intervalsIn(history, asked.name).filter(
     ({ claim, sentAt }) => claim.claimId !== claimId && sentAt < answeredAt,
   );

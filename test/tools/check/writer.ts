@@ -15,7 +15,7 @@ type OperationFields<T> = T extends Operation
   ? Omit<T, "id" | "sentAt" | "answeredAt" | "revision" | "answer">
   : never;
 
-/** An abandoned waiting claim, which is polled only incidentally by reads that cover it. */
+/** An abandoned waiting claim. It is polled only incidentally, by reads whose results include it. */
 export interface UnpolledClaimHandle {
   /** Marks the claim as polled until `ended` is called. */
   begun(): void;
@@ -34,7 +34,7 @@ export interface PendingOperation {
   unpolled(claimId: string, graceMs: number): UnpolledClaimHandle;
 }
 
-/** Adds to the record of a call of `once`. */
+/** Adds fields to the record of a `once` call. */
 export type JobLog = (progress: Partial<JobCall>) => void;
 
 export type Records = Pick<History, "operations" | "beliefs" | "abandoned" | "notes">;
@@ -139,7 +139,7 @@ export class HistoryWriter {
   }
 
   /**
-   * Builds the history. `keys` gives the cluster's IDs for the claims of Redis clients, which never see them.
+   * Builds the history. `keys` provides the cluster's claim IDs for Redis clients, which never see those IDs.
    */
   finish({
     keys,

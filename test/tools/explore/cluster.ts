@@ -85,7 +85,7 @@ export class Cluster {
     this.#visitDeliveries(row, next, visit, withText);
   }
 
-  /** Applies a member's step to `next`, which already has the other changes, and visits the result. */
+  /** Applies a member's step to `next`, which already contains all other changes, and visits the result. */
   #apply(next: Row, who: number, step: Step, visit: Visit, text: string): void {
     if (step.violation !== undefined) return visit(next, step.violation, text);
     next[who] = step.next;
@@ -142,7 +142,7 @@ export class Cluster {
     }
   }
 
-  /** Tags a read with the current number of committed entries, all of which it must observe. */
+  /** Tags a read with the current number of committed entries. The read must observe all of those entries. */
   #withReadFloor(input: Input, row: Row): Input {
     if (input.event !== "read") return input;
     const { committed } = this.#invariantStates.at(row[this.#invariantStateAt] as number);

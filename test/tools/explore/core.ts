@@ -28,13 +28,13 @@ export interface Member {
   fetch: LogBoundary | undefined;
   /** True once the member has learned of its removal. */
   isGone: boolean;
-  /** True while the host has not yet taken the core's output. */
+  /** True while the host has not yet collected the core's output. */
   isHeld: boolean;
 }
 
 /**
- * The constant current tick. Timer ages are set explicitly where they matter, so any timer may fire at any
- * moment, which over-approximates real timing.
+ * The current tick, which is constant. Timer ages are set explicitly where they matter, so any timer may fire
+ * at any moment. This over-approximates real timing.
  */
 export const now = 100;
 
@@ -138,7 +138,8 @@ export function normalizeMember(member: Member, { budget }: Scope): void {
   Object.assign(leading, {
     sinceTick: now,
     majorityProgressTick: now,
-    // Affects only the time of the last progress, and the explorer lets a leader step down at any time.
+    // This field affects only the time of the last progress. That time is irrelevant, because the explorer
+    // lets a leader step down at any time.
     majorityIndex: 0,
     // These affect only the time of the next heartbeat.
     heartbeatElapsed: 0,

@@ -1,7 +1,8 @@
 /**
  * The explorer acts as the host of each Raft core, so the real driver must satisfy the explorer's assumptions
- * about a host. This test runs the driver in the simulator and observes every call into its core. Both also
- * use `test/core/raft/promises.ts` to check that no message is sent before the write that it depends on.
+ * about a host. This test runs the driver in the simulator and observes every call into its core. The
+ * explorer and the simulator both also use `test/core/raft/promises.ts` to check that no message is sent
+ * before the write that it depends on.
  */
 import { afterEach, expect, it } from "vitest";
 import { Raft } from "../../../src/core/raft/raft.ts";
@@ -10,7 +11,10 @@ import { World } from "../sim/world.ts";
 import { canWait } from "./inputs.ts";
 
 const deferrable = ["message", ...Object.values(canWait)];
-/** After these calls, the output is taken within the same event, and only proposals may come in between. */
+/**
+ * After one of these calls, the driver must collect the core's output within the same event. Only proposals
+ * may occur between the call and the collection.
+ */
 const urgent = ["tick", "propose", "writeDone", "snapshotTaken", "snapshotFetched"];
 const calls = [...deferrable, ...urgent, "takeOutput"];
 /** The type of `tick` is a stand-in for all the methods. */
@@ -21,7 +25,10 @@ afterEach(() => {
   for (const [name, original] of originals) cores[name] = original;
 });
 
-/** Records every core method that is called in `seen`, and every output that is taken too late in `late`. */
+/**
+ * Adds every core method that is called to `seen`, and adds every output that is collected too late to
+ * `late`.
+ */
 function watch({ scheduler }: World, seen: Set<string>, late: Set<string>): void {
   const waiting = new WeakMap<Raft, { readonly name: string; readonly event: number }>();
   for (const [name, original] of originals)
@@ -39,7 +46,7 @@ function watch({ scheduler }: World, seen: Set<string>, late: Set<string>): void
     };
 }
 
-it("the real driver takes the Raft core's output at the points that the explorer assumes", async () => {
+it("the real driver collects the Raft core's output at the points that the explorer assumes", async () => {
   const size = {
     members: 3,
     joiners: 1,

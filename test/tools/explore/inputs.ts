@@ -1,5 +1,6 @@
 /**
- * The local events that can happen to a member, as opposed to messages, and how each is fed to the Raft core.
+ * The local events (as opposed to message deliveries) that can happen to a member, and how each is fed to the
+ * Raft core.
  */
 import { isReplica, votersWithout } from "../../../src/core/raft/configuration.ts";
 import type { Raft } from "../../../src/core/raft/raft.ts";
@@ -105,8 +106,8 @@ const take = {
     tick(member);
   },
   /**
-   * Responds to requests that were deferred while the leader's liveness was unknown. `detail` says whether
-   * the member has since heard from the leader.
+   * Responds to requests that were deferred while the leader's liveness was unknown. `detail` indicates
+   * whether the member has since heard from the leader.
    */
   respond: (member, { detail }) => {
     const { lostLeader } = member.core;
@@ -168,7 +169,7 @@ export function inputsOf(
     enable("propose", "proposals");
     enable("read", "reads");
     for (const target of ids) if (target !== id) enable("transfer", "transfers", target);
-    // Hosts add only nodes that are waiting to join, never a removed one
+    // Hosts add only nodes that are waiting to join, and never add a removed node
     // (src/server/node/membership-plan.ts).
     const mayBeNamed = (one: MemberId): boolean =>
       !initialMembers.includes(one) || isReplica(state.configuration, one);
@@ -184,9 +185,9 @@ export function inputsOf(
 }
 
 /**
- * A variant of how an input is processed. `isHeld`: the host takes the output in its next turn, so other
- * inputs can come first (src/server/node/driver.ts). `isSticky`: the member rejects attempts to replace its
- * leader. `isQuick`: a write that starts now completes immediately.
+ * A variant of how an input is processed. `isHeld`: the host collects the core's output in its next turn, so
+ * other inputs can be processed first (src/server/node/driver.ts). `isSticky`: the member rejects attempts to
+ * replace its leader. `isQuick`: a write that starts now completes immediately.
  */
 export interface InputVariant {
   readonly isSticky: boolean;
@@ -215,9 +216,9 @@ export function inputVariantsOf({ budget, isDiskSlow }: Scope): readonly InputVa
 }
 
 /**
- * Events after which the host may process other inputs before it takes the output, as it may after messages,
- * mapped to their core methods. After any other event it takes the output immediately. `driver.test.ts`
- * checks this against the real driver.
+ * Maps events to their core methods. After one of these events, as after a message, the host may process
+ * other inputs before it collects the core's output. After any other event, the host collects the output
+ * immediately. `driver.test.ts` checks this against the real driver.
  */
 export const canWait: Partial<Record<EventName, keyof Raft>> = {
   lostLeader: "leaderLost",

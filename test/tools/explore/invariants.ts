@@ -1,6 +1,7 @@
 /**
- * The invariants that span members (Raft Fig. 3.2): at most one leader per term, every leader has all
- * previously committed entries, and each committed index has one entry, which is on disk on a quorum.
+ * The invariants that span members (Raft Fig. 3.2): there is at most one leader per term, every leader has
+ * all previously committed entries, and each committed index has exactly one entry, which a quorum has
+ * persisted.
  */
 import { isQuorum } from "../../../src/core/raft/configuration.ts";
 import type { LogIndex, Term } from "../../../src/core/raft/types.ts";

@@ -1,6 +1,7 @@
 /**
- * Steps of individual members. A step depends only on the member's state and the input, so the core runs once
- * per step and the result is cached. Half a million cluster states need only a few thousand member states.
+ * Computes the steps of individual members. A step depends only on the member's state and the input, so the
+ * core runs once per step and the result is cached. Half a million cluster states need only a few thousand
+ * member states.
  */
 import { configurationsIn } from "../../../src/core/raft/configuration.ts";
 import type { RaftState } from "../../../src/core/raft/state.ts";
@@ -30,7 +31,7 @@ export interface StepEffects {
   readonly log: RaftState["log"];
   readonly committed: readonly (readonly [index: LogIndex, chain: number])[];
   readonly configurations: readonly Configuration[];
-  /** Cache from the invariant checker's state before these effects to its state afterward. */
+  /** A cache that maps the invariant checker's state before these effects to its state afterward. */
   readonly invariantStates: Map<number, number | string>;
 }
 
@@ -49,7 +50,7 @@ export interface KnownMember {
   /** The local events that are enabled in this state. */
   inputs: readonly Input[] | undefined;
   readonly steps: Map<string | number, Step>;
-  /** The number of the renamed member state, indexed by permutation. */
+  /** The interned ID of this member state after renaming, indexed by permutation. */
   readonly renamed: number[];
 }
 
@@ -116,7 +117,10 @@ export class Members {
   }
 }
 
-/** Takes the core's output as the host would: sends messages, and starts a write or a snapshot fetch. */
+/**
+ * Collects the core's output and acts on it as the host would: sends messages, and starts a write or a
+ * snapshot fetch.
+ */
 export function processOutput(member: Member, post: Post): void {
   const raft = raftOf(member);
   const output = raft.takeOutput();
@@ -145,8 +149,8 @@ function checkConfigurations({ configurations, log }: RaftState): void {
 }
 
 /**
- * Returns the chain hash, which identifies the entry at `index` and all earlier ones. Undefined if the log
- * lacks that entry.
+ * Returns the chain hash, which identifies the entry at `index` and all earlier entries. Returns undefined if
+ * the log lacks that entry.
  */
 export function chainAt({ boundary, entries }: RaftState["log"], index: LogIndex): number | undefined {
   return index === boundary.index ? boundary.chain : entries.at(index - boundary.index - 1)?.chain;

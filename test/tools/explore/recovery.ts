@@ -1,7 +1,7 @@
 /**
- * Liveness check: tests whether the cluster recovers from a state unaided. All in-flight messages are lost,
- * and then time passes without new faults. One leader must bring all members up to date and remain the
- * leader.
+ * Liveness check: tests whether the cluster recovers from a given state without intervention. All in-flight
+ * messages are lost, and then time passes without new faults. One leader must bring all members up to date
+ * and remain the leader.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import { isJoint, isQuorum, isReplica } from "../../../src/core/raft/configuration.ts";
@@ -95,7 +95,7 @@ function whyNotWith(failure: LastingFailure, cluster: Cluster, row: Row): string
   return steady === steadyTicks ? undefined : why;
 }
 
-/** Progress requires one voter that reaches a quorum, both now and after any pending membership change. */
+/** Progress requires a voter that can reach a quorum, both now and after any pending membership change. */
 function mayRecover(alive: readonly Member[], failure: LastingFailure): boolean {
   const lists = alive
     .flatMap(({ core: { configuration } }) => [
@@ -111,8 +111,8 @@ function mayRecover(alive: readonly Member[], failure: LastingFailure): boolean 
       voters.includes(hub.id) && isQuorum({ voters, outgoing: [], wished: [] }, reaches);
     return lists.length > 0 && lists.every(isEnough);
   };
-  // With a cut link, the member that reaches a quorum may have an older log than those that do not. Raft
-  // cannot make progress then.
+  // With a cut link, the member that can reach a quorum may have an older log than the members that cannot.
+  // In that case, Raft cannot make progress.
   const isNewest = ({ core: { log } }: Member): boolean =>
     alive.every((other) => isUpToDate(other.core.log, lastIndex(log), lastTerm(log)));
   return alive.some((hub) => canLead(hub) && (failure.cut === undefined || isNewest(hub)));

@@ -7,7 +7,10 @@ import { scopeOf } from "./scope.ts";
 export class Replay {
   #at: { readonly cluster: Cluster; readonly row: Row } | undefined;
 
-  /** Replays one line: first `explore` and a scope, then steps. Returns one line per member that changed. */
+  /**
+   * Replays one line. The first line is `explore` followed by a scope, and each later line is a step. Returns
+   * one output line per member that changed.
+   */
   play(line: string): string {
     if (line.startsWith("explore ")) {
       const cluster = new Cluster(scopeOf(line.slice("explore ".length)));

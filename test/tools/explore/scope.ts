@@ -6,9 +6,9 @@
 import type { MemberId } from "../../../src/core/raft/types.ts";
 
 /**
- * `overtakes`: a message arrives before an older one. `hints`: evidence that the leader's process has exited,
- * and turns to replace it. `batches`: a member processes another input before its output is taken. `slow`: a
- * write takes time, while all others complete immediately.
+ * `overtakes`: a message arrives before an older one. `hints`: a member gets evidence that the leader's
+ * process has exited, or gets its turn to replace the leader. `batches`: a member processes another input
+ * before its output is collected. `slow`: a write takes time, whereas all other writes complete immediately.
  */
 export const costs = [
   "timeouts",
@@ -31,7 +31,10 @@ export type Budget = Readonly<Record<Cost, number>>;
 
 export interface Scope {
   readonly budget: Budget;
-  /** False with `slow=N`, which explores deeper but misses bugs that need more than N slow writes. */
+  /**
+   * False if the scope has `slow=N`. Such a scope explores deeper, but misses bugs that need more than N slow
+   * writes.
+   */
   readonly isDiskSlow: boolean;
   readonly ids: readonly MemberId[];
   /** The initial members. The other nodes wait to join. */
@@ -41,7 +44,8 @@ export interface Scope {
   /** The terms of each member's initial log entries. */
   readonly logs: readonly (readonly number[])[];
   /**
-   * This many entries of the first member's log are committed, and compacted on every member that has them.
+   * The number of entries in the first member's log that are committed. Every member that has those entries
+   * has also compacted them.
    */
   readonly compacted: number;
   /** If true, the initial state has a leader whose first entry is committed on all members. */

@@ -1,12 +1,12 @@
 /**
- * The inputs of `npm run explore`: scopes in which no invariant may be violated, and seeded Raft bugs that it
- * must find. See `scope.ts` for the scope syntax.
+ * The inputs of `npm run explore`: scopes in which no invariant may be violated, and seeded Raft bugs that
+ * the explorer must find. See `scope.ts` for the scope syntax.
  */
 import type { Mutant } from "../sim/mutants.ts";
 
 /** The third member has a conflicting log, and needs a snapshot. */
 const lagging = "logs=1.2.2/1.2.2/1.1.1.1.1 compacted=2";
-/** Three members shrink to two or one. */
+/** A three-member cluster shrinks to two members or one. */
 const change = "led changes=1 wishes=n1+n2,n2+n3,n2";
 /** Two members and one joining node. */
 const join = "members=2 joiners=1 led changes=1 heartbeats=1 wishes=n1+n2+n3,n1+n3,n2+n3";

@@ -19,8 +19,8 @@ export interface ExplorationResult {
 export interface SearchOptions {
   readonly statesMax?: number;
   /**
-   * Recovery is checked from this many initial states, and then at a decreasing rate. 0 disables the check.
-   * Default 50.
+   * Recovery is checked for this many of the first states visited, and then at a decreasing rate. 0 disables
+   * the check. Defaults to 50.
    */
   readonly recoveries?: number;
 }
@@ -30,7 +30,7 @@ class Rows {
   readonly #width: number;
   #rows: Int32Array;
   #parents: Int32Array;
-  /** Open-addressing table. Each slot holds a row's number plus one. */
+  /** An open-addressing hash table. Each slot holds a row's index plus one. */
   #slots: Int32Array;
   count = 0;
 
@@ -132,8 +132,8 @@ export function search(
 }
 
 /**
- * Reconstructs the trace from the initial state to a row, and optionally to the violation after it, with
- * consistent member IDs.
+ * Reconstructs the trace from the initial state to a row, using consistent member IDs. Optionally appends the
+ * step from that row that causes the violation.
  */
 function traceTo(
   cluster: Cluster,

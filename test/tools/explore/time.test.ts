@@ -1,7 +1,7 @@
 /**
- * The explorer abstracts time away: any timer may fire at any moment. So a member driven by a real clock must
- * take no step that the explorer does not try. This test runs a cluster on a clock and looks up each of its
- * steps among the explorer's steps for the same member state.
+ * The explorer abstracts time away: any timer may fire at any moment. Every step that a member takes under a
+ * real clock must therefore be a step that the explorer also tries. This test runs a cluster on a clock and
+ * looks up each step among the explorer's steps for the same member state.
  */
 import { expect, it } from "vitest";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
@@ -14,7 +14,7 @@ import { processOutput } from "./member.ts";
 import { scopeOf } from "./scope.ts";
 
 type ApplyEvent = (member: Member, post: Post) => void;
-/** The number of the member state without timer ages, and the messages sent. */
+/** The interned ID of the member state (excluding timer ages), and the messages sent. */
 type Result = readonly [member: number, posts: readonly string[]];
 
 const byClock = new Set<EventName>(["timeout", "silence", "heartbeat", "giveUp", "turn", "respond"]);
@@ -94,7 +94,8 @@ function arrival(from: MemberId, message: Message): TimedEvent {
 }
 
 /**
- * Runs three members for a while. Returns all events, and those whose result the explorer does not predict.
+ * Runs three members for a while. Returns all events, and separately the events whose result the explorer
+ * does not predict.
  */
 function runCluster(seed: number): {
   readonly happened: readonly string[];

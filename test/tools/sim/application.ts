@@ -1,6 +1,6 @@
 /**
- * A simulated application that uses the real client library (`src/clients/typescript`). It works under its
- * locks for as long as the library reports them as held, and can crash, pause and be partitioned.
+ * A simulated application that uses the real client library (`src/clients/typescript`). It does work under
+ * its locks for as long as the library reports them as held, and can crash, pause and be partitioned.
  */
 import { setMaxListeners } from "node:events";
 import { HoldfastError, RefusedError } from "../../../src/clients/typescript/errors.ts";
@@ -135,7 +135,8 @@ export class SimApplication extends LibraryProcess implements LeaseHolder {
         await this.#use(holdfast, []);
       } catch (error) {
         if (!(error instanceof HoldfastError)) throw error;
-        // An older member may not support the request yet. No other request may be rejected.
+        // A member running an older version may not support the request yet. The cluster must not reject any
+        // other request.
         if (error instanceof RefusedError && error.code !== "config-conflict")
           throw new Error(`rejected: ${JSON.stringify(error.problem)}`);
         recorder.count(`a program is told ${error.name}`);

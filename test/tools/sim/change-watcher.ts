@@ -1,7 +1,7 @@
 /**
- * Follows the change feed (`GET /v1/changes`) through a random member each time, and compares each response
- * with the changes made by applied entries. It has its own PRNG and bypasses the network, so a seed produces
- * the same run with or without it.
+ * Follows the change feed (`GET /v1/changes`), sending each poll to a random member, and compares each
+ * response with the changes made by applied entries. The watcher has its own PRNG and bypasses the network,
+ * so a seed produces the same run with or without the watcher.
  */
 import type { ChangesView } from "../../../src/api/types.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
@@ -62,7 +62,8 @@ export class ChangeWatcher {
         if (this.#pollCount === number) this.poll();
       });
     this.#random.pick(members).passiveGet(target, operatorToken, ({ status, body }) => {
-      // Runs in a separate event, so that a violation is not thrown through the member.
+      // Runs in a separate event, so that a violation error does not propagate through the member's call
+      // stack.
       scheduler.after(0, () => {
         if (this.#pollCount !== number) return;
         if (status === 200) this.#check(body as unknown as ChangesView);

@@ -41,7 +41,7 @@ export class SimClientHost implements ClientHost {
     return this.#process.sample();
   }
 
-  /** Like platform timers, waits a whole number of milliseconds, and at least one. */
+  /** Like platform timers, waits for a whole number of milliseconds, with a minimum of 1 ms. */
   after(ms: number, run: () => void): () => void {
     let isCanceled = false;
     this.#process.after(Math.max(1, Math.trunc(ms)), () => {
@@ -117,7 +117,7 @@ export class SimClientHost implements ClientHost {
       };
       network.carry(name, member.name, () => {
         close = member.request(request, (response) => {
-          // Each node serves the cluster status from local state, even before it has any.
+          // Each node serves the cluster status from local state, even before it has any replicated state.
           if (pathname !== "/v1/cluster") recorder.responded(response);
           arrive(() => {
             onResponse(response);

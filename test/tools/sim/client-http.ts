@@ -26,7 +26,7 @@ export interface ClientHttpOptions {
   readonly strays: number;
   /** Returns the client's current token. */
   readonly token?: () => SimToken | undefined;
-  /** Knows which requests must be rejected. If absent, none must be. */
+  /** Determines which requests must be rejected. If absent, no rejections are expected. */
   readonly tokenModel?: TokenModel | undefined;
 }
 
@@ -52,7 +52,7 @@ export class ClientHttp {
 
   /**
    * Makes one attempt and returns its response, or undefined after `limitMs` on the client's clock. `goesTo`
-   * is called with the target member, unless the request uses a token other than the client's current one.
+   * is called with the target member, unless the request uses a token other than the client's current token.
    */
   attempt(
     request: HttpRequestSent,
@@ -89,7 +89,7 @@ export class ClientHttp {
           recorder.responded(response);
           network.carry(member.name, name, () => process.run(life, () => attempt.finish(response)));
         });
-        // The member is down: its host refuses the connection, if it is reachable.
+        // The member is down. If its host is reachable, the host refuses the connection.
         if (close === undefined)
           network.carry(member.name, name, () => process.run(life, () => attempt.finish(undefined)));
       });
@@ -122,8 +122,8 @@ export class ClientHttp {
     this.strays++;
     scheduler.after(random.next() * random.pick([50, 1_000, 10_000]), () => {
       recorder.count("stray copy");
-      // The connection is already closed: the response is discarded, and the server notices either
-      // immediately or never.
+      // The connection is already closed, so the response is discarded. The server either notices the closed
+      // connection immediately or never notices it.
       const close = member.request(sent, () => undefined);
       if (random.chance(0.5)) close?.();
     });

@@ -1,9 +1,10 @@
 /**
  * A simulated client. It opens one session after another, keeps each alive with the real lease state machine
- * (`src/clients/typescript/lease.ts`), and runs threads that acquire, work and release through the real
- * request handlers. As Guarantees specifies, it considers a hold valid from the response until its own
- * deadline, measured from the request's *send* time. It can crash, pause, disconnect and be partitioned, and
- * its clocks can drift and jump. All its requests and responses are recorded in the history.
+ * (`src/clients/typescript/lease.ts`), and runs threads that acquire locks, do work and release the locks
+ * through the real request handlers. As the Guarantees page specifies, the client considers a hold valid from
+ * the arrival of the response until the client's own deadline, which is measured from the request's *send*
+ * time. The client can crash, pause, disconnect and be partitioned, and its clocks can drift and jump. All
+ * its requests and responses are recorded in the history.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { advanceElapsed, beginElapsed, type Elapsed } from "../../../src/clients/typescript/elapsed.ts";
@@ -205,7 +206,7 @@ export class SimClient implements LeaseHolder {
     return elapsedMs;
   }
 
-  /** Returns what `#now` would, without recording a clock reading. */
+  /** Returns the same value as `#now`, without recording a clock reading. */
   #peek(): number {
     return advanceElapsed(this.#elapsed, this.#process.sample()).elapsedMs;
   }
@@ -246,8 +247,8 @@ export class SimClient implements LeaseHolder {
   }
 
   /**
-   * Stops using the hold and records its lease interval, which may have ended earlier without the client
-   * noticing.
+   * Stops using the hold and records its lease interval. The interval may have ended earlier without the
+   * client noticing.
    */
   #endHold(hold: Hold): void {
     if (hold.isOver) return;
@@ -307,8 +308,8 @@ export class SimClient implements LeaseHolder {
   }
 
   /**
-   * Never combined with a wall clock setback between two readings, which would hide the suspension from both
-   * clocks.
+   * A suspension is never combined with a backward wall clock jump between the same two clock readings,
+   * because that would hide the suspension from both clocks.
    */
   suspend(ms: number): boolean {
     if (this.#setBackAt >= this.#readAt || !this.#process.suspend(ms)) return false;
@@ -490,7 +491,7 @@ export class SimClient implements LeaseHolder {
     if (grant.ended.length === 0) return;
     // Use the lease state machine's view of ended holds, as real clients do.
     const ended = new Set(session.lease.ended.map(({ claimId }) => claimId));
-    // Stop using the holds before acknowledging their ends.
+    // Stop using the holds before acknowledging that they have ended.
     recorder.note(this.name, `is told of ends: ${[...ended].join(" ")}`);
     recorder.count("told of ends");
     const over = session.holds.filter(({ wanted }) => ended.has(wanted.claimId));
@@ -556,7 +557,9 @@ export class SimClient implements LeaseHolder {
     return this.#o.scheduler.now < this.#o.rushUntil;
   }
 
-  /** Acquires a resource that the thread does not hold yet, works under it and releases it. */
+  /**
+   * Acquires a resource that the thread does not hold yet, does some work while holding it, and releases it.
+   */
   *#useLock(session: Session, thread: number, held: readonly string[]): Routine {
     const { random, names } = this.#o;
     const wanted = this.#want(session, thread, held);
@@ -639,12 +642,12 @@ export class SimClient implements LeaseHolder {
     const first = this.#acquireRequest(session, wanted);
     let sent = first;
     const straysBefore = this.#http.strays;
-    // After this time the server may cancel the claim as unpolled, which takes at least 500 ms after a
-    // response.
+    // After this time, the server may cancel the claim as unpolled. That happens no sooner than 500 ms after
+    // a response.
     let missedAtMs = Infinity;
     let missedFrom = scheduler.now;
     let tries = 0;
-    /** Counts attempts at healthy members. The first may be redirected. */
+    /** Counts the attempts sent to healthy members. The first attempt may be redirected. */
     let healthyAttempts = 0;
     for (;;) {
       const sentAtMs = this.#now();
@@ -707,8 +710,8 @@ export class SimClient implements LeaseHolder {
       call.complete(acquired, revisionOf(response));
       this.#acquiring.delete(call);
       this.#done(label);
-      // A rejection by an older release is not final: a late duplicate of the request may arrive after the
-      // upgrade.
+      // A rejection by a node running an older version is not final, because a late duplicate of the request
+      // may arrive after the upgrade.
       if (acquired.kind !== "denied" || acquired.code !== "config-conflict")
         recorder.decided(claimId, acquired.kind);
       if (acquired.kind === "gone") {
@@ -746,8 +749,8 @@ export class SimClient implements LeaseHolder {
   }
 
   /**
-   * Decides whether to silently stop polling a waiting claim while the session stays live, which the server
-   * must detect.
+   * Decides whether to silently stop polling a waiting claim while keeping the session alive. The server must
+   * detect such a claim.
    */
   #shouldAbandonWait(first: HttpRequestSent): boolean {
     const { random, cancelOnDisconnect } = this.#o;
@@ -767,7 +770,7 @@ export class SimClient implements LeaseHolder {
       ...(owner === undefined ? {} : { owner }),
       ...(cancelOnDisconnect ? {} : { onDisconnect: "keep" }),
     };
-    // Every other claim requests slot numbers.
+    // Every second claim requests slot numbers.
     const pool = { permits, capacity, slots: claimId.charCodeAt(claimId.length - 1) % 2 === 0 };
     const resources = resourcesOf(wanted).map((one) =>
       one.mode === "permits"
@@ -776,7 +779,8 @@ export class SimClient implements LeaseHolder {
     );
     if (random.chance(0.1)) {
       const what = also.length > 0 ? { resources } : resources[0];
-      // The batch also reads another claim, which counts as polling it for an unknown time.
+      // The batch also reads another claim. That read counts as polling the other claim for an unknown
+      // duration.
       session.unpolled.get(`${session.ref}_1`)?.begun();
       return post("/v1/batch", {
         operations: [
@@ -978,7 +982,10 @@ export class SimClient implements LeaseHolder {
     yield* this.#whilePolling([...session.unpolled.values()], this.#read(target));
   }
 
-  /** Counts the claims as polled while `request` runs, and indefinitely if a late duplicate was sent. */
+  /**
+   * Marks the claims as polled while `request` runs, or indefinitely if a late duplicate of the request was
+   * sent.
+   */
   *#whilePolling<T>(unpolled: readonly UnpolledClaimHandle[], request: Routine<T>): Routine<T> {
     const straysBefore = this.#http.strays;
     for (const claim of unpolled) claim.begun();
@@ -987,7 +994,7 @@ export class SimClient implements LeaseHolder {
     return response;
   }
 
-  /** Acts as an operator and kills a random session, possibly its own. Does not retry. */
+  /** Acts as an operator and kills a random session, possibly the client's own. Does not retry. */
   *#kill(): Routine {
     const { random, refs, history } = this.#o;
     const all = refs();
@@ -1001,7 +1008,8 @@ export class SimClient implements LeaseHolder {
   }
 
   /**
-   * Tries to release another session's claim. Knowing a claim ID grants no access, so the holder keeps it.
+   * Tries to release another session's claim. Knowing a claim ID grants no access, so the holder keeps the
+   * claim.
    */
   *#releaseForeignClaim(session: Session): Routine {
     const { random, others, recorder } = this.#o;

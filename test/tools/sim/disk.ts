@@ -1,8 +1,8 @@
 /**
- * The simulated disk of one member. It separates durable bytes from bytes that a crash may lose, and runs the
- * real durable-step protocol (`src/server/storage/durable-steps.ts`), anchor and recovery on top. A crash
- * loses, keeps, tears or zeroes unsynced data. An fsync can fail, hang or find the disk full, and a stopped
- * member's data can suffer bit rot. The checkers can inspect the durable state.
+ * The simulated disk of one member. It separates durable bytes from bytes that a crash may lose. The real
+ * durable-step protocol (`src/server/storage/durable-steps.ts`), anchor and recovery code run on top of it. A
+ * crash loses, keeps, tears or zeroes unsynced data. An fsync can fail, hang or find the disk full, and a
+ * stopped member's data can suffer bit rot. The checkers can inspect the durable state.
  */
 import type { Identity } from "../../../src/base/identity.ts";
 import type { Prng } from "../../../src/base/prng.ts";
@@ -65,7 +65,10 @@ interface DurableLog {
 /** What a crash did to the unsynced bytes. */
 export type CrashEffect = "nothing to lose" | "lost" | "kept" | "torn" | "zeroed";
 
-/** Delivers an I/O completion to the process: later if it is paused, and never if it has died. */
+/**
+ * Delivers an I/O completion to the process. Delivery is deferred if the process is paused, and dropped if it
+ * has died.
+ */
 type Run = (completion: () => void) => void;
 
 export class SimDisk {
@@ -93,8 +96,8 @@ export class SimDisk {
   /** True if the in-memory mirror matches the bytes. */
   #isKnown = false;
   /**
-   * What the next start must find: the durable state before the last crash, plus the in-flight step if it
-   * survived intact.
+   * The state that the next startup must find: the durable state before the last crash, plus the in-flight
+   * step if it survived intact.
    */
   #expected: DurableLog | undefined;
 
@@ -117,7 +120,7 @@ export class SimDisk {
     return this.#durable.boundary.index + this.#durable.entries.length;
   }
 
-  /** Makes every later open fail with this reason. */
+  /** Makes every later attempt to open the disk fail with this reason. */
   reject(why: string): void {
     this.#markUnusable(why);
     this.#wasRejected = true;
@@ -150,7 +153,7 @@ export class SimDisk {
   holds(index: number, chainAt: (index: number) => number | undefined): boolean {
     const isLost = this.#rejection !== undefined;
     const { boundary, snapshot, entries } = isLost ? this.#lost : this.#durable;
-    // A revision that no member applied is on no disk. Avoid comparing undefined with undefined.
+    // A revision that no member has applied is not on any disk. Avoid comparing undefined with undefined.
     const chain = chainAt(index);
     if (chain === undefined) return false;
     if (index > boundary.index) return retainedAt({ boundary, entries }, index)?.chain === chain;
@@ -166,7 +169,9 @@ export class SimDisk {
     return retainedAt(this.#durable, index)?.chain;
   }
 
-  /** True if an open has been rejected, in which case every later one is too. */
+  /**
+   * True if an attempt to open the disk has been rejected, in which case all later attempts are rejected too.
+   */
   get isRejected(): boolean {
     return this.#wasRejected;
   }
@@ -178,7 +183,7 @@ export class SimDisk {
 
   // ---- faults ---------------------------------------------------------------------------------------------
 
-  /** Simulates a crash, which may leave any part of the unsynced data. */
+  /** Simulates a crash. Any part of the unsynced data may survive. */
   crash(): CrashEffect {
     this.#boot++;
     this.#snapshots.crash(this.#o.snapshotRandom);
@@ -193,7 +198,7 @@ export class SimDisk {
     else if (left === "torn") this.#log.cut(random.chance(0.5) ? at : Math.max(this.#synced, at & ~511));
     else if (left === "zeroed") this.#log.zeroFrom(at);
     const batches = this.#ends.length;
-    // If the whole step survived, the next start must find exactly that.
+    // If the whole step survived, the next startup must find exactly the state after that step.
     if (this.#recover() && this.#ends.length > batches) {
       for (const change of this.#inFlight) applyTo(this.#expected, change);
     }
@@ -223,8 +228,9 @@ export class SimDisk {
   }
 
   /**
-   * Flips one bit on a stopped member's disk, within the data that the anchor covers. Writes from the last 20
-   * ms could be lost undetected, as docs/operations/troubleshooting.md explains. Returns false if there is nothing to flip.
+   * Flips one bit on a stopped member's disk, within the data that the anchor covers. Newer data is excluded,
+   * because writes from the last 20 ms could be lost undetected, as docs/operations/troubleshooting.md
+   * explains. Returns false if there is nothing to flip.
    */
   rot(): boolean {
     const { random } = this.#o;
@@ -293,7 +299,10 @@ export class SimDisk {
 
   // ---- recovery -------------------------------------------------------------------------------------------
 
-  /** Rebuilds the durable state from the bytes, as a start would. Returns false if the log is damaged. */
+  /**
+   * Rebuilds the durable state from the bytes, as a node does at startup. Returns false if the log is
+   * damaged.
+   */
   #recover(): boolean {
     const scan = scanLevelLog(this.#log.bytes);
     if (scan.kind === "damaged") return false;
@@ -320,7 +329,7 @@ export class SimDisk {
     applyTo(this.#durable, change);
   }
 
-  /** Reads the whole store as a start does, scanning the log and verifying every record. */
+  /** Reads the whole store as a node does at startup, scanning the log and verifying every record. */
   #readAll(): StoreContent {
     if (!this.#recover()) throw new DamageError("the write-ahead log is damaged");
     return this.#readLive();
@@ -335,7 +344,8 @@ export class SimDisk {
   }
 
   /**
-   * Fast path for most starts: returns the mirror if no byte has changed since it was last read or written.
+   * Fast path for most startups: returns the in-memory mirror if no byte has changed since the store was last
+   * read or written.
    */
   #known(): StoreContent {
     const head = decodeHead(this.#live.get(nameOf(headKey)) as Uint8Array);
@@ -355,8 +365,8 @@ export class SimDisk {
   }
 
   /**
-   * Follows the real startup: scans the log, reads and verifies all records, checks them against the anchor,
-   * and renews the anchor.
+   * Follows the real startup sequence: scans the log, reads and verifies all records, checks them against the
+   * anchor, and rewrites the anchor.
    */
   open(run: Run, opened: (result: Opened) => void): void {
     const boot = ++this.#boot;

@@ -1,6 +1,6 @@
 /**
  * Fault injection. The times and kinds of all faults are drawn before the run, and each fault has its own
- * random stream. Omitting one (`without`) leaves the others unchanged, so a failing run can be shrunk.
+ * random stream. Omitting a fault (`without`) leaves the others unchanged, so a failing run can be shrunk.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import type { SimApplication } from "./application.ts";
@@ -36,7 +36,7 @@ export class Faults {
   readonly #world: FaultWorld;
   readonly #plan: Plan;
   #isStopped = false;
-  /** The numbers of the active faults. */
+  /** The sequence numbers of the active faults. */
   readonly #active = new Set<number>();
 
   constructor(world: FaultWorld, plan: Plan) {
@@ -80,7 +80,7 @@ export class Faults {
     return this.#active.size > 0;
   }
 
-  /** Picks the leader half of the time, because most faults matter most there. */
+  /** Picks the leader half of the time, because most faults have the greatest impact on the leader. */
   #victim(random: Prng): SimMember {
     const { members } = this.#world;
     return (random.chance(0.5) ? this.#world.leader() : undefined) ?? random.pick(members);
@@ -112,7 +112,8 @@ export class Faults {
     const { members, redisClients, scheduler, network, recorder } = this.#world;
     const clients = [...this.#world.clients, ...this.#world.jobRunners];
     const victim = this.#victim(random);
-    // Leader faults that hit another member still take effect, but are not counted as their kind.
+    // If a leader fault hits a member that is not the leader, it still takes effect, but is not counted as a
+    // leader fault.
     const isLeader = victim === this.#world.leader();
     const others = members.filter((member) => member !== victim);
     const names = members.map(({ name }) => name);
@@ -166,7 +167,7 @@ export class Faults {
         );
       }
       case "ring": {
-        // Every member reaches a quorum, but no two reach the same one.
+        // Every member can reach a quorum, but no two members reach the same quorum.
         const links = names.flatMap((from, i) =>
           names.flatMap((to, j) => {
             const distance = Math.min(

@@ -1,12 +1,12 @@
 /**
- * Checks the indexes of packed records against the records. Production code needs no such check, because it
- * reads and writes both together.
+ * Checks that the indexes over packed records are consistent with the records. Production code needs no such
+ * check, because it always reads and writes an index and its records together.
  */
 import { assert } from "../../../src/base/assert.ts";
 import { tableOf } from "../../../src/core/locks/packed/state.ts";
 import type { LockState } from "../../../src/core/locks/records.ts";
 
-/** Throws InvariantError unless each packed claim and lock is found by its key. */
+/** Throws InvariantError unless every packed claim and lock can be found by its key. */
 export function checkIndexes(state: LockState): void {
   const { held, ended } = tableOf(state);
   for (const index of [held.byId, held.byName, ended.byId])

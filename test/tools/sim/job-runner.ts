@@ -1,7 +1,8 @@
 /**
- * A simulated host that runs jobs with the library's `once`, by key and by number, alone or as a step of a
- * named holder. Like `holdfast run`, each job has a client of its own. Only the calls go into the history
- * (`check/once.ts`); their locks are separate from all other workloads.
+ * A simulated host that runs jobs with the library's `once`. A job is identified by a key or a number, and
+ * runs either standalone or as one step of a named holder. As with `holdfast run`, each job has its own
+ * client. Only the `once` calls are recorded in the history (`check/once.ts`). The jobs' locks are separate
+ * from those of all other workloads.
  */
 import { HoldfastError, NotAcquiredError, RefusedError } from "../../../src/clients/typescript/errors.ts";
 import { createHoldfastOn, type Holdfast } from "../../../src/clients/typescript/holdfast.ts";
@@ -22,12 +23,12 @@ export interface JobRunnerOptions
 
 /** How often a new key or number becomes due. */
 const periodMs = 500;
-/** Keys repeat after this many, which is fewer than a lock remembers. */
+/** Keys repeat after this many distinct keys, which is fewer than the number that a lock remembers. */
 const keysMax = 300;
 
 /**
  * The named holder that concurrent steps share. It gets a new name after the last step, so that a late
- * release cannot hit a running one.
+ * release cannot affect a step that is still running.
  */
 export class SharedHolder {
   readonly #steps = new Set<JobRunner>();
@@ -97,7 +98,7 @@ export class JobRunner extends LibraryProcess {
     }
   }
 
-  /** Usually picks the key that is due now, so that hosts compete for it, and otherwise an earlier one. */
+  /** Usually picks the key that is due now, so that hosts compete for it. Otherwise picks an earlier key. */
   #pickKey(): JobCall["key"] {
     const { random, scheduler } = this.#o;
     const due = Math.floor(scheduler.now / periodMs);
@@ -134,7 +135,10 @@ export class JobRunner extends LibraryProcess {
     }
   }
 
-  /** Runs the job, ignoring the loss of its lock so that it may try to record its success late. */
+  /**
+   * Runs the job. The job ignores the loss of its lock, so it may try to record its success after the lock is
+   * gone.
+   */
   async #work(claimId: string, log: JobLog): Promise<void> {
     const { random, scheduler, recorder } = this.#o;
     recorder.note(this.name, `starts a job under ${claimId}`);

@@ -1,7 +1,7 @@
 /**
- * The write-ahead log of the simulated store, byte for byte in LevelDB's log format, so that the code that
- * scans real files can scan it after a crash (`src/server/storage/level-log.ts`, which documents the format).
- * Only appends, truncates and reads, without interpreting the batches.
+ * The simulated store's write-ahead log. It matches LevelDB's log format byte for byte, so that after a crash
+ * it can be scanned by the same code that scans real files (`src/server/storage/level-log.ts`, which
+ * documents the format). This module only appends, truncates and reads, and does not interpret the batches.
  */
 
 const blockBytes = 32_768;

@@ -23,7 +23,7 @@ export abstract class LibraryProcess {
     this.host = new SimClientHost(options, this.process, (sent) => this.observe(sent));
   }
 
-  /** Runs from each start of the process, and returns once `isStopping` is set. */
+  /** Runs each time the process starts, and returns once `isStopping` is set. */
   protected abstract main(): Promise<void>;
 
   protected abstract observe(...request: Parameters<Observer>): ReturnType<Observer>;
@@ -77,8 +77,8 @@ export abstract class LibraryProcess {
   }
 
   /**
-   * Never within a second of a wall clock setback, in either order, which would hide the suspension from both
-   * clocks. The library reads both once per second.
+   * A suspension never occurs within a second before or after a backward wall clock jump, because that would
+   * hide the suspension from both clocks. The library reads both clocks once per second.
    */
   suspend(ms: number): boolean {
     if (this.#setBackAt >= this.#o.scheduler.now - 1_000 || !this.process.suspend(ms)) return false;

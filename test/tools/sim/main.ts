@@ -1,7 +1,7 @@
 /**
  * The simulator's command line. `--seeds N [--from S]` runs many seeds on all cores, and `--seed S --trace`
- * prints the trace of one. Standard output is byte-identical across runs and machines, so it contains no wall
- * time or paths. Timings go to standard error.
+ * prints the trace of a single seed. Standard output must be byte-identical across runs and machines, so it
+ * contains no wall-clock times or paths. Timings go to standard error.
  */
 import { writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -47,8 +47,8 @@ type WorkerMessage =
   | { readonly kind: "ran"; readonly totals: Totals };
 
 /**
- * A run that takes longer is considered hung: its worker is terminated and its seed fails. The longest runs
- * take seconds.
+ * A run that takes longer than this is considered hung: its worker is terminated and its seed fails. The
+ * longest normal runs take seconds.
  */
 const runMsMax = 10 * 60_000;
 
@@ -74,8 +74,8 @@ async function main(): Promise<number> {
       until: { type: "string" },
       jobs: { type: "string", default: String(availableParallelism()) },
       /**
-       * Runs seeds starting at --from for this many minutes. With --seeds, stops at whichever limit comes
-       * first and reports the rest as skipped.
+       * Runs seeds for this many minutes, starting at --from. With --seeds, stops at whichever limit comes
+       * first and reports the remaining seeds as skipped.
        */
       minutes: { type: "string" },
       /** Writes the statistics to this JSON file. */
@@ -113,7 +113,7 @@ function summary({ seed, traceHash, events, operations, unknown, violation }: Ru
   return `seed ${seed} hash ${traceHash.toString(16)} events ${events} operations ${operations} unknown ${unknown}: ${verdict}`;
 }
 
-/** Prints the first violation as JSON, with its simulated time if it aborted the run. */
+/** Prints the first violation as JSON. If the violation aborted the run, includes its simulated time. */
 async function showFirst(
   from: number,
   count: number,
@@ -217,7 +217,7 @@ function runInWorker(share: Share, note: (totals: Totals) => void): Promise<void
   });
 }
 
-/** Returns the coverage and throughput minimums that these runs missed. */
+/** Returns the coverage and throughput minimums that these runs failed to reach. */
 function missed(totals: Totals, isChanging: boolean): readonly string[] {
   if (totals.seeds < 100) return [];
   return isChanging

@@ -39,8 +39,8 @@ import { type Recorder, Violation } from "./recorder.ts";
 import type { Scheduler } from "./scheduler.ts";
 
 /**
- * Thrown through the driver to kill a process between two side effects. Extends InvariantError so that
- * nothing swallows it.
+ * Thrown through the driver to kill a process between two side effects. Extends InvariantError so that no
+ * catch block swallows it.
  */
 class CrashSignal extends InvariantError {}
 
@@ -80,7 +80,7 @@ export interface MemberOptions {
   readonly clockRate: number;
   /** If undefined, access control is off. */
   readonly access: AccessOptions | undefined;
-  /** The offset of the member's wall clock from true time, which must not affect any decision. */
+  /** The offset of the member's wall clock from true time. The offset must not affect any decision. */
   readonly wallOffsetMs: number;
   readonly logBytes: number;
   readonly snapshotEveryBytes: number;
@@ -117,7 +117,7 @@ export class SimMember {
   #knownVersion = 1;
   #backlog: (() => void)[] = [];
   #tickMissed = false;
-  /** The number of side effects until the process crashes mid-turn. Undefined means never. */
+  /** The number of side effects until the process crashes mid-turn. Undefined if no crash is scheduled. */
   #fuse: number | undefined;
 
   constructor(options: MemberOptions) {
@@ -192,7 +192,7 @@ export class SimMember {
 
   #load(boot: number, storage: RaftStorage, files: SnapshotFiles): void {
     const { recorder, disk, seed, id } = this.#o;
-    // Members pack different holds, but must agree on everything else.
+    // Members may move different holds to packed storage, but must agree on everything else.
     const idleEntries = 10 ** Math.floor(4 * createPrng(seed, `patience ${id} ${boot}`).next());
     recorder.opened(this, storage.restored);
     const scope = { clusterId, knownVersion: this.#knownVersion, table: { idleEntries } };
@@ -240,8 +240,8 @@ export class SimMember {
         wallMs: () => this.#wallMs(),
         defer: (turn) => scheduler.after(0, () => this.#run(boot, turn)),
         send: (to, message) => {
-          // Tallies do not affect correctness. They never trigger a crash, so seeds recorded before tallies
-          // existed still replay.
+          // Tally messages do not affect correctness. They never trigger an injected crash, so seeds recorded
+          // before tallies existed still replay.
           if (message.kind !== "tally") this.#burnFuse();
           recorder.sent(this, to, message);
           this.#o.send(this, to, message);
@@ -290,7 +290,10 @@ export class SimMember {
     });
   }
 
-  /** Runs an input for this boot, now or when the pause ends, and catches an injected crash. */
+  /**
+   * Runs an input in this boot of the process, either now or when the current pause ends. Catches an injected
+   * crash.
+   */
   #run(boot: number, input: () => void): void {
     if (this.#boot !== boot) return;
     if (this.#isPaused) {
@@ -433,13 +436,16 @@ export class SimMember {
         this.#burnFuse();
         respond(response);
       };
-      // Odd seeds send the same requests at the same times as WebSocket frames.
+      // With an odd seed, requests are sent as WebSocket frames instead of over HTTP. The requests and their
+      // timing are the same.
       hangUp = this.#o.seed % 2 === 0 ? this.#handle(sent, onResponse) : this.#handleFrame(sent, onResponse);
     });
     return () => this.#run(boot, () => hangUp?.());
   }
 
-  /** Handles a GET from a passive observer. Its response does not count toward an injected crash. */
+  /**
+   * Handles a GET from a passive observer. The response does not count as a side effect for crash injection.
+   */
   passiveGet(target: string, token: string, respond: (response: SimHttpResponse) => void): void {
     const sent = { method: "GET", target, headers: { "holdfast-token": token }, body: undefined };
     this.#run(this.#boot, () => void this.#handle(sent, respond));
@@ -526,9 +532,9 @@ export class SimMember {
   }
 
   /**
-   * Opens a Redis connection. `onData` receives the server's output during its turns, and undefined when the
-   * server closes the connection. Returns a function that sends bytes, or undefined if the process is down. A
-   * non-leader closes the connection instead of proxying.
+   * Opens a Redis connection. `onData` is called during the server's turns with the server's output, or with
+   * undefined when the server closes the connection. Returns a function that sends bytes, or undefined if the
+   * process is down. A non-leader closes the connection instead of proxying.
    */
   openRedis(onData: (text: string | undefined) => void): ((text: string) => void) | undefined {
     if (!this.isUp) return undefined;

@@ -16,7 +16,7 @@ export class MembershipChanger {
   readonly #plan: Plan;
   /** Members that have appeared in a committed configuration. */
   readonly #named = new Set<string>();
-  /** Members that a later configuration removed. */
+  /** Members that were removed by a later configuration. */
   readonly #removed = new Set<string>();
 
   constructor(world: MembershipWorld, plan: Plan) {

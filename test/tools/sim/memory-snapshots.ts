@@ -45,7 +45,7 @@ export class MemoryFolder {
     return this.#complete.get(index);
   }
 
-  /** Returns true if both the file and its directory entry survive any crash. */
+  /** Returns true if both the file and its directory entry would survive any crash. */
   isDurable(index: LogIndex): boolean {
     return this.#complete.has(index) && !this.#renamed.has(index);
   }
@@ -91,7 +91,7 @@ export class MemoryFolder {
     for (const map of [this.#complete, this.#parts, this.#renamed, this.#removed]) map.clear();
   }
 
-  /** Flips one bit in a complete or unfinished file. Returns false if there is none. */
+  /** Flips one bit in a complete or unfinished file. Returns false if there are no files. */
   rot(random: Prng): boolean {
     const files = [...this.#complete.values(), ...[...this.#parts.values()].map(({ bytes }) => bytes)];
     const file = files.length === 0 ? undefined : random.pick(files);

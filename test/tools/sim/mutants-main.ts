@@ -1,12 +1,13 @@
 /**
  * `npm run mutants`: compiles each mutant and runs it with its seed from `mutants.json`. The mutant must
- * violate one of its expected rules, and the unmodified code must pass with the same seed and plan until a
- * few seconds later. Any behavior change alters what a seed does, so a mutant that survives its seed must be
- * killed by one of the first `movedSeedsMax` seeds, and is reported as moved.
+ * violate one of its expected rules. The unmodified code must pass with the same seed and plan, running until
+ * a few seconds after the mutant failed. Any behavior change alters what a seed does, so a mutant may survive
+ * its recorded seed. It must then be killed by one of the first `movedSeedsMax` seeds, and is reported as
+ * moved.
  *
- * `--search` finds and records the first killing seed of every mutant, and `--mend` only of those that
- * survive their seed. `--only TEXT` selects mutants whose name contains TEXT. `--jobs N` sets the
- * parallelism. Run from the repository root.
+ * `--search` finds and records the first killing seed for every mutant. `--mend` does the same only for
+ * mutants that survive their recorded seed. `--only TEXT` selects mutants whose name contains TEXT.
+ * `--jobs N` sets the parallelism. Run from the repository root.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
@@ -23,9 +24,12 @@ const record = "test/tools/sim/mutants.json";
 const tsc = "node_modules/typescript/bin/tsc";
 /** Seed 1 happens to have 200 clients: it kills most mutants, but is slow. */
 const firstSeed = 2;
-/** A seed takes seconds, even on a busy machine. A run that exceeds this limit is hung. */
+/** A seed takes only seconds, even on a busy machine. A run that exceeds this limit is considered hung. */
 const seedMsMax = 600_000;
-/** V8 flags for runs that end before most code is worth optimizing. They save about 20%. */
+/**
+ * V8 flags for runs so short that most code is not worth optimizing. The flags save about 20% of the run
+ * time.
+ */
 const forShortRuns = ["--always-sparkplug", "--interrupt-budget=200000", "--max-semi-space-size=64"];
 /**
  * How long the unmodified code runs past the simulated time at which the mutant was killed. If the check
@@ -36,8 +40,8 @@ const baselineExtraMs = 5_000;
 const movedSeedsMax = 100;
 
 /**
- * `atMs` is the simulated time at which the violation aborted the run. Undefined if it was found in the final
- * history.
+ * `atMs` is the simulated time at which the violation aborted the run. It is undefined if the violation was
+ * found in the final history.
  */
 type Found = Kill & { readonly atMs?: number };
 
@@ -51,14 +55,14 @@ interface Verdict {
 }
 
 /**
- * Library clients, membership changes, Redis clients and multi-lock claims change and lengthen a run, so only
- * mutants that need them enable them.
+ * Library clients, membership changes, Redis clients and multi-lock claims alter a run and make it longer, so
+ * they are enabled only for mutants that need them.
  */
 const basis: Partial<Plan> = { programs: 0, joiners: 0, redis: 0, pipelines: 0, jobRunners: 0, several: 0 };
 
 /**
- * Cached results of the unmodified code by seed, end time and plan. Mutants that need a full run can share
- * one.
+ * Cached results of the unmodified code, keyed by seed, end time and plan. Mutants that need a full-length
+ * run can share one result.
  */
 const baselineRuns = new Map<string, Promise<Found | undefined>>();
 
@@ -133,7 +137,7 @@ async function testMutant(
   }
 }
 
-/** Runs the recorded seed, and searches the first seeds if the mutant survives it. */
+/** Runs the recorded seed. If the mutant survives that seed, searches the lowest-numbered seeds. */
 async function replayRecordedSeed(
   mutant: Mutant,
   main: string,
@@ -146,7 +150,7 @@ async function replayRecordedSeed(
   return judge(mutant, found);
 }
 
-/** Finds the first seed that kills the mutant, and checks that the unmodified code passes it. */
+/** Finds the first seed that kills the mutant, and checks that the unmodified code passes with that seed. */
 async function searchSeeds(mutant: Mutant, main: string, seeds: number): Promise<Omit<Verdict, "mutant">> {
   const found = await firstKill(main, mutant.plan, { from: firstSeed, seeds });
   if (found === undefined) return { kill: undefined, failure: `not caught within ${seeds} seeds` };

@@ -9,7 +9,7 @@ import type { Plan } from "./plan.ts";
 /** The changes to one file. */
 interface Patch {
   readonly file: string;
-  /** Pairs of exact text to find, which must occur once, and its replacement. */
+  /** Find-and-replace pairs. Each search string must occur exactly once in the file. */
   readonly changes: readonly (readonly [find: string, put: string])[];
 }
 
@@ -17,7 +17,7 @@ export interface Mutant extends Patch {
   readonly name: string;
   /** Changes to a second file, if the bug needs them. */
   readonly also?: Patch;
-  /** The first violation must be of one of these rules. */
+  /** The first violation must match one of these rules. */
   readonly killedBy: readonly string[];
   /** Plan overrides needed to expose the bug. The unmodified code must pass under them too. */
   readonly plan?: Partial<Plan>;
@@ -54,7 +54,7 @@ export function applyMutant(
     write(patch.file, applyPatch(mutant.name, patch, read(patch.file)));
 }
 
-/** The rules that non-overlapping quorums violate. */
+/** The rules that are violated when quorums do not overlap. */
 const splitBrain = [
   "one-leader-per-term",
   "acknowledged-means-durable",

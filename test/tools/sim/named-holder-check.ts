@@ -73,10 +73,12 @@ function covers(hold: Claim, asked: readonly ResourceRequest[]): boolean {
   );
 }
 
-/** Checks that no new claim is created for resources that an older hold of the named holder covers. */
+/**
+ * Checks that no new claim is created for resources that the named holder already has through an older hold.
+ */
 function checkCovered(state: LockState, { id, asked, session, end, enqueuedRevision }: Claim): void {
   if (enqueuedRevision < state.revision || (end !== undefined && end.reason !== "refused")) return;
-  // A denial refers the process to that hold.
+  // A denial points the process to the existing hold.
   if (end?.denial !== undefined) return;
   for (const hold of state.resources.get(asked[0]?.name ?? "")?.holders ?? []) {
     const isOlder = (hold.grant?.revision ?? Infinity) < state.revision;

@@ -1,6 +1,6 @@
 /**
- * Tracks what a named holder holds, according to the responses that a pipeline's steps received. What one
- * step acquires, the others hold too (Guarantees §9).
+ * Tracks which resources a named holder has, according to the responses that a pipeline's steps received. A
+ * resource that one step acquires is also held by the other steps (Guarantees §9).
  */
 import { type Holding, type Recorder, Violation } from "./recorder.ts";
 
@@ -31,7 +31,9 @@ export class NamedHolderModel {
     this.#recorder = recorder;
   }
 
-  /** Responses up to this revision predate the last loss or session end that a step has seen. */
+  /**
+   * Responses up to this revision predate the most recent lost hold or ended session that any step has seen.
+   */
   get overUpTo(): number {
     return this.#overUpTo;
   }

@@ -33,7 +33,7 @@ export interface SimNetwork {
   slow(from: string, to: string, extraMs: number): () => void;
   /** Removes all cuts and added latency. */
   heal(): void;
-  /** Disables loss, duplication and long delays, as at the start. Cuts remain. */
+  /** Disables loss, duplication and long delays, which restores the initial settings. Cut links stay cut. */
   calm(): void;
   /** Enables the configured loss, duplication, delay and reordering. */
   storm(): void;

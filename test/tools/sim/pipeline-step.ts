@@ -1,7 +1,7 @@
 /**
  * A step of a simulated pipeline: a process on its own machine. It acquires resources as the pipeline's named
- * holder, works, and leaves them held. It releases only the permits that it acquired for itself. While
- * waiting, it may give up or crash.
+ * holder, does its work, and leaves the resources held. It releases only the permits that it acquired for
+ * itself. While waiting, it may give up or crash.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { isUndecided, revisionOf } from "../check/responses.ts";
@@ -141,7 +141,7 @@ export class PipelineStep {
     return { method: "GET", target, headers: { "holdfast-session": this.#o.sessionId }, body: undefined };
   }
 
-  /** Opens or joins the named holder's session. Returns false if it is currently unusable. */
+  /** Opens or joins the named holder's session. Returns false if the session is currently unusable. */
   *#open(): Routine<boolean> {
     const { random, sessionId, names, name } = this.#o;
     const ttlMs = this.#o.ttlMs * random.pick([1, 1, 1, 1.25]);
@@ -189,7 +189,8 @@ export class PipelineStep {
   }
 
   /**
-   * Handles the loss of the whole session. The step that notices closes it, so that the name can be reused.
+   * Handles the loss of the whole session. The step that notices the loss closes the session, so that the
+   * holder name can be reused.
    */
   *#handleSessionEnd(response: SimHttpResponse): Routine {
     const { createdAt } = response.body["ended"] as { readonly createdAt: string };
@@ -199,7 +200,7 @@ export class PipelineStep {
     yield* this.#sendWithRetry({ method: "DELETE", target: this.#path, headers: {}, body: { createdAt } });
   }
 
-  /** Acknowledges a lost hold. The server keeps reporting the loss until then. */
+  /** Acknowledges a lost hold. The server keeps reporting the loss until it is acknowledged. */
   *#acknowledge(): Routine {
     this.#o.recorder.count("a step learned of a loss");
     const sentAtMs = this.#now();
@@ -249,7 +250,7 @@ export class PipelineStep {
     const hold = yield* this.#acquire(spec);
     if (hold === undefined) return;
     yield* this.#holdForAWhile();
-    // Acquires a lock nested inside the work that the permits cover.
+    // Acquires a lock while still holding the permits.
     if (hold.isOwn && random.chance(0.3)) {
       const inner = yield* this.#acquire({ fields: { ...this.#randomLockRequest(), owner: run } });
       if (inner !== undefined) yield* this.#holdForAWhile();
@@ -329,8 +330,8 @@ export class PipelineStep {
     this.#waitsFor = undefined;
     if (waited === undefined) {
       this.#o.recorder.count("a step gave its wait up");
-      // Other steps may already be using the grant, so leave it. If the claim is still waiting, it ends once
-      // polling stops.
+      // Other steps may already be using the grant, so do not release it. If the claim is still waiting, it
+      // ends once polling stops.
       if (spec.run !== undefined) yield* this.#release(claimId);
       return undefined;
     }

@@ -61,7 +61,7 @@ export class Pipeline implements LeaseHolder {
 
   // ---- lease validity -------------------------------------------------------------------------------------
 
-  /** All steps are one holder, so a claim shared by several steps counts once. */
+  /** All steps count as one holder, so a claim shared by several steps is counted once. */
   holdings(name: string): readonly Holding[] {
     const claims = new Map(
       this.#steps.flatMap(({ holds }) => holds).map(({ claimId, resources }) => [claimId, resources]),

@@ -1,7 +1,7 @@
 /**
  * Generates a run's parameters from its seed, for swarm testing. Each seed enables a random subset of the
- * fault classes and picks its own sizes, so that no combination is always masked by another. Has no side
- * effects.
+ * fault classes and picks its own sizes, so that no combination of faults is always masked by another. Has no
+ * side effects.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 
@@ -23,8 +23,8 @@ export interface Plan {
   /** Additional hosts that run jobs with the library's `once`. */
   readonly jobRunners: number;
   /**
-   * The number of additional Redis clients. If nonzero, clock drift is a tenth of `drift`, the most that such
-   * clients tolerate.
+   * The number of additional Redis clients. If nonzero, clock drift is limited to a tenth of `drift`, which
+   * is the most that Redis clients tolerate.
    */
   readonly redis: number;
   /** The number of threads per client. */
@@ -41,7 +41,7 @@ export interface Plan {
   readonly thinkMs: number;
   /** The probability that a client abandons an acquire within 300 ms. */
   readonly impatience: number;
-  /** The maximum hold time. Most holds last at most a tenth of it. */
+  /** The maximum hold time. Most holds last no longer than a tenth of this value. */
   readonly holdMs: number;
   /** The duration of the initial fault-free phase. */
   readonly calmMs: number;
@@ -82,8 +82,8 @@ export interface Plan {
    */
   readonly hasTokens: boolean;
   /**
-   * Each member's log size limit. Above it, new work is rejected. Above half of it, compaction does not wait
-   * for snapshot transfers.
+   * Each member's log size limit. Above the limit, new work is rejected. Above half the limit, compaction
+   * does not wait for snapshot transfers.
    */
   readonly logBytes: number;
   /** The whole state is hashed and checked once per this many entries. */
@@ -100,8 +100,8 @@ export interface Plan {
 }
 
 export const faultKinds = [
-  // Process crashes: one member now (`crash`), all members (`crash-all`), or one at its n-th side effect from
-  // now (`fuse`). Unsynced data is lost, kept, torn or zeroed.
+  // Process crashes: one member immediately (`crash`), all members (`crash-all`), or one member at its n-th
+  // side effect from now (`fuse`). Unsynced data is lost, kept, torn or zeroed.
   "crash",
   "crash-all",
   "fuse",
@@ -124,7 +124,7 @@ export const faultKinds = [
   "disk-stall",
   "disk-full",
   "sync-error",
-  // A stopped member has one bit flipped or loses all its data. Affects only a minority.
+  // A stopped member has one bit flipped or loses all its data. Affects only a minority of the members.
   "bit-rot",
   "wipe",
   // A client crashes, pauses past its lease, is suspended with its monotonic clock stopped, or has its wall
@@ -185,7 +185,7 @@ export function planOf(seed: number): Plan {
     ...membershipChangesOf(seed),
     isUpgraded,
     hasTokens,
-    // Both run the library and are expensive, so a seed has at most one of them.
+    // Library clients and job runners both run the library and are expensive, so a seed never has both.
     programs: hasTokens || jobRunners > 0 ? 0 : libraryClientsOf(seed, basis.clients),
     pipelines: hasTokens ? 0 : createPrng(seed, "pipelines").pick([0, 0, 2, 3]),
     jobRunners,
@@ -246,8 +246,8 @@ export function changingPlanOf(seed: number): Partial<Plan> {
 }
 
 /**
- * A third of seeds take a snapshot every 5 to 100 entries. The shortest intervals are rare because they are
- * slow.
+ * A third of the seeds take a snapshot every 5 to 100 entries. The shortest intervals are rare because they
+ * make a run slow.
  */
 function snapshotsOf(seed: number): Pick<Plan, "snapshotEveryBytes" | "snapshotPartBytes" | "logBytes"> {
   const random = createPrng(seed, "snapshots");

@@ -6,7 +6,8 @@ import { createScheduler } from "./scheduler.ts";
 it("a simulated sleep shorter than the resolution of virtual time still advances the clock", () => {
   const scheduler = createScheduler(() => undefined);
   const process = new ClientProcess(scheduler, { clock: 0.97, wall: 1 });
-  // After a long suspension, the process's clock reads less than true time and so has a finer resolution.
+  // After a long suspension, the process's clock reads less than true time, so it has a finer floating-point
+  // resolution.
   process.suspend(16_000);
   scheduler.runUntil(16_477.95458752318, () => false);
   const now = (): number => process.sample().monotonicMs;

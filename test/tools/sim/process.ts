@@ -1,8 +1,8 @@
 /**
  * A simulated client process: coroutines that sleep and wait in virtual time. The process can be paused
- * (everything that falls due runs in one burst afterward), suspended (paused, with its monotonic clock
- * stopped while the wall clock runs) or crashed (none of its coroutines runs again). Either clock may run
- * fast or slow, and the wall clock may jump. Knows nothing of locks.
+ * (everything that becomes due in the meantime runs in one burst afterward), suspended (paused, with its
+ * monotonic clock stopped while the wall clock runs) or crashed (none of its coroutines runs again). Either
+ * clock may run fast or slow, and the wall clock may jump. This module is independent of locks.
  */
 import type { ClockSample } from "../../../src/clients/typescript/elapsed.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -19,8 +19,8 @@ export function* until<T>(wait: Wait<T>): Routine<T> {
 }
 
 /**
- * Replaces a delay that is too small to change the current time in floating point. Otherwise a loop that
- * sleeps for the remaining time would never end.
+ * The substitute for a delay that is too small to change the current time in floating point. Without it, a
+ * loop that sleeps for the remaining time would never end.
  */
 const shortestMs = 1e-6;
 
@@ -89,7 +89,8 @@ export class ClientProcess {
     const dueMs = this.#monotonicMs() + ms;
     const expire = (): void => {
       const leftMs = dueMs - this.#monotonicMs();
-      // The process was suspended in between, and timers follow the stopped monotonic clock.
+      // The process was suspended in the meantime. Timers use the monotonic clock, which was stopped during
+      // the suspension.
       if (leftMs > 0.001) this.#scheduler.after(leftMs / this.#clockRate, () => this.run(life, expire));
       else input();
     };

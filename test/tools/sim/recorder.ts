@@ -136,21 +136,24 @@ export interface RecorderOptions {
 interface Held {
   readonly claim: Claim;
   readonly lockDelayMs: number;
-  /** The permits held at the last check. An ended claim no longer has them. */
+  /** The permits held at the last check. They are kept here because an ended claim no longer records them. */
   readonly permits: number;
   /** The claim's slots, by semaphore name. */
   readonly slots: ReadonlyMap<string, readonly number[]>;
 }
 
 /**
- * The barrier left by an uncleanly ended hold. Conflicting claims must not be granted before it lifts (I8),
- * and must be granted right after (I6).
+ * The barrier left by a hold that ended uncleanly. Conflicting claims must not be granted before the barrier
+ * is lifted (I8), and must be granted immediately afterward (I6).
  */
 interface ExpectedBarrier extends Holding {
   readonly slots: readonly number[];
   /** The cluster time at which the lock-delay ends. */
   readonly until: number;
-  /** The hand-back, which lasts until `until` or until the session acknowledges the end. */
+  /**
+   * The hand-back, which lasts until the time in `until`, or until the session acknowledges that the hold has
+   * ended.
+   */
   readonly handBack:
     | {
         readonly until: number;
@@ -159,8 +162,8 @@ interface ExpectedBarrier extends Holding {
         readonly sessionId: string;
         readonly revision: number;
         /**
-         * True if the hold was revoked from a named holder. Only closing its session confirms that all its
-         * processes have stopped.
+         * True if the hold was revoked from a named holder. In that case, only closing the holder's session
+         * confirms that all of its processes have stopped.
          */
         readonly isNamedHolder: boolean;
       }
@@ -375,7 +378,7 @@ export class Recorder {
     this.count(why.startsWith("missing") ? "wiped member refused" : "damaged member refused");
   }
 
-  /** Checks that a start found exactly the state that was durable before. */
+  /** Checks that a member found exactly its previously durable state at startup. */
   opened(member: SimMember, stored: StoredState): void {
     const { entries, hardState } = stored;
     if (!member.disk.isExpected(stored))
@@ -445,8 +448,8 @@ export class Recorder {
   #voters: readonly string[];
 
   /**
-   * Returns true if the members are a quorum of the current voters, which must hold everything committed.
-   * Outgoing voters are ignored.
+   * Returns true if the members form a quorum of the current voters. Such a quorum must have every committed
+   * entry. Outgoing voters are ignored.
    */
   isQuorum(members: readonly SimMember[]): boolean {
     return isQuorumOf({ voters: this.#voters, outgoing: [] }, members);
@@ -546,7 +549,7 @@ export class Recorder {
       const now = state.claims.get(id) ?? claim;
       if (now.state === "held") {
         const kept = wantOf(now, now.resources[0]?.resource).permits;
-        // Another replica may be ahead now, so track its record instead.
+        // Another replica may be ahead now, so track that replica's claim record instead.
         if (now !== claim || kept !== permits)
           this.#held.set(id, { claim: now, lockDelayMs, permits: kept, slots: slotsOf(now) });
         continue;
@@ -561,11 +564,11 @@ export class Recorder {
       const isByOthers = ["max-hold", "session-killed", "revoked"].includes(end.reason);
       for (const claimed of claim.asked) {
         const mode = claimed.kind === "semaphore" ? "permits" : claimed.mode;
-        // The entry that ended the hold may have renewed the session afterward, so use the expiry from before
-        // it.
+        // The entry that ended the hold may have renewed the session afterward, so use the expiry time from
+        // before that entry.
         const until = this.#expiresAt.get(session.id) ?? 0;
-        // That renewal may hide an extension by failover grace, so the hand-back may last longer but need
-        // not.
+        // Such a renewal may hide an extension from failover grace, so the hand-back is allowed, but not
+        // required, to last longer.
         const latest = Math.max(until, this.#mayHaveMoved(session, end.revision) ? session.expiresAt : 0);
         const isNamedHolder = end.reason === "revoked" && session.id.startsWith("as.");
         const handBack = isByOthers
@@ -617,8 +620,8 @@ export class Recorder {
 
   #notePosition(state: LockState, claim: Claim): void {
     const [newer] = claim.end?.refusal?.blockedBy ?? [];
-    // A claim created by this entry had no position to pass on: it was resubmitted while a newer one was
-    // already waiting.
+    // A claim created by this entry had no queue position to pass on, because it was resubmitted while a
+    // newer claim was already waiting.
     if (
       claim.end?.reason !== "superseded" ||
       newer === undefined ||
@@ -653,8 +656,8 @@ export class Recorder {
       if (this.#positionOf(waiter) < position && !mayBePassed(waiter))
         throw new Violation("I6-fifo", `${claim.id} overtook ${waiter.id} on ${name}`);
     }
-    // IDs of the form <ref>_<n> are idempotent forever, and others only while they are remembered
-    // (Guarantees §3).
+    // IDs of the form <ref>_<n> are idempotent forever. Other IDs are idempotent only while the server
+    // remembers them (Guarantees §3).
     if (this.#finished.has(claim.id) && claim.id.startsWith(`${claim.session.ref}_`))
       throw new Violation(
         "no-ghost-grants",
@@ -718,7 +721,7 @@ export class Recorder {
       );
   }
 
-  /** Returns true if the barrier must still be up (`until`) or may still be up (`latest`). */
+  /** Returns true if the barrier must still be in place (`until`) or may still be in place (`latest`). */
   #isBarrierUp(state: LockState, { until, handBack }: ExpectedBarrier, by: "until" | "latest"): boolean {
     if (until > state.now) return true;
     if (handBack === undefined || handBack[by] <= state.now) return false;
@@ -737,7 +740,9 @@ export class Recorder {
     return closed;
   }
 
-  /** Returns true if this entry consumed failover grace, or renewed the session, which refills the grace. */
+  /**
+   * Returns true if this entry consumed failover grace or renewed the session. A renewal refills the grace.
+   */
   #mayHaveMoved(session: Session, revision: number): boolean {
     return session.lastRenewal === revision || session.graceLeftMs < (this.#graceLeft.get(session.id) ?? 0);
   }
@@ -813,12 +818,17 @@ export class Recorder {
     }
   }
 
-  /** Records the final response for a claim. Unless it is a grant, the claim must never be granted. */
+  /**
+   * Records the final response for a claim. If that response is not a grant, the claim must never be granted.
+   */
   decided(claimId: string, kind: string): void {
     if (kind !== "held" && kind !== "waiting") this.#finished.add(claimId);
   }
 
-  /** Checks that a read's revision is at least `floor`, the highest revision acknowledged before it began. */
+  /**
+   * Checks that a read's revision is at least `floor`, the highest revision acknowledged before the read
+   * began.
+   */
   readShows(revision: number, floor: number): void {
     this.count("read");
     if (revision < floor)
@@ -841,7 +851,8 @@ export class Recorder {
   }
 
   /**
-   * Checks that a grant reported to a Redis client, and its fencing token if given, match a committed entry.
+   * Checks that a grant reported to a Redis client matches a committed entry, including the fencing token if
+   * one is given.
    */
   keyGrantReported(id: string, fence?: number): KeyHold {
     const key = this.keys.get(id);

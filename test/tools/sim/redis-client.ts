@@ -1,8 +1,9 @@
 /**
- * A simulated application that locks through the Redis protocol, as redlock does: one key with `SET NX PX`,
- * or two with a script. It considers a lock valid from the reply until the lease ends, measured on its own
- * clock from the request and reduced by a drift allowance. It extends, releases, crashes, abandons locks and
- * pauses past its lease. Without a reply it assumes failure and retries with a new value.
+ * A simulated application that acquires locks through the Redis protocol, as redlock does: one key with
+ * `SET NX PX`, or two keys with a script. It considers a lock valid from the arrival of the reply until the
+ * lease ends. The lease is measured on the application's own clock from when the request was sent, minus a
+ * drift allowance. The application extends, releases and abandons locks, and may crash or pause past its
+ * lease. If it gets no reply, it assumes failure and retries with a new value.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { keysSessionId } from "../../../src/core/locks/records.ts";
@@ -135,7 +136,7 @@ export class RedisClient implements LeaseHolder {
     for (const name of hold.names) recorder.holdBegan(this, name);
   }
 
-  /** Stops using the hold and records its lease interval, which may have ended earlier. */
+  /** Stops using the hold and records its lease interval. The interval may have ended earlier. */
   #endHold(): void {
     const { scheduler, history, recorder } = this.#o;
     const hold = this.#hold;
@@ -159,7 +160,7 @@ export class RedisClient implements LeaseHolder {
     }
   }
 
-  /** Checks that a hold reported as ended is past its client-side lease. */
+  /** Checks that, when a hold is reported as ended, its client-side lease has already expired. */
   #checkLeaseEnded({ names, value, untilMs }: Hold): void {
     if (this.#now() < untilMs)
       throw new Violation(
@@ -209,8 +210,8 @@ export class RedisClient implements LeaseHolder {
   }
 
   /**
-   * Connects, or returns false if no member replies. Sends PING first, so that real requests are not lost to
-   * a non-leader.
+   * Connects to a member. Returns false if no member replies. Sends PING first, so that real requests are not
+   * wasted on a non-leader.
    */
   *#connect(): Routine<boolean> {
     for (let tries = 0; !this.#connection.isOpen; tries++) {
@@ -379,7 +380,7 @@ function trustedMs(leaseMs: number): number {
   return leaseMs - Math.round(leaseMs / 100) - 2;
 }
 
-/** The reply does not say which key was unavailable, or whether it was held or in lock-delay. */
+/** The reply does not indicate which key was unavailable, or whether that key was held or in lock-delay. */
 function parseRejection(reply: string) {
   if (reply.startsWith("-") && !reply.startsWith("-LOCKED"))
     return { kind: "denied", code: "overloaded" } as const;

@@ -18,7 +18,7 @@ export interface SimRedisConnectionOptions {
 
 interface Socket {
   readonly member: SimMember;
-  /** Sends bytes to the member's process. Undefined until the first bytes arrive there. */
+  /** Sends bytes to the member's process. Undefined until the first bytes have reached that process. */
   write: ((text: string) => void) | undefined;
   /** Receives the server's output, or undefined when the connection closes. */
   onData: (text: string | undefined) => void;

@@ -22,7 +22,7 @@ const acquire = (sessionId: string, claimId: string, more: object = {}) =>
   post("/v1/locks/x:acquire", { sessionId, claimId, onDisconnect: "keep", ...more });
 
 describe("tokens", () => {
-  it("a paused and partitioned leader does not reject a token that its successor created as unknown", () => {
+  it("a paused and partitioned leader does not treat a token created by its successor as unknown", () => {
     const scene = new Scene({ hasTokens: true });
     scene.until(() => scene.state.version >= tokensVersion, 10_000);
     const before = scene.leader;
@@ -105,9 +105,9 @@ describe("sessions across repeated failovers", () => {
     expect([404, 410]).toContain(client.keepAlive(b).status);
   });
 
-  it("a session with the minimum TTL, renewed every third of it, survives repeated leader pauses", () => {
-    // The client picks members at random. With this seed, it never keeps picking the paused one for a whole
-    // TTL.
+  it("a session with the minimum TTL that is renewed every third of a TTL survives repeated leader pauses", () => {
+    // The client picks members at random. With this seed, it never spends a whole TTL picking only the paused
+    // member.
     const scene = new Scene({}, 2);
     const client = scene.client();
     client.open(a, 6_000);
@@ -152,7 +152,7 @@ describe("processes that share a named holder", () => {
     return Object.assign(one, { hangUp: () => close?.() });
   };
 
-  it("keep a grant whose requester disconnected if it also served another process", () => {
+  it("keep a grant after its requester disconnects if the grant also served another process", () => {
     const { scene, client } = begin();
     client.request(acquire(b, "before"));
     const first = send(scene, acquire(name, "first", wait));
@@ -208,7 +208,7 @@ describe("processes that share a named holder", () => {
 });
 
 describe("a hold that reaches its max-hold", () => {
-  it("is not granted to a waiter until the partitioned holder's lease has expired", () => {
+  it("is not handed to a waiter until the partitioned holder's lease has expired", () => {
     const scene = new Scene();
     const holder = scene.client("holder");
     const waiter = scene.client("waiter");
@@ -231,7 +231,7 @@ describe("a hold that reaches its max-hold", () => {
     expect(pending.response?.body["state"]).toBe("held");
   });
 
-  it("is reported again after a lost response, and is granted to a waiter only after `seen` acknowledges it", () => {
+  it("is reported as ended again after a lost response, and is handed to a waiter only after the client acknowledges that with `seen`", () => {
     const scene = new Scene();
     const holder = scene.client("holder");
     const waiter = scene.client("waiter");
@@ -295,7 +295,7 @@ describe("delayed requests", () => {
 });
 
 describe("cluster settings", () => {
-  it("can be changed under load and crashes without violating any guarantee", async () => {
+  it("can be changed under load and during crashes without violating any guarantee", async () => {
     let changed = 0;
     for (let seed = 6; seed < 6 + scaled(6); seed++) {
       const plan = {
@@ -340,7 +340,7 @@ describe("partial partitions", () => {
     expect(scene.count("leader elected") - before).toBeLessThanOrEqual(3);
   });
 
-  it("five nodes that can reach only one follower elect that follower (quorum loss)", () => {
+  it("five nodes elect a follower if it is the only node that the others can reach (quorum loss)", () => {
     const scene = new Scene({ members: 5 });
     const hub = scene.followers[0]?.name ?? "";
     const rest = names(scene).filter((name) => name !== hub);
@@ -366,7 +366,7 @@ describe("partial partitions", () => {
 });
 
 describe("fencing", () => {
-  it("rejects a paused client's stale write, which the checker detects if fencing is off", async () => {
+  it("rejects a paused client's stale write; with fencing off, the checker detects that write", async () => {
     const plan = {
       faults: ["client-pause"],
       jobRunners: 0,
@@ -404,8 +404,8 @@ describe("simulator seeds", () => {
       /** The plan overrides that were used. */
       plan?: Partial<Plan>;
     }[];
-    // Redis clients, library clients and job runners would change the runs, most of which were recorded
-    // before they existed.
+    // Redis clients, library clients and job runners would alter these runs, most of which were recorded
+    // before those workloads existed.
     for (const { seed, plan = {} } of shareOf(corpus))
       expect(
         (await run(seed, { plan: { redis: 0, programs: 0, jobRunners: 0, ...plan } })).violation,

@@ -94,7 +94,7 @@ export class Scene {
     this.world.scheduler.runUntil(this.now + ms, () => false);
   }
 
-  /** Advances time until the condition holds. Throws if it does not within `limitMs`. */
+  /** Advances time until the condition holds. Throws if that takes longer than `limitMs`. */
   until(condition: () => boolean, limitMs: number): void {
     const limit = this.now + limitMs;
     while (!condition()) {
@@ -122,7 +122,7 @@ export class Scene {
   }
 }
 
-/** The timeout before retrying on another member, well below the minimum TTL. */
+/** The timeout before retrying on another member. It is well below the minimum TTL. */
 const attemptMs = 1_500;
 
 /** Holds a response once it arrives. */

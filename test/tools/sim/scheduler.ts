@@ -3,7 +3,7 @@
  * scheduling order. Throws if so many events occur at one instant that time stops advancing.
  */
 
-/** The maximum number of events at one instant. Waking 200 clients together causes a few thousand. */
+/** The maximum number of events at one instant. Waking 200 clients at once causes a few thousand events. */
 const eventsAtInstantMax = 200_000;
 
 export interface Scheduler {

@@ -1,5 +1,5 @@
 /**
- * Runs a batch of seeds as part of `npm test`, with the coverage minimums that suit its size. Use
+ * Runs a batch of seeds as part of `npm test`, with coverage minimums that suit the batch size. Use
  * `npm run sim` for large batches.
  */
 import { expect, it } from "vitest";
@@ -24,7 +24,7 @@ export function simulateSeeds(from: number, count: number): void {
         `${perSecond(calm).toFixed(0)}/s before faults, ${perSecond(quorumSafe).toFixed(0)}/s while a quorum was available\n`,
     );
     expect(Math.min(totals.operations, totals.faults)).toBeGreaterThan(0);
-    // Fewer seeds do not cover all the required events.
+    // A smaller batch would not cover all the required events.
     if (count >= 50) expect(coverageGaps(totals, { withSeldom: false })).toEqual([]);
   });
 }

@@ -1,7 +1,8 @@
 /**
- * Minimizes a failing run. Removes the time after the failure first, then faults (by bisection, then one by
- * one), clients, threads and network misbehavior. Each fault has its own random stream, so removing one
- * leaves the rest unchanged. A smaller run is accepted if it violates the same rule.
+ * Minimizes a failing run. First cuts off the simulated time after the failure. Then removes faults (by
+ * bisection, then one by one), clients, threads and network misbehavior. Each fault has its own random
+ * stream, so removing one fault leaves the rest unchanged. A smaller run is accepted if it violates the same
+ * rule.
  */
 import { type Plan, planOf } from "./plan.ts";
 import type { Violation } from "./recorder.ts";
@@ -44,7 +45,8 @@ export async function shrink(
   }
 
   const fullPlan = { ...planOf(seed), ...forced };
-  // The run stopped at the failure, so this much time suffices unless it failed after the faults were healed.
+  // The run stopped at the failure, so this much time is enough, unless the failure occurred after the faults
+  // were healed.
   const neededMs = Math.ceil(last.simulatedMs - fullPlan.calmMs) + 1;
   if (neededMs < fullPlan.faultyMs) await attempt({ faultyMs: neededMs }, `${neededMs} ms of faults`);
   const left = (): readonly number[] => {

@@ -14,7 +14,10 @@ export interface SimGrant {
 
 export interface SimToken {
   readonly secret: string;
-  /** Identifies the token that owns sessions. A recreated token with the same name does not inherit them. */
+  /**
+   * Identifies the token as the owner of its sessions. A recreated token with the same name does not inherit
+   * those sessions.
+   */
   readonly createdAt: string;
 }
 
@@ -68,9 +71,9 @@ export class TokenModel {
   }
 
   /**
-   * Call when a request is sent. The returned function checks the response and passes it on. It turns an
-   * authorization failure into a 503, so that the client retries and may have regained its permissions by
-   * then.
+   * Call this when a request is sent. The returned function checks the response and passes it on. It turns an
+   * authorization failure into a 503, so that the client retries. By then, the client may have regained its
+   * permissions.
    */
   expect(secret: string | undefined, sent: HttpRequestSent): (response: SimHttpResponse) => SimHttpResponse {
     const before = this.#permissionsOf(secret);

@@ -22,7 +22,10 @@ export const access: AccessOptions = {
 
 const adminGrants: readonly SimGrant[] = [{ role: "admin", names: "*" }];
 const attemptMs = 1_500;
-/** An abandoned request cannot take effect later than this, because no member pauses for longer. */
+/**
+ * An abandoned request can take effect at most this long after it was sent, because no member pauses for
+ * longer.
+ */
 const inFlightMaxMs = 10_000;
 
 type World = Pick<ClientHttpOptions, "scheduler" | "network" | "recorder" | "members">;
@@ -108,7 +111,7 @@ export class TokenOperator {
       const { token, createdAt } = body as { readonly token?: string; readonly createdAt: string };
       const known = this.#model.of(this.#client);
       const secret = token ?? (known?.createdAt === createdAt ? known.secret : undefined);
-      // The token was created by an attempt whose response, and therefore secret, was lost.
+      // An earlier attempt created the token, but its response was lost, and with it the secret.
       if (secret === undefined) continue;
       this.#model.changed(this.#client, { secret, createdAt }, isCertain ? grants : undefined);
       return;

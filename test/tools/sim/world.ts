@@ -75,8 +75,8 @@ const clusterId = "simulated";
 /** A member's downtime during an upgrade. */
 const upgradeMs = 300;
 /**
- * Ended claims remembered per session if clients use free-form IDs. Exceeds what a client can create in the
- * ten seconds by which a duplicate can be delayed.
+ * The number of ended claims remembered per session if clients use free-form IDs. It exceeds the number of
+ * claims that a client can create in ten seconds, which is the maximum delay of a duplicate request.
  */
 const ownIdsRemembered = 1_024;
 
@@ -287,8 +287,8 @@ export class World implements FaultWorld {
   }
 
   /**
-   * Only the bootstrap leader's settings take effect. Those of the other members must not matter (Guarantees
-   * rule 8).
+   * Only the bootstrap leader's settings take effect. The other members' settings must have no effect
+   * (Guarantees rule 8).
    */
   #settingsOf(between: (low: number, high: number) => number): Settings {
     const { tickMs, electionTicks } = this.plan;
@@ -498,7 +498,7 @@ export class World implements FaultWorld {
   }
 
   mayLose(member: SimMember): boolean {
-    // With membership changes, there is no fixed set of members that is sure to be a minority.
+    // With membership changes, no fixed set of members is guaranteed to remain a minority.
     if (this.plan.joiners > 0) return false;
     const lost = this.members.filter(({ disk }) => disk.isRejected || this.#marked.has(disk));
     if (!lost.includes(member) && (lost.length + 1) * 2 >= this.members.length) return false;
@@ -506,7 +506,7 @@ export class World implements FaultWorld {
     return true;
   }
 
-  /** Disks that have been damaged, always a minority. */
+  /** Disks that have been damaged. They always belong to a minority of the members. */
   readonly #marked = new Set<SimDisk>();
 
   // ---- the run --------------------------------------------------------------------------------------------
@@ -581,7 +581,10 @@ export class World implements FaultWorld {
     });
   }
 
-  /** Bounds the drift between a client that is slow by `drift` and a server that is fast by as much. */
+  /**
+   * An upper bound on the relative drift between a client clock that is slow by `drift` and a server clock
+   * that is fast by `drift`.
+   */
   get #driftBound(): number {
     return 2.5 * this.#drift;
   }
@@ -603,7 +606,7 @@ export class World implements FaultWorld {
       if (this.#servingSince === undefined && this.leader() !== undefined)
         this.#servingSince = this.scheduler.now;
       else if (this.scheduler.now <= this.plan.calmMs) {
-        // Runs with joiners are not calm: membership changes start early, and clients also contact
+        // Runs with joiners have no calm phase: membership changes start early, and clients also contact
         // non-members.
         if (this.plan.joiners === 0) this.#calm = plus(this.#calm, part);
       } else if (!this.#isHealed && isSafe && wasSafe) this.#quorumSafe = plus(this.#quorumSafe, part);
@@ -746,7 +749,7 @@ export class World implements FaultWorld {
   async #observeHealthyCluster(): Promise<void> {
     const { ttlMs } = this.plan;
     for (const client of this.clients) client.becomeReadHeavy();
-    // Jobs are expensive, and a few after the last fault are enough to show a lost record.
+    // Jobs are expensive, and a few jobs after the last fault are enough to reveal a lost record.
     for (const runner of this.jobRunners) this.scheduler.after(3_000, () => runner.stopSoon());
     await this.#pass(
       Math.max(latestExpiryMs(ttlMs, this.#driftBound), latestCancelMs(graceMaxMs, this.#driftBound)) + 1_500,
@@ -772,7 +775,7 @@ export class World implements FaultWorld {
     throw new Violation("liveness", this.#whyNotConverged() ?? "converged only at the deadline");
   }
 
-  /** The number of elections that no crash explains. */
+  /** The number of elections that cannot be attributed to a crash. */
   get #leaderChanges(): number {
     const { counts } = this.recorder;
     return (counts["leader elected"] ?? 0) - (counts["crash"] ?? 0);

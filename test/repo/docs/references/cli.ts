@@ -3,7 +3,7 @@ import type { Command, Option } from "commander";
 import { createProgram } from "../../../../src/cli/program.ts";
 import { capitalize, code, page, plain, table } from "./markdown.ts";
 
-/** Variables that no option declares. */
+/** Environment variables that are not tied to a CLI option. */
 const otherVariables = {
   HOLDFAST_TOKEN: "The access token itself. Takes precedence over `HOLDFAST_TOKEN_FILE`.",
   HOLDFAST_NODE_OPTIONS:

@@ -1,4 +1,4 @@
-/** The reference of the cluster file's keys and the replicated settings. */
+/** The reference page for cluster file keys and replicated settings. */
 import { settingBounds, settingNames } from "../../../../src/core/locks/settings.ts";
 import { clusterFileSchema, type JsonSchema } from "../../../../src/server/config/json-schema.ts";
 import { environmentName, type FieldType, fields } from "../../../../src/server/config/schema.ts";
@@ -7,7 +7,7 @@ import { code, page, table } from "./markdown.ts";
 const durationUnits = { d: 86_400_000, h: 3_600_000, min: 60_000, s: 1_000, ms: 1 };
 const sizeUnits = { GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10 };
 
-/** Formats a value in the largest unit that divides it. */
+/** Formats a value in the largest unit that divides it evenly. */
 function formatValue(name: string, value: number): string {
   const units = /Ms(Max)?$/.test(name) ? durationUnits : name.endsWith("Bytes") ? sizeUnits : {};
   const [unit, size] = Object.entries<number>(units).find(([, one]) => value >= one && value % one === 0) ?? [

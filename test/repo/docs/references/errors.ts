@@ -1,4 +1,7 @@
-/** The reference of error codes and `reason` values. The type checker keeps the typed lists complete. */
+/**
+ * The reference page for error codes and `reason` values. The type checker ensures that the typed lists are
+ * complete.
+ */
 import { errorCodes, errorEntry, reservedErrorCodes } from "../../../../src/api/errors.ts";
 import type { BlockReason, ClaimEndReason, SessionEndReason } from "../../../../src/core/locks/records.ts";
 import type { ChangeRejection } from "../../../../src/core/raft/types.ts";

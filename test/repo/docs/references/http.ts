@@ -1,4 +1,4 @@
-/** The reference of HTTP endpoints and their fields. */
+/** The reference page for HTTP endpoints and their fields. */
 import { routeIds, routeOf } from "../../../../src/api/routes.ts";
 import type { Schema } from "../../../../src/api/schema.ts";
 import { changesQuery, claimBody, lockListQuery, openSessionBody } from "../../../../src/api/schemas.ts";

@@ -17,6 +17,6 @@ export const code = (text: string): string => `\`${text}\``;
 
 export const capitalize = (text: string): string => text.replace(/^[a-z]/, (first) => first.toUpperCase());
 
-/** Escapes what Markdown would interpret in help text, outside of code spans. */
+/** Escapes Markdown special characters in help text, except inside code spans. */
 export const plain = (text: string): string =>
   text.replace(/`[^`]*`|[*<_$]/g, (found) => (found.length > 1 ? found : `\\${found}`));

@@ -1,4 +1,4 @@
-/** The references of metrics and log events. */
+/** The reference pages for metrics and log events. */
 import { logEvents } from "../../../../src/base/log-events.ts";
 import { type MetricEntry, metricCatalog, metricPrefix } from "../../../../src/server/metrics/catalog.ts";
 import { capitalize, code, page, table } from "./markdown.ts";

@@ -90,7 +90,7 @@ it("/readyz is public, but lists the reasons only for callers with the monitor r
   expect(await readyz({ "holdfast-token": other })).toEqual({ status: "unready", reasons: [] });
 });
 
-it("rejects a truncated token as malformed, and two different tokens with 400", async () => {
+it("rejects a truncated token as malformed, and returns 400 for a request with two different tokens", async () => {
   const truncated = await send("get-cluster", { "holdfast-token": token.slice(0, -1) });
   const two = await send("get-cluster", { "holdfast-token": token, authorization: `Bearer ${other}` });
 

@@ -1,4 +1,4 @@
-/** The `backup` role, which lies outside the hierarchy of the other roles. */
+/** Tests the `backup` role, which is not part of the role hierarchy. */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { templateOf } from "../../../../src/api/openapi.ts";
 import { type RouteId, routeIds, routeOf } from "../../../../src/api/routes.ts";
@@ -16,7 +16,7 @@ const putToken = (role: string, names: string) =>
     { "holdfast-token": firstToken },
   );
 
-/** Returns the routes that do not reject a token with this role for all names. */
+/** Returns the routes that accept a token that has this role on all names. */
 async function routesAllowedFor(role: string): Promise<readonly RouteId[]> {
   const headers = { "holdfast-token": String((await putToken(role, "*")).body["token"]) };
   const allowed: RouteId[] = [];
@@ -51,7 +51,7 @@ it("the operate role does not allow backups", async () => {
   expect(await routesAllowedFor("operate")).not.toContain("get-backup");
 });
 
-it("the backup role cannot be limited to some names", async () => {
+it("the backup role cannot be scoped to specific names", async () => {
   expect(await putToken("backup", "billing/")).toMatchObject({
     status: 422,
     body: { errors: [{ path: "/grants/0/names", message: "must be * for the backup role" }] },

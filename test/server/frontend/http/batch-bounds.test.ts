@@ -19,7 +19,10 @@ async function batch(operations: readonly object[]): Promise<readonly { status: 
   return body["results"] as { status: number; body: Json }[];
 }
 
-/** Opens a session with `count` holds that ended by max-hold and have not been reported yet. */
+/**
+ * Opens a session with `count` holds that reached their max-hold limit and have not yet been reported as
+ * ended.
+ */
 async function sessionWithEndedHolds(count: number): Promise<string> {
   const sessionId = await server.openSession({ ttlMs: 600_000 });
   for (let from = 0; from < count; from += 250) {

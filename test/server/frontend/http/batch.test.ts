@@ -163,7 +163,7 @@ describe("batch operations", () => {
     [{ op: "convert" }, "/op"],
     [{ op: 7 }, "/op"],
     [{ op: null }, "/op"],
-    // Inherited from Object.prototype, but not batch operations.
+    // These names are inherited from Object.prototype and are not batch operations.
     [{ op: "constructor" }, "/op"],
     [{ op: "toString" }, "/op"],
     [{ op: "__proto__" }, "/op"],

@@ -53,7 +53,7 @@ it.each(["main.js", "style.css"])(
   },
 );
 
-it("/readyz lists its reasons for a request addressed by IP", async () => {
+it("/readyz lists its reasons when the request's host is an IP address", async () => {
   expect((await send("readyz", own)).body.reasons).not.toEqual([]);
 });
 

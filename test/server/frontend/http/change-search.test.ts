@@ -14,7 +14,7 @@ import type { Change, Changes } from "../../../../src/server/node/change-feed.ts
 import { check } from "../../../support/prop.ts";
 
 const resourcesPerClaim = 64;
-/** A scan stops at the end of the revision in which it reaches this many names. */
+/** Once a scan has visited this many names, it stops at the end of the current revision. */
 const scanNamesMax = 20_000;
 
 /** Builds changes for multi-resource claims. Every hundredth claim includes a lock under `open/`. */
@@ -60,7 +60,7 @@ it("a change log scan stops at a revision boundary, and the next scan resumes th
   for (const { names } of scans) expect(names).toBeLessThan(scanNamesMax + 2 * resourcesPerClaim);
 });
 
-it("a search for the newest changes spans several scans and returns them once, at the end", () => {
+it("a search for the newest changes spans several scans and returns its results only after the last scan", () => {
   const changes = changesOf(2_500);
   const cache = new ChangeJsonCache();
   const newest = new LatestChangesScan(20, 1_250);

@@ -20,7 +20,7 @@ let server: ServerFixture;
 let sessionId: string;
 /** While true, the node acts as a follower. */
 let isFollower = false;
-/** Counts status() calls. A request without `since` makes one as it starts. */
+/** Counts status() calls. A request without `since` calls status() once when it starts. */
 let statusCalls = 0;
 
 beforeAll(async () => {
@@ -190,7 +190,7 @@ describe("change feed authorization", () => {
 });
 
 describe("a node serving the change feed", () => {
-  it("waits until it reaches `since` if it lags, and never returns older changes", async () => {
+  it("waits to catch up to `since` if it is behind, and never returns older changes", async () => {
     const since = (await now()) + 2;
     isFollower = true;
     const before = statusCalls;
@@ -204,7 +204,7 @@ describe("a node serving the change feed", () => {
     expect(summarize(await response)).toEqual(["late/3 held"]);
   });
 
-  it("returns all retained changes for a revision from before a restore", async () => {
+  it("returns all retained changes if the requested revision predates a restore", async () => {
     await acquire("restored/1");
     const since = (await now()) + 1_000;
     isFollower = true;

@@ -52,7 +52,7 @@ describe("an acquire request", () => {
     });
   });
 
-  it("may pass its session ID in a header, but fails if the ID is missing, malformed or conflicting", async () => {
+  it("accepts the session ID in a header, but fails if the ID is missing, malformed or conflicting", async () => {
     const { path, mine, theirs } = await arrange();
     const header = { "holdfast-session": mine };
 

@@ -61,14 +61,14 @@ describe("a request over WebSocket", () => {
     expect(problem).toMatchObject({ code, status, detail: expect.any(String) });
   });
 
-  it("with an unknown field is rejected under its request number", async () => {
+  it("with an unknown field gets an error response that carries its request number", async () => {
     client.send({ n: 77, method: "GET", path: "/v1/cluster", headers: {} });
     expect(await client.responseTo(77)).toMatchObject({ status: 422, body: { code: "invalid" } });
   });
 });
 
 describe("a waiting claim over WebSocket", () => {
-  it("gets its response on grant without blocking later requests", async () => {
+  it("gets its response when it is granted, and does not block later requests", async () => {
     const other = await server.openSession();
     await client.request("POST", "/v1/locks/w:acquire", { claimId: "w-1" }, session);
     client.send({
@@ -142,7 +142,7 @@ describe("a WebSocket frame", () => {
     return { n, method: "GET", path: "/v1/locks/a" };
   }
 
-  it("of responses stays bounded in size, however many requests arrive in one turn", async () => {
+  it("that carries responses stays bounded in size, however many requests arrive in one event loop turn", async () => {
     const reader = await openFrames(server.url);
     const metadata = { much: "x".repeat(4_000) };
     for (let i = 0; i < 50; i++) await reader.request("POST", "/v1/sessions", { label: "long", metadata });
@@ -156,7 +156,7 @@ describe("a WebSocket frame", () => {
     reader.socket.terminate();
   });
 
-  it("has its requests beyond the connection's in-flight limit rejected as overloaded", async () => {
+  it("that exceeds the connection's in-flight limit has its excess requests rejected as overloaded", async () => {
     const busy = await openFrames(server.url);
     const sessionId = await server.openSession();
     await client.request("POST", "/v1/locks/many:acquire", { claimId: "many" }, session);
@@ -265,7 +265,7 @@ describe("WebSocket requests to a node that is not the leader", () => {
     expect(moved.closed()).toEqual([4307, "http://127.0.0.1:7401"]);
   });
 
-  it("are redirected one by one if the leader's URL is too long for a close frame", async () => {
+  it("are redirected individually if the leader's URL is too long for a close frame", async () => {
     const longUrl = `http://${"a".repeat(63)}.${"b".repeat(63)}.example:7400`;
     let isRedirecting = false;
     const node = await startServer({
@@ -309,7 +309,7 @@ describe("an HTTP request with an Upgrade header that the server does not act on
     expect(await connection.receive()).toContain('{"status":"ok"}');
   });
 
-  it("is served when its body arrives after the headers, as from Java's client", async () => {
+  it("is served when its body arrives after the headers, as with Java's HTTP client", async () => {
     const body = JSON.stringify({ sessionId: "upgraded-slowly-1" });
     const head = "POST /v1/sessions HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade, close\r\n";
     const rest = `Upgrade: h2c\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n`;
@@ -338,10 +338,11 @@ describe("an HTTP request with an Upgrade header that the server does not act on
 
   it.each([
     ["", "", ["200", "200"]],
-    // By default Node.js keeps only 1,000 headers. Content-Length comes after them here.
+    // By default Node.js keeps only the first 1,000 headers. In this request, Content-Length comes after that
+    // limit.
     ["a:\r\n".repeat(1_200), "DELETE /v1/claims/none HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n", ["200", "400"]],
   ])(
-    "may be pipelined behind another request, and cannot smuggle one in its body",
+    "may be pipelined behind another request, and cannot smuggle a request in its body",
     async (headers, body, statuses) => {
       const first = "GET /v1/locks/a HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n";
       const requestLine = body === "" ? "GET /v1/locks/b" : "POST /v1/sessions";

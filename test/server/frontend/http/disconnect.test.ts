@@ -1,6 +1,6 @@
 /**
  * Tests what a closed connection does to a claim (Guarantees §3). Requests use raw sockets so that each test
- * controls when they close. The test then waits for the effect in the state machine.
+ * controls when the connection closes. The test then waits for the effect in the state machine.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Claim } from "../../../../src/core/locks/records.ts";
@@ -157,7 +157,7 @@ describe("a client that disconnects before the response", () => {
       end: { reason: "cancelled" },
     });
     expect((await slow.request("GET", "/v1/locks/a")).body["state"]).toBe("free");
-    // The session did not end the claim itself, so its next keepalive reports the end.
+    // The session did not end the claim itself, so its next keepalive reports that the claim ended.
     const { body } = await slow.request("POST", `/v1/sessions/${mine}:keepalive`);
     expect(body["ended"]).toMatchObject([{ claimId: "unheard", reason: "cancelled" }]);
     await slow.close();
@@ -207,7 +207,7 @@ describe("a client that disconnects from a long poll", () => {
     return connection;
   }
 
-  it("cancels the claim if it presented the claim's session", async () => {
+  it("cancels the claim if the poll included the claim's session ID", async () => {
     const { mine, second } = await waiting();
     const connection = await poll(second, mine);
 
@@ -217,7 +217,7 @@ describe("a client that disconnects from a long poll", () => {
     expect(claimOf(second)?.end?.reason).toBe("cancelled");
   });
 
-  it("leaves the claim unchanged if it did not present the claim's session", async () => {
+  it("leaves the claim unchanged if the poll did not include the claim's session ID", async () => {
     const { second } = await waiting();
     const otherSession = await server.openSession();
     for (const presented of [undefined, otherSession]) {
@@ -249,10 +249,13 @@ describe("a client that never polls after a 202", () => {
 });
 
 describe("a connection that closes before its request is handled", () => {
-  /** Trailing garbage destroys the socket while the complete request before it is still unhandled. */
+  /**
+   * The trailing garbage makes the server destroy the socket before it has handled the complete request that
+   * precedes the garbage.
+   */
   const garbage = "\u0001\u0002 nonsense\r\n\r\n";
 
-  it("leaves no claim that waits or is granted later", async () => {
+  it("does not leave behind a claim that stays queued or is granted later", async () => {
     const { lock, mine, second, release } = await arrange();
 
     rawConnection(

@@ -1,4 +1,7 @@
-/** Tests the example client docs/examples/client.mjs against a real server, through a follower, and under failures. */
+/**
+ * Tests the example client docs/examples/client.mjs against a real server, through a follower, and under
+ * failures.
+ */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import {
   delegate,
@@ -132,7 +135,7 @@ describe.each([
 });
 
 describe("docs/examples/client.mjs", () => {
-  it("aborts a hold when the grace period of a revoke expires", async () => {
+  it("aborts a hold when a revocation's grace period expires", async () => {
     const stub = vi.spyOn(globalThis, "fetch");
     onTestFinished(() => stub.mockRestore());
     const revokes: object[] = [];
@@ -162,7 +165,7 @@ describe("docs/examples/client.mjs", () => {
     await session.close();
   });
 
-  it("aborts a hold on its own clock, before the server can grant the lock to another client", async () => {
+  it("aborts a hold based on its local clock, before the server can grant the lock to another client", async () => {
     const session = await openSession(server.url, { ttlMs: 3_000 });
     const hold = await session.acquire("cut-off");
     const { state } = server.node.staleView();

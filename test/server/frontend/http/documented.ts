@@ -18,7 +18,9 @@ ajv.addSchema(withClosedObjects({ $id: "api", components: document.components })
 const validators = new Map<string, ValidateFunction>();
 const seen = new Set<string>();
 
-/** Returns the responses that tests in this process have seen, each as `route status code`. */
+/**
+ * Returns the responses that tests in this process have seen, each formatted as `<route> <status> <code>`.
+ */
 export function seenResponses(): ReadonlySet<string> {
   return seen;
 }

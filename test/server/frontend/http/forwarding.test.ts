@@ -1,6 +1,6 @@
 /**
- * Tests clients that stay connected to a follower, which forwards their requests to the leader. Most of them
- * should not notice a leader change.
+ * Tests clients that stay connected to a follower, which forwards their requests to the leader. Most of these
+ * clients should not notice a leader change.
  */
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { type FrameClient, openFrames } from "./frame-client.ts";
@@ -17,7 +17,7 @@ let takesClients: boolean;
 let redirectedClients: number;
 /** Messages to these members are dropped. */
 let unreachable: Set<Name>;
-/** Length of the longest peer message, and the total length of all of them. */
+/** Length of the longest peer message, and the total length of all peer messages. */
 let longest: number;
 let total: number;
 const clients: FrameClient[] = [];
@@ -129,7 +129,7 @@ it("a forwarded acquire gets a 102 and then the grant, or is cancelled if its cl
   expect(await second.responseTo(1)).toMatchObject({ status: 200, body: { state: "held", claimId: "q-2" } });
 });
 
-it("a follower redirects the first few clients to the leader and keeps the rest", async () => {
+it("a follower redirects the first few clients to the leader and forwards requests for the rest", async () => {
   redirectedClients = 2;
 
   const outcomes = [];
@@ -149,7 +149,7 @@ it("a follower redirects the first few clients to the leader and keeps the rest"
   ]);
 });
 
-it("a follower redirects clients if the leader runs an older version without forwarding", async () => {
+it("a follower redirects clients if the leader runs an older version that does not support forwarding", async () => {
   takesClients = false;
   await leaderChecked();
   await expect(connectTo("b")).rejects.toThrow("307");
@@ -230,7 +230,7 @@ it("a follower briefly holds requests for the next leader, then fails them with 
   expect(rejected).toMatchObject({ status: 503, body: { code: "no-leader" } });
 });
 
-it("a node serves its clients itself while it leads, and forwards them again afterwards", async () => {
+it("a node serves its clients directly while it is the leader, and resumes forwarding after it steps down", async () => {
   const client = await connectTo("b");
   await openEverywhere("session-that-stays");
   const holder = async (claimId: string): Promise<Name | undefined> => {
@@ -253,7 +253,7 @@ it("a node serves its clients itself while it leads, and forwards them again aft
   expect(client.closed()).toBeUndefined();
 });
 
-it("a client that requests large responses does not starve others, whether or not it reads them", {
+it("a client that requests large responses does not starve other clients, whether or not it reads the responses", {
   timeout: 120_000,
 }, async () => {
   const [greedy, paused, other] = [await connectTo("b"), await connectTo("b"), await connectTo("b")];
@@ -274,7 +274,7 @@ it("a client that requests large responses does not starve others, whether or no
   expect(renewed.status).toBe(200);
   expect(inBetween).toBeLessThan(20_000_000);
   expect(longest).toBeLessThan(2_000_000);
-  // All responses to both clients would total 190 MB.
+  // If both clients received every response, the total would be 190 MB.
   expect(total).toBeLessThan(140_000_000);
   expect(responses.every(({ status, body }) => status === 200 || body["reason"] === "connection")).toBe(true);
 });
@@ -303,7 +303,7 @@ describe("a client that cannot follow a redirect", () => {
     expect(done.headers).not.toHaveProperty("location");
   });
 
-  it("gets indeterminate if the outcome of its forwarded request is unknown", async () => {
+  it("gets an `indeterminate` error if the outcome of its forwarded request is unknown", async () => {
     await hold("in-doubt");
     unreachable.add("a");
     const pending = nodes.b.request("POST", "/v1/claims/in-doubt:revoke", { reason: "hotfix" }, passOnHeader);

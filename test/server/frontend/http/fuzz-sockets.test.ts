@@ -1,7 +1,8 @@
 /**
  * Fuzzes the server over raw sockets with mutated, truncated, duplicated and pipelined requests, random
  * bytes, and incorrect chunk sizes and lengths. The node must keep running, never respond with 500, and never
- * execute a request smuggled in a body. Set `HTTP_SEED` to replay a run; a failure prints the bytes.
+ * execute a request smuggled in a body. Set `HTTP_SEED` to replay a run. On failure, the test prints the
+ * bytes that it sent.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { errorCodes } from "../../../../src/api/errors.ts";
@@ -34,7 +35,7 @@ afterAll(async () => {
 
 /**
  * Sends the bytes and collects the output until the server closes the connection. Gives up after 1.5 s,
- * because a long poll keeps it open.
+ * because a long poll keeps the connection open.
  */
 async function send(bytes: Buffer, isHalfClosed: boolean): Promise<string> {
   inputs++;
@@ -60,7 +61,7 @@ function check(received: string, bytes: Buffer): void {
   )) {
     expect(errorCodes).toContain(code);
   }
-  // Any output must be HTTP from the first byte.
+  // If the server sends anything, it must start with an HTTP status line.
   if (received !== "") expect(received.slice(0, 9)).toBe("HTTP/1.1 ");
 }
 
@@ -198,8 +199,8 @@ describe("fuzzed input over a socket", () => {
   }, async () => {
     const random = createPrng(seed, "sockets");
     const last = formatRequest("GET", "/livez", undefined, "Connection: close\r\n");
-    // Send the valid requests one at a time, so that each completes before a timeout. On a busy machine, many
-    // of the concurrent ones time out.
+    // Send the valid requests one at a time, so that none of them times out. On a busy machine, many of the
+    // requests that are sent concurrently do time out.
     for (const request of validRequests) {
       const bytes = Buffer.from(request + last, "latin1");
       check(await send(bytes, false), bytes);

@@ -1,6 +1,6 @@
 /**
  * Fuzzes the whole server except the socket layer: wrong types in every field of every schema, unusual names,
- * and random requests. Set `HTTP_SEED` to replay a run; a failure prints its request.
+ * and random requests. Set `HTTP_SEED` to replay a run. On failure, the test prints the request.
  */
 import type { FastifyInstance } from "fastify";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";

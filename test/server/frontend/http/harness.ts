@@ -1,7 +1,7 @@
 /**
  * Runs a real member behind a real HTTP server in this process, with the production driver, state machine and
- * Raft core, and in-memory storage. Time is real, so tests wait for conditions and never for a fixed
- * duration.
+ * Raft core, and in-memory storage. The clock is real, so tests wait for conditions and never sleep for a
+ * fixed duration.
  */
 
 import { createHash } from "node:crypto";
@@ -169,7 +169,7 @@ export function appFor(
   return { app: createApp(context), context };
 }
 
-/** Creates a stub node. Request methods that the test does not override throw. */
+/** Creates a stub node. Its request-handling methods throw unless the test overrides them. */
 export function stubNode(
   overrides: Partial<HoldfastNode> & { readonly quietMs?: number | undefined } = {},
 ): HoldfastNode {

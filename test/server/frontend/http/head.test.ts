@@ -1,6 +1,6 @@
 /**
- * Tests HEAD, as sent by load balancers and `wget --spider`: the GET response without a body, and without
- * long polling.
+ * Tests HEAD requests, as sent by load balancers and `wget --spider`. A HEAD request gets the GET response
+ * without its body, and never long-polls.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { templateOf } from "../../../../src/api/openapi.ts";
@@ -45,7 +45,7 @@ it.each(getRoutes)("HEAD on %s matches GET and never long-polls", async (id) => 
     get.status,
     get.headers.get("content-type"),
   ]);
-  // Remaining-time fields in the body may have lost a digit between the two requests.
+  // Fields that report remaining time may have become one digit shorter between the two requests.
   const lengths = [get, head].map(({ headers }) => Number(headers.get("content-length")));
   expect(Math.min(...lengths)).toBeGreaterThan(Math.max(...lengths) - 5);
   expect(await head.text()).toBe("");

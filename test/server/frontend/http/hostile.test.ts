@@ -1,6 +1,7 @@
 /**
- * Table-driven tests of bad input to the HTTP listener: each checks the response and that the node keeps
- * serving. They use raw sockets and short timeouts, and never measure a timeout.
+ * Table-driven tests of bad input to the HTTP listener. Each test checks the response and verifies that the
+ * node keeps serving. The tests use raw sockets and short timeouts, and never assert on how long a timeout
+ * takes.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { type RawConnection, rawConnection, type ServerFixture, startServer, until } from "./harness.ts";
@@ -159,17 +160,17 @@ describe("malformed HTTP", () => {
     expect(parse(await connection.receive(isComplete)).status).toBe(400);
   });
 
-  it("in the same packet as a valid request does not produce a 400 for that request", async () => {
+  it("in the same packet as a valid request does not cause a 400 for the valid request", async () => {
     const sessionId = "behind-garbage-01";
     const connection = raw(`${post("/v1/sessions", JSON.stringify({ sessionId }))}\u0000 garbage\r\n\r\n`);
     const text = await connection.receive();
 
-    // The outcome is unknown, and a 400 would claim that the request had no effect.
+    // The outcome is unknown, and a 400 would imply that the request had no effect.
     expect(text).not.toContain("400");
     expect(await isServing()).toBe(true);
   });
 
-  it("behind a long-polling request closes the connection without a response", async () => {
+  it("pipelined behind a long poll closes the connection without a response", async () => {
     const sessionId = await server.openSession();
     await server.request("POST", "/v1/locks/behind:acquire", { sessionId });
     const body = JSON.stringify({ sessionId, claimId: "held-request", waitMs: 60_000 });
@@ -241,7 +242,8 @@ describe("slow requests", () => {
     await server.request("POST", "/v1/locks/held-long:acquire", { sessionId });
     const body = JSON.stringify({ sessionId, claimId: "held-long", waitMs: 60_000, pollMs: 1_500 });
     const connection = raw(post("/v1/locks/held-long:acquire", body));
-    // Wait out the timeout on the server's own clock, by waiting until it closes a silent connection.
+    // Wait until the server closes a silent connection. That shows that the timeout has elapsed on the
+    // server's own clock.
     const silent = raw("");
     await silent.receive();
 
@@ -375,7 +377,7 @@ describe("HTTP request validation", () => {
     ]);
   });
 
-  it("closes the connection after an unparsable body, because its end is uncertain", async () => {
+  it("closes the connection after an unparsable body, because it cannot tell where the body ends", async () => {
     const text = await raw(post("/v1/sessions", "{") + post("/v1/sessions", "{}")).receive();
 
     expect(text.match(/HTTP\/1\.1 \d{3}/g)).toEqual(["HTTP/1.1 400"]);

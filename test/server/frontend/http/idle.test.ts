@@ -1,4 +1,4 @@
-/** Tests idle keep-alive connections, such as load balancers maintain. */
+/** Tests idle keep-alive connections, such as those that load balancers keep open. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { rawConnection, type ServedNode, serve, stubNode } from "./harness.ts";
 

@@ -60,7 +60,7 @@ it("the inbox queues requests once the turn's budget is spent: renewals first, t
   expect(handled).toEqual(["renewal 1", "renewal 2", "lock 1", "lock 2"]);
 });
 
-it("a backlogged inbox yields to timers and handles at least one non-renewal per turn", async () => {
+it("a backlogged inbox yields to timers and handles at least one non-renewal request per event loop turn", async () => {
   const inbox = new Inbox();
   const done: string[] = [];
   exhaustBudget(inbox);
@@ -87,7 +87,7 @@ it("a backlogged inbox yields to timers and handles at least one non-renewal per
   expect(turns).toEqual(["renewal lock", "renewal lock", "renewal lock"]);
 });
 
-it("the inbox sheds new requests when the queue delay is too long, but never renewals", async () => {
+it("the inbox sheds new requests when the queue delay is too long, but never sheds renewals", async () => {
   const inbox = new Inbox();
   const done: string[] = [];
   exhaustBudget(inbox);

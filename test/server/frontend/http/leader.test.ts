@@ -1,6 +1,6 @@
 /**
- * Tests redirects and 503s from a node that is a follower, knows no leader, or is stopping. Most tests use a
- * stub node.
+ * Tests redirects and 503s from a node that is a follower, has no known leader, or is stopping. Most tests
+ * use a stub node.
  */
 import { describe, expect, it } from "vitest";
 import { routeResponses } from "../../../../src/api/route-responses.ts";
@@ -82,7 +82,8 @@ describe("a follower", () => {
       if (match.kind === "route") covered.add(match.id);
     }
     const localRoutes = routeIds.filter((id) => ["node", "process"].includes(routeResponses[id].by));
-    // Any node serves the change feed. It redirects only callers whose token it does not know.
+    // Any node serves the change feed. A follower redirects the request only if it does not recognize the
+    // caller's token.
     localRoutes.push("get-changes");
 
     expect([...covered, ...localRoutes].sort()).toEqual([...routeIds].sort());
@@ -114,7 +115,7 @@ describe("a follower", () => {
     },
   );
 
-  it("does not validate against its settings, which may be stale (Guarantees rule 1)", async () => {
+  it("does not validate requests against its local settings, which may be stale (Guarantees rule 1)", async () => {
     const { app } = appFor(followerStub("n2"));
     const payload = { sessionId, lockDelayMs: 60_001, waitMs: 1e12, metadata: { a: "x".repeat(5_000) } };
 
@@ -129,7 +130,7 @@ describe("a follower", () => {
     expect((await app.inject({ method: "GET", url: "/v1/locks/a" })).json().code).toBe("no-leader");
   });
 
-  it("redirects an absolute-form request by its path only", async () => {
+  it("uses only the path of an absolute-form request when it redirects", async () => {
     const { app } = appFor(followerStub("n2"));
     await app.ready();
 

@@ -81,7 +81,7 @@ function createLister(resources: Partial<ReadableState["resources"]>) {
 }
 
 describe("a lock list request", () => {
-  it("does not scan the table for a caller that may read only exact names", () => {
+  it("does not scan the table for a caller whose read permission covers only exact names", () => {
     const { responses, list } = createLister({
       values: () => {
         throw new Error("unexpected full scan");

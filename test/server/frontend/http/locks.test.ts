@@ -92,7 +92,7 @@ describe("stale reads", () => {
     }
   });
 
-  it("never report absence: a follower redirects them to the leader instead", async () => {
+  it("never report \"not found\": a follower redirects such a read to the leader instead", async () => {
     const view: View = server.node.staleView();
     const node = stubNode({
       staleView: () => view,

@@ -1,4 +1,4 @@
-/** Tests many concurrent clients, as at a busy node or after a leader failure. */
+/** Tests many concurrent clients, as seen on a busy node or after a leader failure. */
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { expect, it } from "vitest";

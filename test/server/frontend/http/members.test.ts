@@ -57,7 +57,7 @@ const remove = (from: ServedNode, id: string, body?: object): Promise<ApiTestRes
   from.request("DELETE", `/v1/cluster/members/${id}`, body);
 
 describe("a membership change request", () => {
-  it("returns 202 when started, with the quorum before and after", async () => {
+  it("returns 202 once the change has started, with the old and new quorum sizes", async () => {
     const { status, body } = await add(await serveReturning({ kind: "started", index: 12, ...quorums }));
 
     expect(status).toBe(202);
@@ -172,7 +172,7 @@ describe("a membership change request", () => {
 });
 
 describe("GET /v1/cluster", () => {
-  it("shows learners, leaving members, joiners and the phase of the change", async () => {
+  it("shows learners, leaving members, joining nodes and the membership change phase", async () => {
     const joiner = { member: `n5@${"5".repeat(32)}`, peer: "10.0.0.5:7410", http: "10.0.0.5:7400" };
     const node = await serveReturning(
       { kind: "not-leader", leader: undefined },
@@ -206,7 +206,7 @@ describe("GET /v1/cluster", () => {
 });
 
 describe("a single-member cluster", () => {
-  it("rejects removing its only member and adding a node that is not waiting to join", async () => {
+  it("refuses to remove its only member, or to add a node that is not waiting to join", async () => {
     const server = await startServer();
     const view = await server.request("GET", "/v1/cluster");
     const self = (view.body["members"] as { readonly id: string }[])[0]?.id as string;

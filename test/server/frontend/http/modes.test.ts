@@ -76,7 +76,7 @@ describe("shared mode", () => {
 });
 
 describe("an owner", () => {
-  it("gets already-held for its own lock, while other owners see it as the blocker", async () => {
+  it("gets already-held for a lock that it holds, and other owners see it as the blocker", async () => {
     const { lock, mine, n } = await arrange();
     const held = await acquire(lock, { sessionId: mine, claimId: `a-${n}`, owner: "me" });
 
@@ -110,7 +110,7 @@ describe("an owner", () => {
 });
 
 describe("a max-hold", () => {
-  it("is shown while it runs, and its expiry appears in keepalives, reads and try-locks", async () => {
+  it("is reported while the hold lasts, and its expiry is reported by keepalives, reads and try-locks", async () => {
     const { lock, mine, theirs, n } = await arrange();
     const held = await acquire(lock, { sessionId: mine, claimId: `a-${n}`, maxHoldMs: 500, lockDelayMs: 0 });
     await until(() => server.node.staleView().state.claims.get(`a-${n}`)?.state === "ended");
@@ -145,7 +145,7 @@ describe("killing a session", () => {
   const kill = (ref: string, body: unknown = { reason: "stuck" }): Promise<ApiTestResponse> =>
     server.request("POST", `/v1/sessions/${ref}:kill`, body);
 
-  it("by ref is idempotent, and the reason is shown to its client and on its locks", async () => {
+  it("by ref is idempotent, and the reason is shown to the session's client and on the session's locks", async () => {
     const { lock, mine, n } = await arrange();
     const ref = await refOf(mine);
     await acquire(lock, { sessionId: mine, claimId: `a-${n}`, lockDelayMs: 0 });
@@ -223,7 +223,8 @@ describe("killing a session", () => {
 
     expect(codeOf(await kill("0123456789abcdef"))).toEqual([404, "not-found"]);
     expect(codeOf(await kill("short"))).toEqual([422, "invalid"]);
-    // The session ID is not a ref. Only the session's client uses it, to close the session.
+    // The session ID is not accepted as a ref. Only the session's own client uses the ID, for example to
+    // close the session.
     expect(codeOf(await kill(mine))).toEqual([404, "not-found"]);
     for (const body of [
       {},

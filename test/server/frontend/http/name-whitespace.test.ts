@@ -1,4 +1,7 @@
-/** Tests that whitespace around a name changes neither the lock it identifies nor the permissions for it. */
+/**
+ * Tests that whitespace around a name affects neither which lock the name identifies nor which permissions
+ * apply.
+ */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import {
   type ApiTestResponse,
@@ -32,7 +35,7 @@ it.each([
   ["one", "nightly"],
   ["two", "nightly "],
 ])(
-  "a token covers a lock name with or without trailing whitespace, as the same lock (%s)",
+  "a token covers a lock name with or without trailing whitespace, and both spellings refer to the same lock (%s)",
   async (token, names) => {
     const send = await tokenFor(token, names);
     const sessionId = `blanks-of-token-${token}`;

@@ -19,7 +19,7 @@ afterAll(() => server.close());
 
 const nameId = (digit: string): string => `as.${digit.repeat(40)}`;
 
-it("a named holder's session reports lost locks, and must be closed after a kill before it reopens", async () => {
+it("a named holder's session reports lost locks and, once killed, must be closed before it can be reopened", async () => {
   const sessionId = nameId("1");
   const { body } = await server.request("POST", "/v1/sessions", { sessionId, label: "release 42" });
   await server.request("POST", "/v1/claims", { sessionId, lock: "prod", maxHoldMs: 1 });

@@ -65,7 +65,7 @@ it("an unused lock with a note is listed as free", async () => {
   expect((await list("held")).body["items"]).toEqual([]);
 });
 
-it("a note's size is limited in bytes, and a response omits notes beyond its size budget", async () => {
+it("a note's size is limited in bytes, and a response omits notes once its size budget is spent", async () => {
   await acquire("long", "long");
   const longest = "é".repeat(2_048);
   expect((await write("long", longest)).status).toBe(200);
@@ -164,7 +164,7 @@ it("notes have a per-token quota, and an operator can list or remove them by tok
   await secured.close();
 });
 
-it("a token for one lock may acquire its guard, and no other name that starts like it", async () => {
+it("a token scoped to one lock may acquire that lock's guard, but no other name with the same prefix", async () => {
   const secured = await startServer({ http: { access: () => securedAccess } });
   const send = (token: string, path: string, body: object, method = "POST"): Promise<ApiTestResponse> =>
     secured.request(method, path, body, { "holdfast-token": token });

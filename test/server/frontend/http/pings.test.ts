@@ -48,7 +48,7 @@ it.each([1, 2, 49, 60, 101, 1_000])(
   },
 );
 
-it("a client that ignores a ping is disconnected, and departed clients do not delay the check", () => {
+it("a client that ignores a ping is disconnected, and clients that have already disconnected do not delay the check", () => {
   const sockets = new Set(Array.from({ length: 3 }, () => new Socket()));
   const [departed, unresponsive] = [...sockets] as [Socket, Socket];
   const pings = startPings(sockets);

@@ -1,7 +1,7 @@
 /**
- * Every request that passes HTTP validation must be decodable by every replica: a committed entry that cannot
- * be decoded would crash all of them, on every start. The risk is that schemas count characters while the log
- * format counts UTF-16 code units.
+ * Every request that passes HTTP validation must be decodable by every replica. A committed entry that cannot
+ * be decoded would crash every replica, and crash it again on each restart. The risk is that schemas count
+ * characters, whereas the log format counts UTF-16 code units.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { decodeCommand, encodeCommand } from "../../../../src/core/codec/command.ts";
@@ -14,7 +14,8 @@ let proposals: Proposal[] = [];
 
 beforeAll(async () => {
   server = await startServer({
-    // Only record the proposal. The driver would reject it too, but this test is about HTTP validation.
+    // Record the proposal without submitting it. The driver would also reject an undecodable proposal, but
+    // this test is about HTTP validation.
     wrap: (node) =>
       delegate(node, {
         propose(proposal, reply) {

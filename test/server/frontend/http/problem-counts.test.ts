@@ -1,6 +1,6 @@
 /**
- * Tests that every error response is counted exactly once: standalone, inside a batch, or before a request
- * was parsed.
+ * Tests that every error is counted exactly once, whether it occurs in a standalone request, inside a batch,
+ * or before the request is parsed.
  */
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
 import { rawConnection, type ServerFixture, startServer } from "./harness.ts";

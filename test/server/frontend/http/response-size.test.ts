@@ -96,7 +96,7 @@ describe("large metadata", () => {
     }
   });
 
-  it("truncates the lists of /v1/oldest, which sets `more`", async () => {
+  it("makes /v1/oldest truncate its lists and set `more`", async () => {
     const { body, bytes } = await get<OldestView>("/v1/oldest");
 
     expect(bytes).toBeLessThan(2 * bytesMax);

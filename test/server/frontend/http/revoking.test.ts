@@ -32,7 +32,7 @@ async function acquire(
   return server.request("POST", "/v1/claims", { sessionId, claimId, lock, lockDelayMs: 0, ...more });
 }
 
-it("a revoke with a grace period notifies the holder and leaves its other locks alone", async () => {
+it("a revocation with a grace period notifies the holder and does not affect its other locks", async () => {
   const mine = await server.openSession();
   await acquire(mine, "soon", "soon/a", { maxHoldMs: 3_600_000 });
   await acquire(mine, "other", "soon/b");
@@ -54,13 +54,13 @@ it("a revoke with a grace period notifies the holder and leaves its other locks 
   for (const { body } of [later, shown]) expect(Number(body["maxHoldLeftMs"])).toBeLessThanOrEqual(60_000);
   expect((await server.request("GET", "/v1/claims/other")).body).toMatchObject({ state: "held" });
   expect(lock.body["holders"]).toMatchObject([{ claimId: "soon", revoke: { reason: "hotfix first" } }]);
-  // The revoke does not appear as a second grant.
+  // The revocation does not appear as a second grant.
   expect(changes).toMatchObject([{ claimId: "soon", state: "held" }]);
   const change = { claimId: "soon", state: "revoked", resources: [{ lock: "soon/a" }] };
   expect(revoked).toMatchObject([{ ...change, revoke: { leftMs: 60_000, reason: "hotfix first" } }, change]);
 });
 
-it("an immediate revoke ends a hold or a wait, and reports whether only fencing protects the lock", async () => {
+it("an immediate revocation ends a held or waiting claim, and reports whether the lock is protected only by fencing", async () => {
   const [mine, theirs] = [await server.openSession(), await server.openSession()];
   await acquire(mine, "now", "now/a");
   await acquire(theirs, "waits", "now/a", { waitMs: 60_000, pollMs: 0, onDisconnect: "keep" });
@@ -81,7 +81,7 @@ it("an immediate revoke ends a hold or a wait, and reports whether only fencing 
   expect(next.status).toBe(200);
 });
 
-it("a revoke requires the operate role for the name and a live claim", async () => {
+it("a revocation requires a live claim and the operate role on its name", async () => {
   const mine = await server.openSession();
   await acquire(mine, "over", "over/a");
   await server.request("DELETE", "/v1/claims/over", { sessionId: mine });
@@ -110,7 +110,7 @@ it("a revoke requires the operate role for the name and a live claim", async () 
   expect(statusOf(await revoke("over", { reason: "a\nb" }))).toEqual([422, "invalid"]);
 });
 
-it("every claim route treats a claim on names that the caller may not read as unknown", async () => {
+it("every claim route treats a claim as unknown if the caller may not read its names", async () => {
   const secured = await startServer({ http: { access: () => securedAccess } });
   const send = (token: string, method: string, path: string, body?: object): Promise<ApiTestResponse> =>
     secured.request(method, path, body, { "holdfast-token": token });

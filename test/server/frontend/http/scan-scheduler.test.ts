@@ -29,7 +29,7 @@ function createScheduler() {
   };
 }
 
-it("the scan scheduler runs scans in order and pauses after a long one for as long as it took", () => {
+it("the scan scheduler runs scans in order, and follows a long scan with an equally long pause", () => {
   const { turns: scheduler, now, spend, pass: advance } = createScheduler();
   const started: (readonly [string, number])[] = [];
   const schedule = (name: string, ms: number): void =>
@@ -66,7 +66,7 @@ it("the scan scheduler runs short scans back to back", () => {
   expect(advance()).toBe(false);
 });
 
-it("the scan scheduler uses at most 50% of the time for a backlog of short scans", () => {
+it("the scan scheduler spends at most 50% of the time on a backlog of short scans", () => {
   const { turns: scheduler, now, spend, pass: advance } = createScheduler();
   let spentMs = 0;
 
@@ -82,7 +82,7 @@ it("the scan scheduler uses at most 50% of the time for a backlog of short scans
   expect(now()).toBeGreaterThanOrEqual(2 * spentMs);
 });
 
-it("the scan scheduler serves callers round-robin, however many scans one of them requests", () => {
+it("the scan scheduler serves callers round-robin, regardless of how many scans each caller requests", () => {
   const { turns: scheduler, spend, pass: advance } = createScheduler();
   const started: string[] = [];
   const callers = [...Array.from({ length: 50 }, () => "many"), "one", "another"];

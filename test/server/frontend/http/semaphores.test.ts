@@ -58,7 +58,7 @@ describe("numbered permit slots", () => {
     expect(body).toMatchObject({ capacity: 4, available: 0, isSet: false });
   });
 
-  it("are limited to semaphores and to 64 permits", async () => {
+  it("are available only for semaphores, and only for claims of at most 64 permits", async () => {
     const many = await acquire(freshName(), { sessionId: mine, permits: 65, capacity: 100, slots: true });
     const lock = await server.request("POST", "/v1/claims", {
       sessionId: mine,
@@ -212,7 +212,7 @@ describe("semaphore permits", () => {
     expect(granted.body).toMatchObject({ state: "held", resources: [{ permits: 3 }] });
   });
 
-  it("in lock-delay after an unclean end are reported as cooling and block new grants", async () => {
+  it("that are in lock-delay after a hold ended uncleanly are reported as `cooling` and block new grants", async () => {
     const name = freshName();
     await put(name, 3);
     await acquire(name, { sessionId: mine, permits: 2, lockDelayMs: 30_000, maxHoldMs: 1 });
@@ -232,7 +232,7 @@ describe("shrinking a claim", () => {
       ...(sessionId === undefined ? undefined : { "holdfast-session": sessionId }),
     });
 
-  it("returns the claim with its remaining permits, given the session in a header or the body", async () => {
+  it("returns the claim with its remaining permits, whether the session ID is in a header or in the body", async () => {
     const name = freshName();
     await put(name, 5);
     const held = await acquire(name, { sessionId: mine, claimId: `a-${names}`, permits: 4 });
@@ -272,7 +272,7 @@ describe("shrinking a claim", () => {
 });
 
 describe("a request for more permits than the capacity", () => {
-  it("fails with exceeds-capacity, also for a waiter when the capacity is lowered and on its retry", async () => {
+  it("fails with exceeds-capacity, as do a waiter and its retry when the capacity is lowered", async () => {
     const name = freshName();
     await put(name, 3);
     await acquire(name, { sessionId: mine });
@@ -297,7 +297,7 @@ describe("a request for more permits than the capacity", () => {
 });
 
 describe("deleting a semaphore", () => {
-  it("fails with in-use while it has holders or waiters, then succeeds and leaves a 404", async () => {
+  it("fails with in-use while it has holders or waiters; otherwise succeeds, and later reads return 404", async () => {
     const name = freshName();
     await put(name, 1);
     await acquire(name, { sessionId: mine, claimId: `a-${names}` });
@@ -327,7 +327,7 @@ describe("deleting a semaphore", () => {
 });
 
 describe("a name in use as a lock or a semaphore", () => {
-  it("rejects requests for the other kind with 409 and reports its kind", async () => {
+  it("rejects requests for the other kind with a 409 that reports the current kind", async () => {
     const semaphore = freshName();
     const lock = freshName();
     await put(semaphore, 1);
@@ -379,7 +379,7 @@ describe("semaphore names in URLs", () => {
     }
   });
 
-  it("with an unknown verb return 404 and the known verbs", async () => {
+  it("with an unknown verb return a 404 that lists the valid verbs", async () => {
     const { status, body } = await server.request("POST", "/v1/semaphores/x:release", { sessionId: mine });
 
     expect([status, body["code"], body["verbs"]]).toEqual([404, "not-found", ["acquire"]]);

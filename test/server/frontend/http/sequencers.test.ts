@@ -71,7 +71,7 @@ describe("a sequencer's status", () => {
     ]);
   });
 
-  it("is malformed if it is truncated, altered, of another version or not a sequencer", async () => {
+  it("is `malformed` if the string is truncated, altered, from a different format version or not a sequencer at all", async () => {
     const { sequencer } = await hold({ lock: "malformed" });
     const bad = [
       "",
@@ -122,7 +122,7 @@ describe("a sequencer check", () => {
     expect(parseSequencer(held.sequencer)?.name).toBe("🔒".repeat(128));
   });
 
-  it("does not reveal the session ID, nor does the sequencer itself", async () => {
+  it("does not reveal the session ID, and neither does the sequencer itself", async () => {
     const { sequencer } = await hold({ lock: "secret" });
     const text = Buffer.from(sequencer.split(".")[1] ?? "", "base64url").toString();
 
@@ -161,7 +161,7 @@ describe("a signed sequencer", () => {
     expect((await sign(claimId, mine)).body["code"]).toBe("claim-ended");
   });
 
-  it("is unavailable on a node without a signing key, and the error gives the fix", async () => {
+  it("is unavailable on a node without a signing key, and the error explains how to fix that", async () => {
     const keyless = await startServer();
     try {
       const sessionId = await keyless.openSession();

@@ -1,5 +1,5 @@
 /**
- * Tests GET /v1/sessions/{id}/claims: a single long poll for all claims of a session, which also keeps them
+ * Tests GET /v1/sessions/{id}/claims: a single long poll that covers all of a session's claims and keeps them
  * attached.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -70,7 +70,7 @@ function stateOf(claimId: string): string | undefined {
 
 describe("listing a session's claims", () => {
   it("returns the first page even for a very large number of claims", async () => {
-    // In the deep run, this exceeds the maximum number of function arguments.
+    // In a deep test run, this count exceeds the maximum number of arguments to a function call.
     const claims = scaled(130_000);
     const large = await startServer({ settings: { claimsPerSession: claims + 250 } });
     try {
@@ -147,7 +147,7 @@ describe("listing a session's claims", () => {
     expect(JSON.stringify(body)).not.toContain(sessionId);
   });
 
-  it("returns no claim twice when `since` is the previous response's revision", async () => {
+  it("does not repeat any claim when `since` is the previous response's revision", async () => {
     const sessionId = await server.openSession();
     await acquire({ sessionId, claimId: `a-${++names}`, lock: `a-${names}` });
     const first = await poll(sessionId);

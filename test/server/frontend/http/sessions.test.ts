@@ -41,7 +41,7 @@ describe("opening a session", () => {
     expect((await request("POST", "/v1/sessions", "")).status).toBe(201);
   });
 
-  it("renews an existing session with the same fields, regardless of metadata order", async () => {
+  it("renews an existing session if the fields are the same, regardless of metadata key order", async () => {
     const sessionId = "the-same-session-1";
     const first = { sessionId, ttlMs: 20_000, label: "job", metadata: { b: "2", a: "1" } };
     const again = { metadata: { a: "1", b: "2" }, label: "job", ttlMs: 20_000, sessionId };

@@ -78,7 +78,7 @@ it("new connections use a replaced certificate", async () => {
   expect(status).toBe(200);
 });
 
-it("the cluster status shows the client-facing certificate's expiry if it expires first", async () => {
+it("the cluster status shows the client-facing certificate's expiry if that certificate is the first to expire", async () => {
   const files = new Files(issued("n1"));
   const { http } = files.current;
   files.replace({ ...files.current, http: { ...http, expiresAt: new Date(0) } });

@@ -36,7 +36,7 @@ const listed = async (name: string): Promise<unknown> =>
   );
 
 describe("token quotas", () => {
-  it("reject requests over the limit with a remedy, and the token list shows current usage", async () => {
+  it("reject requests over the limit and suggest a remedy, and the token list shows current usage", async () => {
     const ci = await createToken("ci", { sessionsMax: 1, claimsMax: 1 });
     const sessionId = await openSession(ci);
     await send(ci, "POST", "/v1/claims", { sessionId, lock: "a" });
@@ -60,7 +60,7 @@ describe("token quotas", () => {
     });
   });
 
-  it("survive a permission change, and 0 resets one to 90% of the cluster setting", async () => {
+  it("survive a permission change, and setting a quota to 0 resets it to 90% of the cluster setting", async () => {
     await createToken("kept", { sessionsMax: 5, claimsMax: 7 });
 
     const changed = await send(first, "PUT", "/v1/tokens/kept", { grants: [{ role: "read", names: "*" }] });
@@ -76,7 +76,7 @@ describe("ending a token's sessions", () => {
   const end = (name: string, more: object = {}): Promise<ApiTestResponse> =>
     send(first, "POST", `/v1/tokens/${name}:end-sessions`, { reason: "its secret was seen", ...more });
 
-  it("takes one request, works after the token is deleted, and spares other tokens' sessions", async () => {
+  it("takes one request, works after the token is deleted, and does not affect other tokens' sessions", async () => {
     const [leaked, other] = [await createToken("leaked"), await createToken("bystander")];
     const [own, theirs] = [await openSession(leaked), await openSession(other)];
     await openSession(leaked);
@@ -97,7 +97,7 @@ describe("ending a token's sessions", () => {
     expect((await send(first, "GET", "/v1/locks/leaked")).body["state"]).toBe("delayed");
   });
 
-  it("handles more sessions than one round of proposals, and holderIsGone frees their locks", async () => {
+  it("handles more sessions than fit in one round of proposals, and frees their locks if holderIsGone is set", async () => {
     const many = await createToken("many");
     for (let i = 0; i < 149; i++) await openSession(many);
     const sessionId = await openSession(many);
@@ -187,7 +187,7 @@ describe("a claim ID", () => {
     expect((await send(owner, "GET", `/v1/claims/${kept}?pollMs=0`)).body["claimId"]).toBe("id");
   });
 
-  it("stays unsuffixed for a session from before version 4, which does not record its token", () => {
+  it("gets no suffix in a session opened before version 4, because such a session does not record its token", () => {
     const claim = (id: string, session: object): Claim => ({ id, session }) as unknown as Claim;
     const caller = { grants: [], realm: "ci 1" };
     const keptWith = (session: object): string =>

@@ -1,4 +1,4 @@
-/** Tests tokens scoped to some names: what each route allows and what it hides. */
+/** Tests tokens that are scoped to specific names: what each route allows and what it hides. */
 import { Agent, get } from "node:http";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { templateOf } from "../../../../src/api/openapi.ts";
@@ -68,8 +68,8 @@ describe.each(routeIds)("%s", (id) => {
   it("allows a token exactly what its role and names permit", async () => {
     const isOpen = needs === "none";
     expect((await status(undefined, "billing/x")) === 401).toBe(!isOpen);
-    // An operator of some names may call this for any claim. The claim's names are checked afterwards
-    // (`revoking.test.ts`).
+    // A token with the operate role on any name may call this route for any claim. Permissions on the claim's
+    // own names are checked later (see `revoking.test.ts`).
     const isClaimRoute = path.startsWith("/v1/claims/");
     const needsAllNames =
       needs === "admin" ||
@@ -203,7 +203,7 @@ describe("a token", () => {
     expect(await statusOf(last as string)).toBe(200);
   });
 
-  it("cannot be changed while a member predates tokens and would crash on the command", async () => {
+  it("cannot be changed while any member runs a version that predates tokens and would crash on the command", async () => {
     const state = { ...server.node.staleView().state, version: 2 };
     const view = { ...server.node.staleView(), state };
     const older = stubNode({ staleView: () => view, read: (reply) => reply({ kind: "confirmed", view }) });
@@ -215,7 +215,7 @@ describe("a token", () => {
     await served.server.close();
   });
 
-  it("is redirected to the leader if a follower's possibly stale permissions deny it", async () => {
+  it("is redirected to the leader if a follower, whose permissions may be stale, would deny the request", async () => {
     const behind = await serve(
       stubNode({
         status: () => followerOf("n2"),
@@ -246,7 +246,7 @@ describe("a token", () => {
     ).toBe(404);
   });
 
-  it("deleted during a poll is rejected from the next request, and its locks are freed on lease expiry", async () => {
+  it("that is deleted during a poll is rejected starting with the next request, and its locks are freed when the lease expires", async () => {
     const deleted = await createToken("gone", { role: "acquire", names: "*" });
     const { sessionId } = (await send(deleted, "POST", "/v1/sessions", { ttlMs: 400, lockDelayMs: 0 })).body;
     await send(deleted, "POST", "/v1/claims", { sessionId, claimId: "gone-holds", lock: "left" });
@@ -373,7 +373,7 @@ describe("a token", () => {
     expect(await put("new", { grants: [{ role: "king", names: "*" }] })).toBe(422);
   });
 
-  it("unknown to a follower is redirected to the leader and gets no local data", async () => {
+  it("that a follower does not recognize is redirected to the leader and gets no local data", async () => {
     const follower = stubNode({
       status: () => followerOf("n2"),
       notLeading: () => notLeader,

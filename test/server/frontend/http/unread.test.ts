@@ -1,13 +1,16 @@
 /**
- * Tests a client that sends many requests and reads no responses. For any request and protocol, the node
- * builds only a few responses and rejects the rest with a short error.
+ * Tests a client that sends many requests and reads no responses. Whatever the request type or protocol, the
+ * node builds only a few full responses and rejects the remaining requests with a short error.
  */
 import { connect } from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { openFrames } from "./frame-client.ts";
 import { type Json, type ServerFixture, startServer } from "./harness.ts";
 
-/** The node's response budget per connection. The kernel's socket buffers hold some more. */
+/**
+ * The node's response budget per connection. The kernel's socket buffers hold additional bytes on top of
+ * this.
+ */
 const responseBytes = 1_000_000;
 const kernelBytes = 12_000_000;
 const requestCount = 200;
@@ -65,15 +68,18 @@ const requests: Readonly<Record<string, () => Request>> = {
   }),
 };
 
-/** Resolves once the node has handled all earlier requests, which these requests queue behind. */
+/**
+ * Resolves once the node has handled all earlier requests. It waits, then sends new requests, which queue
+ * behind the earlier ones.
+ */
 async function allDone(): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, 2 * waitMs));
   for (let i = 0; i < 4; i++) await server.request("GET", "/v1/locks/free");
 }
 
 /**
- * Checks that some responses, but not all, were rejected by the connection's budget, and that the total size
- * is bounded.
+ * Checks that some requests, but not all, were rejected for exceeding the connection's response budget, and
+ * that the total response size is bounded.
  */
 function expectBoundedOutput(responses: readonly { readonly status: number; readonly body: Json }[]): void {
   const rejected = responses.filter(({ body }) => body["reason"] === "connection" || isIndeterminate(body));

@@ -34,7 +34,7 @@ describe("the prefix index", () => {
 });
 
 describe("fairness between callers", () => {
-  it("never lets one caller, or several greedy ones, take every slot", () => {
+  it("never lets one caller, or a group of greedy callers, take every slot", () => {
     const slots = new FairShare(1_000);
     const takeAll = (caller: string): number => {
       let count = 0;

@@ -121,7 +121,7 @@ it("existing plaintext Redis clients are disconnected once the node requires TLS
   expect(plain.text()).not.toContain("+PONG\r\n+PONG");
 });
 
-it("a Redis client over the connection limit gets the same error as from Redis", async () => {
+it("a Redis client over the connection limit gets the same error that Redis would return", async () => {
   const server = await start({ http: { connections: 1 } });
   const admitted = client(server, login + encoded("PING"));
   await until(() => admitted.text() === "+OK\r\n+PONG\r\n");

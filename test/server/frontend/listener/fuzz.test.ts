@@ -1,7 +1,7 @@
 /**
- * Sends random requests of every size over every protocol, with every kind of token and with none, to three
- * nodes with a small heap. No node may crash, and a bystander client must keep making progress. Set
- * `DOOR_SEED` to replay the requests.
+ * Sends random requests to three nodes that run with a small heap. The requests cover every size, protocol
+ * and kind of token, as well as no token. No node may crash, and a well-behaved client must keep making
+ * progress. Set `DOOR_SEED` to replay the requests.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
@@ -74,8 +74,8 @@ function overHttp({ random, url, token, sessions }: Attack): Promise<void> {
     ...(token === undefined ? {} : { "holdfast-token": token }),
   };
   return new Promise((resolve) => {
-    // No agent: if a node responds before it has read the whole request, Node.js pools the connection and the
-    // write error goes unhandled.
+    // Do not use an HTTP agent. With one, if a node responds before it has read the whole request, Node.js
+    // pools the connection and the write error goes unhandled.
     const options = { method, headers, timeout: 1_000, agent: false };
     const sent = request(new URL(path, url), options, (response) => {
       response.resume().on("close", resolve);

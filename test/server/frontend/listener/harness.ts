@@ -22,7 +22,7 @@ export async function startListenerFixture({
 }: {
   readonly limits?: Partial<ListenerLimits>;
   readonly http?: Partial<HttpServerOptions>;
-  /** Maps the admin token's hash to the one that the node currently accepts. */
+  /** Maps the admin token's hash to the hash that the node currently accepts. */
   readonly adminHash?: (hash: string) => string | undefined;
 } = {}): Promise<ListenerFixture> {
   const hash = createHash("sha256").update(token).digest("hex");

@@ -1,6 +1,6 @@
 /**
- * Tests that a bug hit by a request fails only that request or its connection, on every protocol, and never
- * crashes the process.
+ * Tests, for every protocol, that a bug triggered by a request fails only that request or its connection and
+ * never crashes the process.
  */
 import { afterEach, expect, it } from "vitest";
 import { WebSocket } from "ws";

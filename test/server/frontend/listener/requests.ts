@@ -1,6 +1,6 @@
 /**
- * Generates random requests of every size for each protocol, both valid and invalid. Deterministic for a
- * given seed.
+ * Generates valid and invalid random requests of every size for each protocol. The output is deterministic
+ * for a given seed.
  */
 import { templateOf } from "../../../../src/api/openapi.ts";
 import { routeIds, routeOf } from "../../../../src/api/routes.ts";
@@ -124,7 +124,7 @@ const loops = [
 const commands =
   "SET GET DEL INCR EXPIRE ZADD ZREM WATCH MULTI EXEC EVAL EVAL EVAL ECHO SCRIPT HELLO CLIENT MIX PING";
 
-/** Generates one Redis request, or many pipelined in one write. */
+/** Generates one Redis request, or many requests to be pipelined in one write. */
 export function bytesOf(random: Prng): string {
   const key = `${prefix}${random.between(0, 50 - 1)}`;
   const name = random.pick(commands.split(" "));

@@ -62,7 +62,8 @@ it("a client is disconnected when responses queued behind a pending request exce
   await post("/v1/locks/a:acquire", { sessionId: "session-of-the-holder" });
 
   const waiting = request("POST /v1/locks/a:acquire", '{"sessionId":"session-of-the-holder","waitMs":60000}');
-  // These responses exceed `keptBytes`, but not the response budget beyond which requests are rejected.
+  // These responses exceed `keptBytes`, but stay within the response budget, so the requests are not
+  // rejected.
   const client = sendAndRecord(dial(server), waiting + request("GET /openapi.json").repeat(5));
 
   await until(() => client.isClosed);
@@ -146,7 +147,7 @@ it("the longest-idle unauthenticated connection is closed when there are too man
   expect(slots.open).toBe(2 + 256);
 });
 
-it("an authenticated client gets and keeps a connection slot during a flood of unauthenticated ones", async () => {
+it("an authenticated client gets and keeps a connection slot during a flood of unauthenticated connections", async () => {
   const tls = { certificates: new Files(issued("n1")), isPlainAllowed: () => true };
   const server = await start({ http: { tls, connections: 3 } });
   const securely = { port: server.server.port, host: "127.0.0.1", ca: authority.certificate };

@@ -17,12 +17,12 @@ it("the status page extrapolates durations between updates and clamps them at ze
   });
 });
 
-it("the status page does not count down leases without a leader", () => {
+it("the status page does not count down leases while there is no leader", () => {
   const claims = [{ heldMs: 5_100 }, { waitLeftMs: 9_000 }];
   expect(advanceTimes(session, 5_000, "nothing")).toMatchObject({ expiresInMs: 3_000, claims });
 });
 
-it("the status page does not count down a lease that its client may have renewed", () => {
+it("the status page does not count down a lease that the client may have renewed in the meantime", () => {
   const claims = [{ heldMs: 5_100 }, { waitLeftMs: 4_000 }];
   expect(advanceTimes(session, 5_000, "no leases")).toMatchObject({ expiresInMs: 3_000, claims });
 });

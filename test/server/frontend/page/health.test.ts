@@ -1,4 +1,4 @@
-/** Tests the status page's health summary, which reports first whether locks can be granted. */
+/** Tests the status page's health summary, which starts by stating whether locks can be granted. */
 import { describe, expect, it } from "vitest";
 import type { ClusterView, MemberView } from "../../../../src/api/types.ts";
 import { healthOf } from "../../../../src/server/frontend/page/health.ts";
@@ -100,7 +100,7 @@ describe("the cluster health summary", () => {
       ]);
     });
 
-    it("does not claim a quorum in the joint phase, because the old configuration is not visible", () => {
+    it("does not claim to have a quorum during joint consensus, because the page cannot see the old configuration", () => {
       const joined = memberOf("n4");
 
       expect(healthOf(clusterOf("n1", [n1, n2, leaving, joined], 2, "joint")).level).toBe("good");

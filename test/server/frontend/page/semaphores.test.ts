@@ -1,4 +1,4 @@
-/** The semaphore table of the status page's overview, rendered by a real node. */
+/** Tests the semaphore table on the status page's overview, as rendered by a real node. */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type ServerFixture, startServer } from "../http/harness.ts";
 
@@ -15,7 +15,7 @@ async function pageText(): Promise<string> {
   return html.replace(/<[^>]*>/g, " ").replace(/\s+/g, " ");
 }
 
-it("the status page lists used and idle semaphores, and says when the list is truncated", async () => {
+it("the status page lists used and idle semaphores, and indicates when the list is truncated", async () => {
   expect(await pageText()).not.toContain("In use");
   const sessionId = "a-session-for-the-page";
   await server.request("POST", "/v1/sessions", { sessionId });

@@ -1,4 +1,4 @@
-/** Tests the status page's views, including how they count lists that the API truncates. */
+/** Tests the status page's views, including the counts that they show for lists truncated by the API. */
 import { expect, it } from "vitest";
 import type { ClusterView, HolderView, LockView, NotedView, SessionView } from "../../../../src/api/types.ts";
 import type { PageLocation } from "../../../../src/server/frontend/page/location.ts";
@@ -85,7 +85,7 @@ it("the status page lists locks in lock-delay, and hides the section when there 
   expect(textWith([])).not.toContain("In lock-delay after");
 });
 
-it("the status page does not report a minimum hold after a clean release as a lost holder", () => {
+it("the status page does not report a lost holder for a lock that was released cleanly and is waiting out its minimum hold", () => {
   const delayedLock = (reason: string): LockView => ({
     lock: `after-${reason}`,
     state: "delayed",
@@ -114,7 +114,7 @@ it("the status page does not report a minimum hold after a clean release as a lo
   );
 });
 
-it("the status page shows no lease countdown without a leader", () => {
+it("the status page shows no lease countdown while there is no leader", () => {
   const session = {
     sessionRef: "0000000000000000",
     label: "",
@@ -133,7 +133,7 @@ it("the status page shows no lease countdown without a leader", () => {
     expect(text).toMatch(/– ?of 15 s, cannot be renewed without a leader/);
 });
 
-it("the status page shows a lock's note, escaped, and its author", () => {
+it("the status page shows a lock's note (HTML-escaped) and the note's author", () => {
   const item: LockView = {
     lock: "job",
     state: "free",

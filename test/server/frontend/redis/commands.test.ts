@@ -53,7 +53,8 @@ describe("a Redis key whose name is in use over HTTP", () => {
     ])
       expect([change, send(change)]).toEqual([change, "LOCKED"]);
     expect([send("DELEX held IFEQ x"), send("SET held x IFEQ x PX 5")]).toEqual([0, null]);
-    // Free but with waiters. A script that takes several keys must detect this before it takes the first.
+    // This lock is free but has waiters. A script that acquires several keys must detect that before it
+    // acquires the first key.
     expect([send("SET awaited x NX PX 5"), send("EXISTS awaited"), send("PTTL awaited")]).toEqual([
       null,
       1,

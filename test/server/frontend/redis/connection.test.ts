@@ -1,6 +1,6 @@
 /**
- * Tests one Redis client connection against in-memory keys. Requests in one write are evaluated together, and
- * their replies are sent once all have been read.
+ * Tests one Redis client connection against in-memory keys. Requests that arrive in one write are evaluated
+ * together, and the replies are sent once all of those requests have been read.
  */
 import { expect, it } from "vitest";
 import type { Caller } from "../../../../src/api/access.ts";
@@ -74,7 +74,7 @@ it("WATCH and FENCE also reject invalid keys, and WATCH requires authentication"
   expect(connect(["secret"])("WATCH k")).toMatch(/^-NOAUTH/);
 });
 
-it("a pipelined command uses the permissions in effect at its position", () => {
+it("a pipelined command uses the permissions in effect at its position in the pipeline", () => {
   const send = connect(["secret"]);
 
   expect(send("GET k", "AUTH secret", "SET k v", "RESET", "GET k")).toMatch(
@@ -109,7 +109,7 @@ it("a client can subscribe only to Sentinel channels", () => {
   expect(send("SUBSCRIBE messages")).toMatch(/^-ERR unknown command/);
 });
 
-it("accepts no-op CLIENT subcommands and rejects those it would have to implement", () => {
+it("accepts no-op CLIENT subcommands and rejects unimplemented ones that would have an effect", () => {
   const send = connect();
 
   for (const effect of ["TRACKING ON", "REPLY OFF", "LIST", "INFO", "KILL 1", "PAUSE 5", "NONSENSE"])
@@ -156,7 +156,7 @@ it("an unknown command or wrong arity aborts the whole transaction, as in Redis"
   }
 });
 
-it("replies to commands before a protocol error and ignores those after it", () => {
+it("replies to the commands that precede a protocol error and ignores those that follow it", () => {
   const send = connect();
 
   expect(send("SET k v", "*1\r\nGET\r\n", "GET k")).toMatch(/^\+OK\r\n-ERR Protocol error: .*\r\nclosed$/);
@@ -208,7 +208,7 @@ it("a large request disconnects an unauthenticated client but not an authenticat
   expect(connect(["secret"])(`PING${" word".repeat(20)}`)).toMatch(/^-NOAUTH .*\r\nclosed$/);
 });
 
-it("an expired token can only renew and release a key whose value it supplies", () => {
+it("a client with an expired token can only renew or release a key, and must supply the key's value", () => {
   const caller = { ...admin, expiresWallMs: Infinity };
   const send = connect(["secret"], caller);
   const ifOwn = (change: string): string =>
@@ -263,7 +263,7 @@ it("WATCH detects changes to a sorted set", () => {
   expect(send("SUBSCRIBE")).toMatch(/^-ERR/);
 });
 
-it("an expired token proves ownership only with arguments in value position", () => {
+it("a client with an expired token cannot prove ownership with an argument that is not passed as a value", () => {
   const caller = { ...admin, expiresWallMs: Infinity };
   const send = connect(["secret"], caller);
   send("AUTH secret", "SET k 1");
@@ -291,7 +291,7 @@ it("a crafted key cannot inject a reply into an error message", () => {
 });
 
 const script = "local s='x' for i=1,15 do s=s..s end local t={} for i=1,16 do t[i]=s end return t";
-/** Its reply is 0.5 MB. */
+/** The reply to this command is 0.5 MB. */
 const evaluate = `*3\r\n$4\r\nEVAL\r\n$${script.length}\r\n${script}\r\n$1\r\n0\r\n`;
 
 it("a client that does not read its replies gets TRYAGAIN, and its commands are not executed", () => {
@@ -320,7 +320,7 @@ it("the total reply size of a transaction is limited", () => {
   expect(send("GET k")).toBe("$1\r\nv\r\n");
 });
 
-it("replies queued behind a pending one count toward the client's memory", () => {
+it("replies queued behind a pending reply count toward the client's memory usage", () => {
   let kept = 0;
   const send = connect(undefined, admin, (keptBytes) => {
     kept = keptBytes;

@@ -106,7 +106,7 @@ describe("batched Redis commands", () => {
     expect(await Promise.all(["DEL k0", "SET new 1 NX"].map(send))).toEqual([1, ok]);
   });
 
-  it("are re-evaluated after losing a race with HTTP, and never applied twice", async () => {
+  it("are re-evaluated after losing a race with an HTTP request, and are never applied twice", async () => {
     const { node, send } = await start();
     node.propose(
       {
@@ -148,7 +148,7 @@ describe("batched Redis commands", () => {
     expect(taken).toBeLessThan(200);
   });
 
-  it("are unaffected by an internal error in one of them", async () => {
+  it("are unaffected by an internal error in another command of the same batch", async () => {
     const { failures, decide, send } = await start();
     const bug = new TypeError("a bug");
 
@@ -190,7 +190,7 @@ it("Redis commands over the memory budget are rejected immediately, and the rest
 
 it("Redis commands are served round-robin by caller", async () => {
   let now = 0;
-  // Each command takes long enough that the following ones are deferred to a later batch.
+  // Each command takes so long that the remaining commands are deferred to a later batch.
   const { sendSized } = await start({}, {}, () => (now += 20));
   const completed: string[] = [];
   const track = (text: string, caller: string) => sendSized(1, text, caller).then(() => completed.push(text));

@@ -69,7 +69,7 @@ it.each([
   expect(() => compileScript(source)).toThrow(new LuaCompileError(why));
 });
 
-it("a script returns an error for a type error or when it exceeds the work limit", () => {
+it("a script fails with an error reply if it hits a type error or exceeds the work limit", () => {
   expect(replyOf("return nil + 1")).toBe("-ERR attempt to perform arithmetic on a nil value\r\n");
   expect(replyOf("return {} .. 'x'")).toBe("-ERR attempt to concatenate a table value\r\n");
   expect(replyOf("return 1 < 'x'")).toBe("-ERR attempt to compare number with string\r\n");

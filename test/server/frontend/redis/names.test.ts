@@ -34,7 +34,7 @@ it.each([
   ["job ", "job%20"],
   ["  a / b", "%20 a%20/%20b"],
   ["\u00a0a b", "%C2%A0a b"],
-])("the key %j is stored as %j, which is stable under trimming", (key, name) => {
+])("the key %j is stored as %j, a name that trimming does not change", (key, name) => {
   const bench = new Bench();
   bench.raiseVersion();
 

@@ -41,7 +41,7 @@ describe("the RESP request reader", () => {
     );
   });
 
-  it("accepts the inline commands of proxy health checks", () => {
+  it("accepts the inline commands that proxy health checks send", () => {
     const reader = new RequestReader();
 
     const seen = ["PI", "NG\r\n", "info replication\r\n", "*1\r\n$4\r\nPING\r\nQUIT\r\n"].map((text) => [
@@ -78,7 +78,7 @@ describe("the RESP request reader", () => {
     );
   });
 
-  it("reads a large request in small chunks in linear time", () => {
+  it("takes linear time to read a large request that arrives in small chunks", () => {
     const bytes = bytesOf([Array.from({ length: 16 }, () => "x".repeat(requestLimits.wordBytes - 100))]);
     const reader = new RequestReader();
     let parsed = 0;

@@ -21,7 +21,7 @@ export function sequenceOf(seed: number, length = sequenceLength): readonly (rea
   const random = createPrng(seed, "redis");
   const key = (): string => random.pick(keys);
   const value = (): string => random.pick(["x", "y", "", "5", "a\r\nb"]);
-  // Expiries are long and in whole seconds, so that elapsed time does not affect the replies.
+  // Expiry times are long and given in whole seconds, so that elapsed time does not affect the replies.
   const seconds = (): string => random.pick(["100", "2000", "100", "0", "-1", "1.5"]);
   const score = (): string => random.pick(["1", "2.5", "-7", "inf", "x", "2", "-inf"]);
   const member = (): string => random.pick(["m", "n", "o"]);

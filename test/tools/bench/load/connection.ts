@@ -1,7 +1,7 @@
 /**
- * A minimal HTTP client on `node:net`, so that the benchmark measures the server and not the client: one
- * keep-alive connection with one request in flight. Also serializes requests. Never retries or follows
- * redirects.
+ * A minimal HTTP client built on `node:net`, so that the benchmark measures the server and not the client. It
+ * uses one keep-alive connection with one request in flight, and never retries or follows redirects. This
+ * module also encodes the requests.
  */
 import { connect, type Socket } from "node:net";
 import { type HttpResponse, ResponseParser } from "../http-response.ts";

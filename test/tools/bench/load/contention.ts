@@ -1,7 +1,7 @@
 /**
  * Tracks the grants of one contended lock or semaphore, using the clock of the process that runs all the
  * clients. Throws if there are too many holders or a fencing token does not increase, because measurements of
- * an incorrect lock are worthless. Pure.
+ * an incorrect lock are worthless. This module does no I/O.
  */
 import type { ContendedResult } from "../spec.ts";
 import { distribution } from "../stats.ts";
@@ -65,7 +65,7 @@ export class Contention {
     if (this.#releasedMs !== undefined) this.#handOffs.push(nowMs - this.#releasedMs);
   }
 
-  /** Records that the holder called `release`. The next client may be granted from now on. */
+  /** Records that the holder called `release`. From this point on, the next client may receive a grant. */
   recordReleaseStart(nowMs: number): void {
     this.#holders--;
     this.#releasedMs = nowMs;

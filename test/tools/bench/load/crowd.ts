@@ -1,7 +1,7 @@
 /**
  * W8: lightweight clients. Each opens one connection (`GET /v1/connect`) and one session, acquires one lock,
  * and keeps renewing its lease. When the connection drops, the client finds the new leader, as any client
- * must, and renews there first.
+ * must, and immediately renews its lease there.
  */
 import { createSecureContext, type SecureContext } from "node:tls";
 import { type CrowdSpec, hostClockMs, type LoadEvent, pause } from "../spec.ts";
@@ -99,7 +99,7 @@ class LightClient {
     return this.#isEnded || hostClockMs() > this.#deadlineMs;
   }
 
-  /** Connects, and resolves once the client holds its lock. Must be read only once. */
+  /** Connects, and resolves once the client holds its lock. Read this getter only once. */
   get begun(): Promise<void> {
     return new Promise((resolve, reject) => this.#connect(resolve, reject));
   }
@@ -141,7 +141,7 @@ class LightClient {
     this.#socket = socket;
   }
 
-  /** Reconnects to the leader if it is known, and otherwise to another node after a backoff. */
+  /** Reconnects to the leader if it is known. Otherwise backs off and then tries another node. */
   #reconnect(leader: string | undefined, connect: () => void): void {
     const { endpoints } = this.#spec;
     const known = leader === undefined ? -1 : endpoints.indexOf(new URL(leader).host);
@@ -154,8 +154,8 @@ class LightClient {
     this.#endpointIndex += 1 + Math.floor(Math.random() * (endpoints.length - 1));
     const round = Math.floor(this.#failures / endpoints.length);
     const pauseMs = Math.min(pauseMsMax, pauseMsMin * 2 ** round) * (0.5 + Math.random() / 2);
-    // All clients were disconnected at the same time. Those whose lease expires first reconnect first, and
-    // the others hold back.
+    // All clients were disconnected at the same time. The clients whose leases expire soonest reconnect
+    // first, and the others wait.
     const isFirstTry = this.#isBegun && this.#failures === 0;
     this.#failures++;
     const waitMs = isFirstTry ? Math.max(pauseMs, (this.#dueMs - hostClockMs()) / 2) : pauseMs;
@@ -168,7 +168,7 @@ class LightClient {
     begun: () => void,
     failed: (error: Error) => void,
   ): boolean {
-    // The request had no effect, because this node is not the leader, or not yet.
+    // The request had no effect, because this node is not the leader or is not yet serving as leader.
     if (status === 307 || status === 503) return false;
     if (status >= 400) {
       this.#isEnded = true;

@@ -1,8 +1,8 @@
 /**
- * W4: clients that keep acquiring and releasing while a node is killed or hangs. Each attempt has a timeout.
- * After a failure, the client pauses and tries another node. Redirects are followed within an attempt, except
- * to an address that just timed out. Retries reuse the same IDs. Records when each acquire succeeded, for the
- * main process to analyze.
+ * W4: clients that keep acquiring and releasing locks while a node is killed or hangs. Each attempt has a
+ * timeout. After a failure, the client pauses and tries another node. Redirects are followed within an
+ * attempt, unless they point to an address that just timed out. Retries reuse the same IDs. The clients
+ * record when each acquire succeeded, for the main process to analyze.
  */
 import { type HttpResponse, headerOf } from "../http-response.ts";
 import { type FailoverSpec, hostClockMs, type LoadEvent, pause } from "../spec.ts";

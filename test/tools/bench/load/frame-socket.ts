@@ -98,8 +98,8 @@ export class FrameSocket {
   }
 
   /**
-   * Returns true if a frame was consumed, so another may follow. A node's frames are unmasked and
-   * unfragmented, and shorter than 64 KiB in this workload.
+   * Returns true if a frame was consumed, in which case the buffer may contain another. A node's frames are
+   * unmasked and unfragmented, and shorter than 64 KiB in this workload.
    */
   #readFrame(): boolean {
     const [first = 0, short = 0] = this.#unread;

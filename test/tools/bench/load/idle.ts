@@ -22,8 +22,8 @@ export async function runIdle(
     while (next < sessions) {
       const i = next++;
       await pause(begunMs + (warmupMs * i) / sessions - performance.now());
-      // With `maxStallMs: 0`, renewals use the client's own connection. The renewal thread would have
-      // thousands of sessions to track here, and would take CPU time from the nodes.
+      // With `maxStallMs: 0`, renewals use the client's own connection instead of the renewal thread. That
+      // thread would have to track thousands of sessions here, and would take CPU time away from the nodes.
       const holdfast = createHoldfast({ endpoints: [`http://${spec.endpoint}`], ttlMs, maxStallMs: 0 });
       const lock = await holdfast.lock(`${prefix}/${i}`).catch((error: Error) => {
         throw new Error(

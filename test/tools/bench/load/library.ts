@@ -6,8 +6,8 @@ import type { PairsSpec } from "../spec.ts";
 import type { Run } from "./pairs.ts";
 
 /**
- * The subset of the client library that the benchmark uses. The built package is loaded, as in an
- * application.
+ * The subset of the client library that the benchmark uses. The benchmark loads the built package, as an
+ * application would.
  */
 export interface Library {
   createHoldfast(options: LibraryOptions): LibraryClient;

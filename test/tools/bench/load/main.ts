@@ -1,7 +1,7 @@
 /**
  * The load process: `node load/main.js SPEC`, with SPEC as defined in spec.ts. Prints one JSON line per
- * event, and exits with 0 after its result or with 1 after `failed`. Runs as a separate process so that its
- * CPU time is never attributed to a server.
+ * event. Exits with 0 after printing its result, or with 1 after a `failed` event. Runs as a separate process
+ * so that its CPU time is never attributed to a server.
  */
 import type { LoadEvent, LoadSpec } from "../spec.ts";
 import { runContended } from "./contended.ts";

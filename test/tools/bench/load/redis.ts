@@ -1,6 +1,6 @@
 /**
  * Runs W1a as a Redis client would: `SET … NX PX`, then the compare-and-delete release script. Either each
- * client has its own connection, or all share one, like concurrent callers in one application.
+ * client has its own connection, or all clients share one, as concurrent callers in one application do.
  */
 import { createHash } from "node:crypto";
 import { connect, type Socket } from "node:net";

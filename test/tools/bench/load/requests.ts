@@ -1,6 +1,6 @@
 /**
- * Builds the requests of the workloads and validates the responses. An invalid response throws an error that
- * includes it, because a figure that counts invalid responses is worthless.
+ * Builds the workloads' requests and validates the responses. An invalid response causes an error that quotes
+ * the response, because a measurement that counts invalid responses is worthless.
  */
 import type { Request } from "./connection.ts";
 
@@ -47,7 +47,7 @@ export class ClientScript {
     return { method: "DELETE", path: `/v1/sessions/${this.session}` };
   }
 
-  /** Returns the request for a new claim. `acquireAgain` returns its retry. */
+  /** Returns the acquire request for a new claim. Use `acquireAgain` to retry that request. */
   acquire(): Request {
     this.#claim++;
     return this.acquireAgain();

@@ -23,8 +23,8 @@ export async function runWatch(spec: WatchSpec, emit: (event: LoadEvent) => void
   const watch = async (i: number): Promise<void> => {
     await pause((i * spec.warmupMs) / 2 / spec.watchers);
     for (let query = ""; !run.isOver; ) {
-      // Avoid parsing the JSON, which would cost this process more CPU time than the node spends producing
-      // it.
+      // Avoid parsing the JSON. Parsing would cost this process more CPU time than the node spends producing
+      // the response.
       const [, revision, rest = ""] = /^\{"revision":(\d+)([^[]*)/.exec(await poll(query)) ?? [];
       if (revision === undefined || rest.includes("forgotten")) throw new Error("a watcher missed changes");
       query = `?since=${revision}&pollMs=1000`;
