@@ -1,6 +1,6 @@
 /**
- * Role-based permission checks. Pure. Whitespace around a name is ignored, because the trimmed name
- * identifies the same lock.
+ * Role-based permission checks. Pure. Whitespace around a name is ignored, because a name and its trimmed
+ * form identify the same lock.
  */
 import { trimName } from "../base/trim-name.ts";
 import { guardedNameOf } from "./names.ts";
@@ -9,8 +9,8 @@ import { guardedNameOf } from "./names.ts";
 export const rankedRoles = ["none", "monitor", "read", "acquire", "operate", "admin"] as const;
 
 /**
- * `backup` is `monitor` plus backups, which only `admin` includes. Releases before 0.3.0 do not know it, and
- * grant nothing for it.
+ * `backup` grants `monitor` plus permission to take backups, which otherwise only `admin` has. Releases
+ * before 0.3.0 do not recognize the `backup` role and grant no permissions for it.
  */
 export const roles = [...rankedRoles, "backup"] as const;
 
@@ -51,15 +51,15 @@ export interface Caller {
   /** Token expiry time. After expiry, the caller may still release what it holds. */
   readonly expiresWallMs?: number | undefined;
   /**
-   * Set if this node does not know the token, or has just become leader and cannot yet tell whether the token
-   * was deleted.
+   * Set if this node does not recognize the token, or has just become leader and cannot yet determine whether
+   * the token was deleted.
    */
   readonly isUnsure?: true;
 }
 
 /**
  * Returns true if the caller has the role on `name`, or on all names if `name` is `*`. If `name` is omitted,
- * the role on any one name suffices.
+ * it is enough to have the role on at least one name.
  */
 export function hasRole({ grants }: Caller, needed: AccessRole, name?: string): boolean {
   const trimmed = name === undefined ? undefined : trimName(name);

@@ -1,11 +1,11 @@
 /**
- * Detects cross-origin browser requests. Any web page can make a browser send requests to the browser's own
- * machine, and with DNS rebinding the page can also read the responses. Hosts and origins are parsed and
- * compared in full, never by prefix. Pure.
+ * Detects cross-origin browser requests. Any web page can make a browser send requests to localhost, and with
+ * DNS rebinding the page can also read the responses. Hosts and origins are parsed and compared in full,
+ * never by prefix. Pure.
  */
 import type { ErrorCode } from "./errors.ts";
 
-/** The request fields that identify its target host and the page that sent it. */
+/** The parts of a request that identify its target host and the web page that sent it. */
 export interface OriginHeaders {
   /** Target host and port, from an absolute URL or else the `Host` header. */
   readonly authority: string | undefined;
@@ -35,9 +35,9 @@ export function originRejectionOf(
   if (target === undefined || !(isAddress(target.host) || isLocal(target.host) || isKnownHost(target.host)))
     return { code: "unknown-host", detail: formatUnknownHost(authority, target) };
   if (origin !== undefined && !isOriginAt(origin, target))
-    return { code: "foreign-origin", detail: "Requests from a web page of another origin are not allowed." };
+    return { code: "foreign-origin", detail: "Cross-origin browser requests are not allowed." };
   if (fetchSite !== undefined && /\b(cross|same)-site\b/i.test(fetchSite))
-    return { code: "foreign-origin", detail: "Requests from a web page of another site are not allowed." };
+    return { code: "foreign-origin", detail: "Cross-site browser requests are not allowed." };
   return undefined;
 }
 

@@ -1,4 +1,4 @@
-/** Parses node addresses as users write them for clients and commands. */
+/** Parses the node addresses that users pass to the client library and the CLI. */
 
 /**
  * Parses `10.0.3.7:7400` or `http://10.0.3.7:7400` into a URL. Returns undefined if the string is not a node

@@ -1,8 +1,8 @@
 /**
- * The error catalog: every error code that a response can carry, with its status, cause and remedy. The server
- * builds error responses from this table, clients base their retries on it, and a test keeps docs/reference/errors.md in
- * sync with it. "Held by another client" and "cannot reach a quorum" never share a code, and "outcome
- * unknown" has its own.
+ * The error catalog: every error code that a response can carry, with its status, cause and remedy. The
+ * server builds error responses from this table, clients use it to decide whether to retry, and a test keeps
+ * docs/reference/errors.md in sync with it. "Held by another client" and "cannot reach a quorum" never share
+ * a code, and "outcome unknown" has a code of its own.
  */
 
 /** One catalog entry. `retryable` means that the same request, with the same IDs, may succeed later. */
@@ -46,7 +46,7 @@ export const errorCatalog = {
     title: "Permission denied",
     retryable: false,
     cause: "The token lacks the role given in `needs`.",
-    remedy: "Check its permissions with `GET /v1/whoami`.",
+    remedy: "Check the token's permissions with `GET /v1/whoami`.",
   },
   "not-holder": {
     status: 403,
@@ -74,13 +74,13 @@ export const errorCatalog = {
     title: "Method not allowed",
     retryable: false,
     cause: "The path does not support this method.",
-    remedy: "Use one listed in `Allow`.",
+    remedy: "Use a method listed in `Allow`.",
   },
   "request-timeout": {
     status: 408,
     title: "Request timed out",
     retryable: true,
-    cause: "The headers took more than 5 s to arrive, or the request more than 10 s.",
+    cause: "The headers took more than 5 s to arrive, or the whole request took more than 10 s.",
     remedy: "Retry.",
   },
   "session-conflict": {
@@ -109,7 +109,7 @@ export const errorCatalog = {
     title: "Lock lost",
     retryable: false,
     cause: "The hold ended before it was released; see `reason`.",
-    remedy: "Stop. Work done under it may have run unprotected.",
+    remedy: "Stop working. Work done under the hold may have run unprotected.",
   },
   "note-conflict": {
     status: 409,
@@ -137,13 +137,13 @@ export const errorCatalog = {
     title: "Owner already waiting",
     retryable: false,
     cause: "An `owner` can have only one waiting claim.",
-    remedy: "Cancel the one in `claim`, or use a different owner.",
+    remedy: "Cancel the claim returned in `claim`, or use a different owner.",
   },
   deadlock: {
     status: 409,
     title: "Deadlock detected",
     retryable: false,
-    cause: "Waiting would complete the cycle in `blockedBy`. No lock was lost.",
+    cause: "Waiting would create the wait-for cycle in `blockedBy`. No lock was lost.",
     remedy: "Release the last claim listed, which is yours, and acquire again.",
   },
   superseded: {
@@ -165,7 +165,7 @@ export const errorCatalog = {
     title: "Capacity mismatch",
     retryable: false,
     cause: "The semaphore exists with the capacity given in `capacity`.",
-    remedy: "Omit the field, match it, or resize with `PUT`.",
+    remedy: "Omit `capacity`, send the same value, or resize with `PUT`.",
   },
   "in-use": {
     status: 409,
@@ -179,7 +179,7 @@ export const errorCatalog = {
     title: "Cluster cannot make this change now",
     retryable: false,
     cause:
-      "See `reason`: another change is running, quorum would be lost, the node is not waiting to join, the membership has changed, or a member may run an older release (`version`).",
+      "See `reason`: another change is in progress, quorum would be lost, the node is not waiting to join, the membership has changed, or a member may be running an older release (`version`).",
     remedy: "Check `holdfast cluster status`.",
   },
   "session-expired": {
@@ -216,14 +216,14 @@ export const errorCatalog = {
     title: "Host not allowed",
     retryable: false,
     cause: "The `Host` header names a host that is not in the cluster file.",
-    remedy: "Add it to `security.hosts`.",
+    remedy: "Add the host to `security.hosts`.",
   },
   invalid: {
     status: 422,
     title: "Validation failed",
     retryable: false,
     cause: "One or more fields are invalid.",
-    remedy: "Correct each `path` in `errors`.",
+    remedy: "Correct each field listed in `errors`.",
   },
   "exceeds-capacity": {
     status: 422,
@@ -237,7 +237,7 @@ export const errorCatalog = {
     title: "Lock unavailable",
     retryable: false,
     cause: "A try-lock failed; see `reason`, `blockedBy`, `delayedBy` and `availableInMs`.",
-    remedy: "Set `waitMs` to queue, with a new claim ID.",
+    remedy: "To wait in the queue, set `waitMs` and use a new claim ID.",
   },
   "wait-timeout": {
     status: 423,
@@ -251,7 +251,7 @@ export const errorCatalog = {
     title: "WebSocket required",
     retryable: false,
     cause: "This endpoint accepts only WebSocket connections.",
-    remedy: "Use a WebSocket client, and make any proxy forward `Connection` and `Upgrade`.",
+    remedy: "Use a WebSocket client, and configure any proxy to forward `Connection` and `Upgrade`.",
   },
   "tls-required": {
     status: 426,
@@ -265,7 +265,7 @@ export const errorCatalog = {
     title: "Quota exceeded",
     retryable: true,
     retryAfterMs: 1_000,
-    cause: "The setting named in `limit` has reached `max`.",
+    cause: "The limit named in `limit` was reached; `max` is its value.",
     remedy: "Release claims or sessions, or raise the limit.",
   },
   "headers-too-large": {

@@ -3,7 +3,10 @@
 /** WebSocket subprotocol name. */
 export const frameProtocol = "holdfast.1";
 
-/** Status of an interim frame: the claim is queued, and the final response follows once it is decided. */
+/**
+ * Status code of an interim frame: the claim is queued, and the final response follows once the claim is
+ * granted or ends.
+ */
 export const queuedStatus = 102;
 
 /**

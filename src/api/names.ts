@@ -14,7 +14,7 @@ export const sessionIdPattern = "^[A-Za-z0-9._~-]{16,64}$";
 /** Excludes "." and "..", because URL libraries remove them from a path. */
 export const claimIdPattern = "^(?!\\.{1,2}$)[A-Za-z0-9._~-]{1,64}$";
 
-/** The two ID patterns in words, for use after a field name in a validation message. */
+/** Human-readable descriptions of the two ID patterns, for use after a field name in a validation message. */
 export const sessionIdRule = "must be 16 to 64 characters from A-Z a-z 0-9 . _ ~ -";
 export const claimIdRule = 'must be 1 to 64 characters from A-Z a-z 0-9 . _ ~ - and not be "." or ".."';
 
@@ -48,7 +48,7 @@ export function lockNameErrorOf(name: string): string | undefined {
   if (name.startsWith("_")) return 'must not begin with "_", which is reserved';
   for (const segment of name.split("/")) {
     if (segment === "") return 'must not begin or end with "/" or contain "//"';
-    if (segment === "." || segment === "..") return 'must not contain a segment "." or ".."';
+    if (segment === "." || segment === "..") return "must not contain a \".\" or \"..\" segment";
   }
   if (name.normalize("NFC") !== name) return "must be in Unicode normalization form C (NFC)";
   return undefined;
@@ -63,8 +63,9 @@ export function toNfc(name: string): string {
 }
 
 /**
- * Returns the name of the guard lock that serializes the `--once` jobs of callers sharing one hold of `lock`.
- * `depth` starts at 1 and increases for each nested job on the same lock.
+ * Returns the name of the guard lock for `lock`. When several callers share one hold of `lock`, the guard
+ * lock serializes their `--once` jobs. `depth` starts at 1 and increases for each nested job on the same
+ * lock.
  */
 export function guardNameOf(lock: string, depth = 1): string {
   return `${lock}#once${depth === 1 ? "" : depth}`;
@@ -112,7 +113,10 @@ export function decodePathPart(raw: string): string | undefined {
   }
 }
 
-/** Percent-encodes a lock name for a URL. Also encodes `/` and `:`, although both may be sent unencoded. */
+/**
+ * Percent-encodes a lock name for a URL. Also encodes `/` and `:`, although the server accepts both
+ * unencoded.
+ */
 export function encodeLockName(name: string): string {
   return encodeURIComponent(name);
 }

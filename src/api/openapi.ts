@@ -235,7 +235,8 @@ function responsesOf(id: RouteId): Readonly<Record<string, Response>> {
   }
   if (id === "connect")
     responses["101"] = { description: "The WebSocket connection is open.", headers: {}, content: {} };
-  // This 503 is not a problem document. Load balancers expect this status from a node that is not ready.
+  // This 503 response does not carry a problem document. Load balancers expect this status from a node that
+  // is not ready.
   if (id === "readyz") {
     const schema: Schema = { $ref: "#/components/schemas/Unready" };
     responses["503"] = {

@@ -23,7 +23,7 @@ const strings = { type: "object", additionalProperties: text } as const satisfie
 const numbers = { type: "object", additionalProperties: integer } as const satisfies Schema;
 const fence = {
   ...count,
-  description: "Fencing token of the grant. Increases with every grant of a name.",
+  description: "Fencing token of the grant. Increases each time the resource is granted.",
 } as const satisfies Schema;
 const revision = {
   ...count,
@@ -106,7 +106,7 @@ const resources = listOf(ref("Resource"));
 
 const delayedBy = {
   ...shape({ claimId: text, sessionRef, label: text, reason: text }, { owner: text, note: text }),
-  description: "The previous hold that keeps the lock unavailable, and why it ended.",
+  description: "The previous hold that keeps the lock unavailable, and why that hold ended.",
 } as const;
 const waitsFor = {
   ...ref("Wait"),
@@ -166,7 +166,7 @@ export const responseSchemas = {
       createdAt: wallTime,
       lostHolds: {
         type: "boolean",
-        description: "The session belonged to a named holder, which lost holds when it ended.",
+        description: "The session belonged to a named holder, and one or more holds were lost when the session ended.",
       },
       note: text,
       mutualExclusion,
@@ -272,9 +272,9 @@ export const responseSchemas = {
       note: text,
       noteAt: wallTime,
       keys: { ...count, description: "Number of retained `--once` keys." },
-      bytes: { ...count, description: "Size counted against the memory budget for notes." },
+      bytes: { ...count, description: "Size that counts toward the memory budget for notes." },
     },
-    { token: { ...text, description: "Name of the token that last wrote the note." } },
+    { token: { ...text, description: "Name of the access token that last wrote the note." } },
   ),
   Notes: page("Note"),
   RemovedNotes: shape({
@@ -374,7 +374,7 @@ export const responseSchemas = {
       lagEntries: count,
       fetchedBytes: {
         ...count,
-        description: "Bytes received of the snapshot that the member is fetching to catch up.",
+        description: "Number of bytes received so far of the snapshot that the member is downloading to catch up.",
       },
       lastContactMs: count,
       certificateExpiresAt: wallTime,
@@ -384,7 +384,7 @@ export const responseSchemas = {
   Settings: shape({ settings: numbers, revision }),
   Health: shape({ status: { type: "string", enum: ["ok", "ready"] } }),
   Unready: shape({ status: literal("unready"), reasons: listOf(text) }),
-  /** Non-JSON responses, as is `Backup`. */
+  /** `Metrics`, `Page`, `PageFile` and `Backup` are not JSON responses. */
   Metrics: { type: "string" },
   Page: { type: "string" },
   PageFile: { type: "string" },
@@ -405,7 +405,7 @@ export const responseSchemas = {
     {
       more: {
         type: "boolean",
-        description: "A list was truncated before `limit` to limit the response size.",
+        description: "A list was cut short of `limit` entries to keep the response small.",
       },
     },
     {
@@ -432,7 +432,7 @@ export const responseSchemas = {
       forgotten: {
         type: "boolean",
         description:
-          "This node does not retain all changes after `since`. Some are missing before the first one listed.",
+          "This node does not retain every change after `since`, so some changes before the first listed one are missing.",
       },
       unchanged: {
         type: "boolean",
@@ -532,7 +532,7 @@ export const responseSchemas = {
       type: text,
       title: text,
       status: integer,
-      detail: { type: "string", description: "Human-readable explanation, including what to do." },
+      detail: { type: "string", description: "Human-readable explanation, including how to resolve the problem." },
       instance: { type: "string", description: "The request ID." },
       code: { type: "string", enum: errorCodes },
       retryable: { type: "boolean" },
@@ -543,7 +543,7 @@ export const responseSchemas = {
         shape(
           { path: text, message: text },
           {
-            unknown: { type: "boolean", description: "True if this node does not know the field." },
+            unknown: { type: "boolean", description: "True if this node does not recognize the field." },
             max: { ...count, description: "The limit that the value exceeds." },
           },
         ),

@@ -1,7 +1,7 @@
 /**
- * For each route: the response schema by status, its error codes, and whether its requests identify a
- * session. Tests check every response they receive against this table, and a route without an entry does not
- * compile. Pure.
+ * For each route: the response schema for each status, the possible error codes, and whether a request
+ * identifies a session. Tests check every response they receive against this table, and a missing entry is a
+ * compile error. Pure.
  */
 
 import type { ErrorCode } from "./errors.ts";
@@ -13,8 +13,8 @@ export interface RouteResponses {
   /** Error codes in addition to those that `codesOf` adds for this kind of route. */
   readonly codes: readonly ErrorCode[];
   /**
-   * What serves the request: the leader, by a `write` or a linearizable `read`; the `node` that received it;
-   * or that node's `process` alone.
+   * How the request is served. `write` and `read`: by the leader, as a write or a linearizable read. `node`:
+   * by the node that received it. `process`: by that node's process alone.
    */
   readonly by: "write" | "read" | "node" | "process";
   /**
@@ -69,7 +69,7 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
     session: "needed",
   },
   "get-oldest": { ok: { 200: "Oldest" }, codes: [], by: "read" },
-  // A node redirects only callers whose permissions it does not know yet.
+  // A node redirects this request only if it does not know the caller's permissions yet.
   "get-changes": { ok: { 200: "Changes" }, codes: [], by: "read" },
   "list-semaphores": { ok: { 200: "Semaphores" }, codes: [], by: "read" },
   "get-semaphore": { ok: { 200: "Semaphore" }, codes: ["not-found", "kind-mismatch"], by: "read" },

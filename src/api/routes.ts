@@ -49,7 +49,7 @@ export type Method = "GET" | "POST" | "PUT" | "DELETE";
 
 /**
  * One endpoint. A `{name}` at the end of `path` matches the rest of the path, including slashes and colons.
- * An `{id}` matches neither, and may be followed by more segments.
+ * An `{id}` cannot contain a slash or a colon, and may be followed by more segments.
  */
 export interface Route {
   readonly method: Method;
@@ -119,7 +119,7 @@ export const routes = {
     verb: "kill",
     query: noQuery,
     body: killSessionBody,
-    summary: "Kill a session by ref: an unclean end, with hand-back",
+    summary: "Kill a session by ref, ending it uncleanly with a hand-back period",
   },
   "get-session-claims": {
     method: "GET",
@@ -163,7 +163,7 @@ export const routes = {
     needs: "read",
     path: "/v1/changes",
     query: changesQuery,
-    summary: "Watch changes to locks and semaphores, on any node",
+    summary: "Watch for changes to locks and semaphores (served by any node)",
   },
   "acquire-semaphore": {
     method: "POST",
@@ -252,7 +252,7 @@ export const routes = {
     verb: "reserve-note",
     query: noQuery,
     body: reserveNoteBody,
-    summary: "Check whether work is done; if not, reserve space for the note that will record it",
+    summary: "Check whether a job is done; if not, reserve space for the note that will record its completion",
   },
   "list-notes": {
     method: "GET",
@@ -407,7 +407,7 @@ export const routes = {
     verb: "end-sessions",
     query: noQuery,
     body: killSessionBody,
-    summary: "Kill all sessions of a token, even a deleted one",
+    summary: "Kill all sessions of a token, even if the token was deleted",
   },
   livez: {
     method: "GET",

@@ -67,7 +67,7 @@ const name = { type: "string", maxLength: 512 } as const;
 const metadata = {
   type: "object",
   additionalProperties: { type: "string" },
-  description: "String key-value pairs, shown to the clients that this holder blocks.",
+  description: "String key-value pairs, shown to clients that are blocked by this holder.",
 } as const;
 
 export const openSessionBody = object({
@@ -83,7 +83,7 @@ export const openSessionBody = object({
 
 export const keepAliveBody = object({
   seen: duration(
-    "Acknowledges ended holds: the `revision` of the latest response whose `ended` list was handled.",
+    "Acknowledges ended holds. Pass the `revision` of the latest response whose `ended` list the client has processed.",
   ),
 });
 
@@ -129,7 +129,7 @@ export const reserveNoteBody = object(
     lock: { ...name, description: "Selects the lock if the claim holds several." },
     once: {
       type: "boolean",
-      description: "Treats the note as a key: the work also counts as done if an earlier key equals it.",
+      description: "Treats the note as a job key: the work also counts as done if the same key was recorded earlier.",
     },
   },
   ["note"],
@@ -169,7 +169,7 @@ export const revokeBody = object(
     holderIsGone: {
       type: "boolean",
       description:
-        "Asserts that the holder has stopped working, so the resource becomes available after only its lock-delay.",
+        "Asserts that the holder has stopped working, so the resource becomes available as soon as its lock-delay has elapsed.",
     },
   },
   ["reason"],
@@ -181,7 +181,7 @@ export const killSessionBody = object(
       type: "string",
       minLength: 1,
       maxLength: labelMax,
-      description: "Shown to clients that find the session ended.",
+      description: "Shown to clients that use the session after it has ended.",
     },
     holderIsGone: {
       type: "boolean",
@@ -234,7 +234,7 @@ export const setTokenBody = object({
     type: "string",
     pattern: "^(never|\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d.*(Z|[+-]\\d\\d:\\d\\d))$",
     description:
-      "A time with a time zone, such as 2027-01-31T00:00:00Z, or `never`. An expired token cannot acquire anything new.",
+      "A timestamp with a time zone, such as 2027-01-31T00:00:00Z, or `never`. An expired token cannot make new claims.",
   },
   sessionsMax: limitOf("sessions"),
   claimsMax: limitOf("claims"),
@@ -291,7 +291,7 @@ const acquireFields = {
     maximum: yearMs,
   }),
   minHoldMs: duration(
-    "Keeps the resource unavailable this long after the grant, even if it is released sooner.",
+    "Keeps the resource unavailable for this long after the grant, even if it is released sooner.",
     {
       minimum: 1,
       maximum: dayMs,
@@ -309,19 +309,19 @@ const acquireFields = {
     minLength: 1,
     maxLength: 128,
     description:
-      "Coalescing key. Among claims waiting for the same resources with the same key, only the newest stays; it inherits the queue position.",
+      "Coalescing key. Of the claims that wait for the same resources with the same key, only the newest is kept, and it inherits the queue position of the claim it replaces.",
   },
   latestSince: duration(
-    "When you resubmit a `latest` claim that lost its place, the `revision` of the original response. Stops it from displacing a newer claim.",
+    "When resubmitting a `latest` claim that lost its queue position, pass the `revision` of the original response. This prevents the resubmitted claim from displacing a newer one.",
   ),
   latestNumber: duration(
-    "Ranks claims that share a `latest` key, for example by build number. The highest stays, regardless of arrival order.",
+    "Ranks claims that share a `latest` key, for example by build number. The claim with the highest number is kept, regardless of arrival order.",
   ),
   beside: {
     type: "string",
     pattern: claimIdPattern,
     description:
-      "ID of a claim this session holds. Shared locks the session already holds are then joined without queuing.",
+      "ID of a claim that this session holds. If set, the new claim skips the queue for shared locks that the session already holds.",
   },
   metadata,
   onDisconnect: {
@@ -388,8 +388,8 @@ export const transferLeadershipBody = object({
 const memberName = { type: "string", minLength: 1, maxLength: 64 } as const;
 const hostPort = {
   type: "string",
-  // Every member must be able to parse the address in a HELLO and write it in a `Location` header, so
-  // non-ASCII dashes are rejected here.
+  // Every member must be able to parse the address from a HELLO message and put it in a `Location` header, so
+  // the pattern rejects non-ASCII characters such as typographic dashes.
   pattern: "^(\\[[0-9A-Fa-f:.]{2,45}\\]|[A-Za-z0-9_.-]{1,253}):[1-9][0-9]{0,4}$",
   description: "host:port",
 } as const;
@@ -421,14 +421,14 @@ export const membersBody = object(
     },
     http: { ...hostPort, description: "Client address (`host:port`). Must be given together with `peer`." },
     configuration,
-    dryRun: { type: "boolean", description: "Reports the result without changing anything." },
+    dryRun: { type: "boolean", description: "Previews the result without changing anything." },
   },
   ["id"],
 );
 
 export const removeMemberBody = object({
   configuration,
-  dryRun: { type: "boolean", description: "Reports the result without changing anything." },
+  dryRun: { type: "boolean", description: "Previews the result without changing anything." },
 });
 
 const consistency = {
@@ -437,7 +437,7 @@ const consistency = {
   description: "Read consistency. Default: `linearizable`.",
 } as const;
 
-/** Query of the reads that any node can serve if the client accepts stale data. */
+/** Query parameters for reads that any node can serve if the client accepts stale data. */
 export const readQuery = object({ consistency });
 
 export const oldestQuery = object({
@@ -457,7 +457,7 @@ export const pollQuery = object({
 
 const page = {
   consistency,
-  cursor: { type: "string", maxLength: 1_024, description: "The `cursor` of the previous page." },
+  cursor: { type: "string", maxLength: 1_024, description: "The `cursor` returned with the previous page." },
   limit: { type: "string", pattern: "^[0-9]{1,4}$", description: "Page size, 1 to 1000. Default: 100." },
 } as const;
 

@@ -6,8 +6,8 @@
  *   hf1.<base64url of clusterId ␊ mode ␊ fence ␊ claimId ␊ name>.<CRC of the preceding part, 8 hex digits>
  *
  * The CRC detects truncation and typos. It is not a signature, so a resource can trust a sequencer only as
- * far as it trusts the client that sends it. The signed form begins with hf2 (certs/sequencers.ts); this
- * module only parses its fields. Pure.
+ * far as it trusts the client that sends it. Signed sequencers begin with hf2 (certs/sequencers.ts); this
+ * module parses their fields but does not verify them. Pure.
  */
 import { crc32 } from "../base/hash.ts";
 

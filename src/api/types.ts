@@ -18,7 +18,7 @@ export interface ProblemBody {
   readonly type: string;
   readonly title: string;
   readonly status: number;
-  /** Human-readable explanation, including what to do. */
+  /** Human-readable explanation, including how to resolve the problem. */
   readonly detail: string;
   /** The request ID, also sent in `Holdfast-Request-Id`. */
   readonly instance: string;
@@ -36,7 +36,7 @@ export type ProblemView = ResponseOf<"Problem">;
 export type SessionView = ResponseOf<"Session">;
 export type EndedSessionView = ResponseOf<"EndedSession">;
 /**
- * A hold that ended without its session requesting it. Reported in every response until the client
+ * A hold that ended without being released by its session. Reported in every response until the client
  * acknowledges it with `seen`.
  */
 export type EndedHold = ResponseOf<"EndedHold">;
@@ -48,7 +48,7 @@ export type HeldClaimView = ResponseOf<"HeldClaim">;
 export type WaitingClaimView = ResponseOf<"WaitingClaim">;
 export type EndedClaimView = ResponseOf<"EndedClaim">;
 export type ResourceView = ResponseOf<"Resource">;
-/** A claim that blocks another. If `heldMs` is absent, the blocker is itself waiting. */
+/** A claim that blocks another claim. If `heldMs` is absent, the blocking claim is itself waiting. */
 export type BlockerView = ResponseOf<"Blocker">;
 /** What a holder is waiting for, and which claims block it. */
 export type WaitsForView = ResponseOf<"Wait">;

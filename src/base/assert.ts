@@ -10,7 +10,10 @@ export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }
 
-/** Throws an InvariantError with `message` and the JSON of `details` if the condition is false. */
+/**
+ * Throws an InvariantError if the condition is false. The error contains `message` and `details` serialized
+ * as JSON.
+ */
 export function assert(
   condition: boolean,
   message: string,

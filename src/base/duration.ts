@@ -1,6 +1,7 @@
 /**
- * Command-line durations: `250ms`, `10s`, `5m`, `1h30m`, `30d`. A bare number is seconds, as in flock(1). The
- * cluster file uses integer milliseconds instead; there, this parser only serves to suggest a correction.
+ * Command-line durations: `250ms`, `10s`, `5m`, `1h30m`, `30d`. A bare number means seconds, as in flock(1).
+ * The cluster file uses integer milliseconds instead, so for that file this parser is used only to suggest a
+ * correction.
  */
 
 /**

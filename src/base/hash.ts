@@ -1,6 +1,6 @@
 /**
- * Checksums and hashes in plain arithmetic, so that pure modules can use them. Not cryptographic: they detect
- * corruption and bugs, but not tampering.
+ * Checksums and hashes implemented with plain arithmetic, so that pure modules can use them. Not
+ * cryptographic: they detect corruption and bugs, but not tampering.
  */
 
 /** `crcTables[256 * n + byte]` is the contribution of `byte` to the CRC when `n` more bytes follow it. */
@@ -44,8 +44,8 @@ export function crc32(bytes: Uint8Array, start = 0, end = bytes.length, previous
 }
 
 /**
- * An incremental 53-bit hash: two multiplicative 32-bit lanes, mixed at the end. 53 bits keep the result a
- * safe integer, which every codec preserves.
+ * An incremental 53-bit hash: two multiplicative 32-bit lanes, mixed at the end. Limiting the result to 53
+ * bits keeps it a safe integer, which every codec can represent exactly.
  */
 export interface Hasher {
   uint(value: number): Hasher;
@@ -100,7 +100,8 @@ class LaneHasher implements Hasher {
 
   text(value: string): Hasher {
     this.uint(value.length);
-    // Inlines `#mix` with the lanes in local variables for speed, because most hashed input is strings.
+    // `#mix` is inlined here, with the lanes in local variables. Most hashed input is strings, so this loop
+    // must be fast.
     let high = this.#high;
     let low = this.#low;
     for (let i = 0; i < value.length; i++) {

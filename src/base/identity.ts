@@ -28,8 +28,8 @@ export type IdentityState = "new" | "founded" | "joining" | "joined" | "removed"
  */
 export interface Identity {
   /**
-   * The oldest format that can represent this identity: 1 for `founded` and for `new` without a seed,
-   * otherwise 2.
+   * The oldest format version that can represent this identity: 1 if the state is `founded`, or `new` without
+   * a seed; 2 otherwise.
    */
   readonly format: 1 | 2;
   readonly clusterName: string;
@@ -41,8 +41,8 @@ export interface Identity {
   /** Index of the first committed configuration that included this node; 0 for an initial member. */
   readonly since: number | undefined;
   /**
-   * Only in state `new`: the identity was created automatically at startup, with no way to know whether a
-   * cluster existed before.
+   * Only in state `new`. True if the identity was created automatically at startup, when the node could not
+   * know whether a cluster already existed.
    */
   readonly isUnattended?: boolean | undefined;
   /** Only in state `new`: SHA-256 of the backup to restore from, as 64 hex digits. */

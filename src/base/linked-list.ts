@@ -1,7 +1,7 @@
 /**
  * A doubly linked list with constant-time removal by node. A `Map` also keeps insertion order, but finding
- * its first entry skips over all deleted ones. With 500,000 ended claims, that takes longer than the rest of
- * a request.
+ * its first entry requires scanning past all deleted entries. With 500,000 ended claims, that scan takes
+ * longer than the rest of the request.
  */
 import { assert } from "./assert.ts";
 
@@ -51,8 +51,8 @@ export class LinkedList<T> implements Iterable<T> {
 
   /**
    * Removes a node, which must be in this list. With `isIterating`, the node keeps its forward pointer so
-   * that an iterator positioned on it can continue. The caller must then drop the node, because it would keep
-   * all later nodes from being garbage-collected.
+   * that an iterator positioned on it can continue. The caller must then drop its reference to the node,
+   * which would otherwise keep all later nodes from being garbage-collected.
    */
   remove(node: ListNode<T>, isIterating = false): void {
     const { older, newer, isRemoved } = node;
@@ -73,8 +73,8 @@ export class LinkedList<T> implements Iterable<T> {
   }
 
   /**
-   * Iterates from oldest to newest. During iteration, the current item may be removed, and any item if
-   * `isIterating` is passed to `remove`. No item may be added.
+   * Iterates from oldest to newest. The current item may be removed during iteration. Other items may be
+   * removed only by passing `isIterating` to `remove`. Items must not be added.
    */
   [Symbol.iterator](): Iterator<T> {
     return this.from(this.#oldest);

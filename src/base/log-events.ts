@@ -1,6 +1,7 @@
 /**
- * Every event that a node logs, with its description. The names are stable, because operators search for them.
- * A description is the `message` of a JSON line that has no text of its own, and is listed in the manual.
+ * Every event that a node logs, with its description. The names are stable, because operators search for
+ * them. The descriptions are listed in the manual, and serve as the `message` of any JSON log line that has
+ * no text of its own.
  */
 export const logEvents = {
   listening: "The node is accepting connections.",

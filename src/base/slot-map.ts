@@ -9,7 +9,9 @@
  * in a separate array.
  */
 
-/** When the map becomes empty with more slots than this, for example after a burst, it frees them. */
+/**
+ * If the map has more slots than this when it becomes empty, for example after a burst, the slots are freed.
+ */
 const idleSlotsMax = 1_000;
 
 export class SlotMap<K extends string | number, V> {

@@ -4,13 +4,13 @@ interface Entry<T> {
 }
 
 /**
- * Selects the k items with the smallest numbers. Buffers at most 2k items and sorts only when the buffer is
- * full.
+ * Selects the k items with the smallest numeric keys. Buffers at most 2k items and sorts only when the buffer
+ * is full.
  */
 export class TopK<T> {
   readonly #count: number;
   #kept: Entry<T>[] = [];
-  /** Items whose number is at least this value cannot be among the k smallest. */
+  /** An item whose key is at least this value cannot be among the k smallest. */
   limit = Infinity;
 
   constructor(count: number) {

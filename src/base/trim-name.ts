@@ -3,7 +3,7 @@
  * table cell must not create a second lock.
  */
 
-/** Matches whitespace at either end of a segment. */
+/** Matches whitespace at the start or end of a name segment. */
 const atSegmentEnd = /(?:^|\/)\s|\s(?:\/|$)/;
 
 /** Matches invalid lock names: a leading `_`, or a segment that is empty, `.` or `..`. */

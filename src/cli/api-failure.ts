@@ -46,7 +46,10 @@ function flagOf(path: string): string {
   return flags.test(flag) ? flag : field;
 }
 
-/** Returns advice in CLI terms. The server's own message is written for users of the HTTP API. */
+/**
+ * Returns a suggested fix in terms of CLI commands and flags. The server's own message is written for users
+ * of the HTTP API.
+ */
 function remedyOf(body: ProblemBody, code: string): string | undefined {
   switch (code) {
     case "unauthenticated":
@@ -60,7 +63,7 @@ function remedyOf(body: ProblemBody, code: string): string | undefined {
     case "session-expired":
       return "Open a new session with `holdfast session create`, or omit --session and unset HOLDFAST_SESSION.";
     case "exceeds-capacity":
-      return "Request fewer with --permits, or raise the capacity with `holdfast semaphore set NAME --capacity N`.";
+      return "Request fewer permits with --permits, or raise the capacity with `holdfast semaphore set NAME --capacity N`.";
     case "capacity-conflict":
       return "Omit --capacity, or resize the semaphore with `holdfast semaphore set NAME --capacity N`.";
     case "kind-mismatch":
@@ -95,7 +98,7 @@ function missingRemedy({ missing, name }: ProblemBody): string | undefined {
 function formatNotAcquired(body: ProblemBody): string {
   const { code, reason } = body;
   const inTime = code === "wait-timeout" ? " in time" : "";
-  // After a successful run, the API reports the remainder of its `--at-least` as a lock-delay.
+  // After a successful run, the API reports the remaining `--at-least` time as a lock-delay.
   const omitsReason =
     typeof reason !== "string" || (reason === "lock-delay" && formatAtLeast(body) !== undefined);
   return `not acquired${inTime}${omitsReason ? "" : ` (${reason})`}`;
@@ -104,7 +107,7 @@ function formatNotAcquired(body: ProblemBody): string {
 /** Returns the server's error message, without advice. */
 export function detailOf(response: ApiResponse): string {
   const { detail, missing, name } = problemOf(response);
-  // The server's message advises a PUT.
+  // Replace the server's message, which tells the user to send a PUT request.
   if (missing === "semaphore") return `Semaphore "${name}" does not exist.`;
   return typeof detail === "string" ? detail : `the node responded with status ${response.status}`;
 }
@@ -118,8 +121,8 @@ function exitCodeFor(status: number, code: string): number {
 }
 
 /**
- * Returns the field that the server rejected as unknown, if any. Commands send only fields that their own
- * release supports, so such a server is older.
+ * Returns the field that the server rejected as unknown, if any. The CLI sends only fields that its own
+ * release supports, so a server that rejects one must be running an older release.
  */
 function unknownField(body: ProblemBody): string | undefined {
   // Nodes before 0.3.0 do not set `unknown`.

@@ -1,7 +1,8 @@
 /**
- * The file that `acquire --claim-file` writes for `release --claim-file`: the session ID, the claim ID and
- * the cluster's endpoints. Only its owner can read it, because a session ID is a secret. It is written before
- * the claim is requested, so a crash in between cannot leave a claim whose IDs are unknown.
+ * The claim file, which `acquire --claim-file` writes and `release --claim-file` reads. It contains the
+ * session ID, the claim ID and the cluster's endpoints. Only the file's owner can read it, because a session
+ * ID is a secret. The file is written before the claim is requested, so a crash cannot leave behind a claim
+ * whose IDs are unknown.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { isClaimId, isSessionId } from "../api/names.ts";

@@ -98,8 +98,8 @@ function withCliErrors<T>(opening: Promise<T>): Promise<T> {
 export const releaseMsMax = 5_000;
 
 /**
- * Releases the claim and closes the session on a best-effort basis, once nothing relies on them. `held` is
- * undefined if no claim was granted.
+ * Releases the claim and closes the session on a best-effort basis. Call it only when nothing relies on them
+ * anymore. `held` is undefined if no claim was granted.
  */
 export async function abandon(client: HttpClient, session: ClientSession, held?: HeldClaim): Promise<void> {
   if (held?.isCovered === false && !session.isOwn)
@@ -134,13 +134,13 @@ export interface ClaimRequest
 export interface HeldClaim {
   readonly hold: Hold;
   /**
-   * The response that reported `held`. If the owner already holds the lock, it is built from the claim in the
-   * 409 response.
+   * The response that reported the claim as `held`. If the owner already holds the lock, this value is built
+   * from the claim in the 409 response.
    */
   readonly response: TypedResponse<HeldClaimView>;
   /**
-   * True if the same owner already holds the lock through this claim. Nothing new was acquired, so nothing
-   * must be released.
+   * True if the same owner already holds the lock through this claim. Nothing new was acquired, so the caller
+   * must not release it.
    */
   readonly isCovered: boolean;
 }
@@ -205,8 +205,8 @@ async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Pro
       ? coveredBy(hold, covering)
       : { hold, response: mustSucceed(response), isCovered: false };
   } catch (error) {
-    // A session opened for this claim is closed afterward, which also ends the claim. In a borrowed session,
-    // wait for the claim's release.
+    // A session opened for this claim is closed afterward, which also ends the claim. If the session is
+    // borrowed, wait until the claim has been released.
     if (!session.isOwn) await Promise.race([Promise.all(cleanups), sleep(cancelMsMax)]);
     if (!(error instanceof HoldfastError)) throw error;
     if (error instanceof LockLostError)
@@ -221,8 +221,8 @@ async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Pro
 }
 
 /**
- * Reports a wait for a nested run of the same named holder. The client polls in that case, so no response
- * describes the wait.
+ * Reports that the claim is waiting for a nested run of the same named holder. The client polls in that case,
+ * so the server never reports the claim as waiting.
  */
 function reportNestedHolder(request: ClaimRequest, claim: ClaimView | undefined): void {
   if (claim?.state !== "held" || !isScopedClaim(claim.claimId) || request.waitMs === 0) return;
@@ -250,14 +250,17 @@ function checkLive(session: ClientSession): ClientSession {
   return session;
 }
 
-/** Messages for the reasons for which the cluster ends a waiting claim. */
+/** User-facing message for each reason why the cluster may end a waiting claim. */
 const notAcquired: Readonly<Record<string, string>> = {
   "wait-timeout": "not acquired in time",
   refused: "not acquired in time",
   superseded: "not acquired: superseded by a newer claim",
 };
 
-/** Builds the user-facing error, from the cluster's last response if that response decided the claim. */
+/**
+ * Builds the user-facing error. Uses the cluster's last response if that response determined the claim's
+ * outcome.
+ */
 function failureOf(error: HoldfastError, last: ApiResponse): CliError {
   if (problemOf(last).code === "already-held") {
     const [code, detail] =

@@ -19,7 +19,7 @@ interface Node {
 }
 
 /**
- * Returns the handler of `holdfast completion`. `program` is the same command tree that parses the command
+ * Returns the handler for `holdfast completion`. `program` is the same command tree that parses the command
  * line.
  */
 export function completionOf(program: Command) {

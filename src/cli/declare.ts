@@ -15,7 +15,7 @@ import {
 import { createOutput, type Output } from "./output.ts";
 
 export interface Invocation<CommandOptions = object> {
-  /** A variadic operand contributes one item per value. */
+  /** A variadic operand adds one array element per value. */
   readonly operands: readonly (string | undefined)[];
   /** The full, unparsed command line. */
   readonly argv: readonly string[];
@@ -27,8 +27,8 @@ export interface Invocation<CommandOptions = object> {
 export type Online<CommandOptions = object> = Invocation<CommandOptions & ClientFlags>;
 
 /**
- * Resolves with the exit code, or with nothing for 0. Throws CliError, or any other error that `asFailure`
- * recognizes.
+ * Resolves with the exit code, or with undefined for exit code 0. Throws CliError, or any other error that
+ * `asFailure` recognizes.
  */
 type CommandCode<CommandOptions> = (invocation: Invocation<CommandOptions>) => Promise<number | void>;
 
@@ -92,8 +92,8 @@ function declare(parent: Command, host: ProgramHost, words: string, declaration:
   addCommonHelp(command, examples, load && options);
   if (load === undefined) return rejectUnknownCommands(command);
   command.action(async (...received: unknown[]) => {
-    // If a parent command has an option of the same name, commander assigns the value to the parent. This
-    // call covers both.
+    // If a parent command has an option of the same name, commander assigns the value to the parent.
+    // `optsWithGlobals` returns the options of both.
     const options = command.optsWithGlobals();
     exportCredentialFiles(options);
     const hasExplicitTimeout = command.getOptionValueSourceWithGlobals("timeout") === "cli";
@@ -112,7 +112,7 @@ function declare(parent: Command, host: ProgramHost, words: string, declaration:
   });
 }
 
-/** Adds what every command has: `-o`, examples, and the hint shown after a usage error. */
+/** Adds the parts common to all commands: `-o`, examples, and the hint shown after a usage error. */
 export function addCommonHelp(command: Command, examples: Examples, options: Options = {}): void {
   const takesText = command.registeredArguments.some((argument) => argument.name() === "text");
   const hint = command.usage().includes(" -- ")
@@ -126,7 +126,10 @@ export function addCommonHelp(command: Command, examples: Examples, options: Opt
   command.addHelpText("after", `\nExamples:\n${lines.join("\n")}`);
 }
 
-/** Replaces commander's suggestions, which cover neither planned commands nor commands in other groups. */
+/**
+ * Replaces commander's built-in suggestions, which include neither planned commands nor commands in other
+ * groups.
+ */
 export function rejectUnknownCommands(group: Command): void {
   group.on("command:*", ([word]: readonly string[]) => {
     group.error(formatUnknownCommand(group, word ?? ""), { code: "commander.unknownCommand" });
@@ -134,13 +137,13 @@ export function rejectUnknownCommands(group: Command): void {
 }
 
 /**
- * Planned commands that the docs mention, keyed by command path, each with the alternative available today.
+ * Planned commands that the docs mention. Maps each command path to the alternative that is available today.
  */
 const plannedCommands: ReadonlyMap<string, string> = new Map([
   ["why", "`holdfast show NAME` lists a lock's holders and waiters."],
   ["history", "`holdfast watch NAME --since 0` prints the changes that the nodes retain."],
   ["graph", "`holdfast show NAME` lists a lock's holders and waiters."],
-  ["freeze", "`holdfast semaphore set NAME --capacity 0` blocks new grants of a semaphore."],
+  ["freeze", "`holdfast semaphore set NAME --capacity 0` stops a semaphore from granting new permits."],
   ["unfreeze", "`holdfast semaphore set NAME --capacity N` allows new grants again."],
 ]);
 
@@ -165,7 +168,10 @@ const commandSynonyms: ReadonlyMap<string, string> = new Map([
   ["cluster create", "init"],
 ]);
 
-/** Verbs that other tools use in any group. The first candidate that exists in the group is suggested. */
+/**
+ * Verbs that other tools use, mapped to candidate Holdfast verbs. Applies to every command group; the first
+ * candidate that exists in the group is suggested.
+ */
 const verbSynonyms: ReadonlyMap<string, readonly string[]> = new Map([
   ["list", ["ls"]],
   ["create", ["set"]],
@@ -193,8 +199,8 @@ function pathOf(command: Command): readonly string[] {
 }
 
 /**
- * Suggests commands for an unknown word: the equivalent of another tool's command, a similar name in this
- * group, or else the same name elsewhere in the tree.
+ * Suggests commands for an unknown command name. Tries, in order: the Holdfast equivalent of another tool's
+ * command, a similar name in this group, and the same name elsewhere in the tree.
  */
 function suggestionsFor(group: Command, word: string, commandPath: string): readonly string[] {
   const other = commandSynonyms.get(commandPath);

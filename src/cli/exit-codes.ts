@@ -20,9 +20,9 @@ export const exitCodes = {
   configuration: 78,
   /** A lock was lost while in use. */
   lost: 90,
-  /** The command was terminated because its max-hold expired. */
+  /** The command was terminated because it reached its maximum hold time. */
   maxHold: 91,
-  /** `run`: the command cannot be executed, or does not exist. */
+  /** For `run`: the command is not executable (126) or does not exist (127). */
   notExecutable: 126,
   notFound: 127,
 } as const;

@@ -24,7 +24,8 @@ export function connect(
   more: Pick<RequestsOptions, "refusedRounds"> = {},
 ): HttpClient {
   try {
-    // Validate the files now. Later, a missing file would look like an unreachable cluster.
+    // Validate the files up front. If a missing file were detected later, it would look like an unreachable
+    // cluster.
     caFor(undefined);
     tokenFor(undefined);
   } catch (error) {
@@ -60,9 +61,11 @@ export async function callApi<View extends object>(
 export function createHttpClient(options: RequestsOptions, slow: () => void = () => undefined) {
   const requests = createRequests(options);
   return {
-    /** The underlying requests, which reject with the library's own errors. For use by library code. */
+    /**
+     * The underlying request functions, which reject with the library's own errors. For use by library code.
+     */
     plain: requests,
-    /** The timeout of one request. */
+    /** The per-request timeout. */
     timeoutMs: options.timeoutMs,
     get endpoints(): readonly string[] {
       return requests.endpoints;
@@ -115,7 +118,8 @@ function unavailable(error: NoResponse): CliError {
     return failed("unreachable", remedy);
   }
   const isTimeout = kind === "late";
-  // Unless the connection was refused, something is listening there, so do not suggest starting a cluster.
+  // Unless the connection was refused, a process is listening at that address, so do not suggest starting a
+  // cluster.
   const remedy =
     kind === "refused"
       ? "Start a local cluster with `holdfast dev`, or pass the node addresses with --endpoint or HOLDFAST_ENDPOINTS."

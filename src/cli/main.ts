@@ -1,4 +1,4 @@
-/** Runs a command line and returns its exit code. Thrown failures are printed only here. */
+/** Runs a command line and returns its exit code. This is the only place where thrown errors are printed. */
 import { CommanderError } from "commander";
 import { asFailure, type CliFailure, exitCodes } from "./exit-codes.ts";
 import { outputFormatOf } from "./options.ts";
@@ -47,7 +47,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   }
 }
 
-/** Formats the error for a missing subcommand. `help` is the help text of its group. */
+/** Formats the error for a missing subcommand. `help` is the help text of the parent command. */
 function formatMissingCommand(help: string): string {
   const [, group = "holdfast"] = /^Usage: (holdfast(?: [a-z]+)*)/.exec(help) ?? [];
   return `missing command after ${group}\nSee: ${group} --help`;

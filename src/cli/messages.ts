@@ -17,8 +17,8 @@ import type { LeaseEnd, LeaseOver } from "../clients/typescript/lease.ts";
 import { type ProblemBody } from "../clients/typescript/responses.ts";
 
 /**
- * The `sessionRef` shared by all Redis keys. This session cannot be inspected or ended. A key's value
- * identifies the client that holds it.
+ * The `sessionRef` shared by all Redis keys. This session cannot be inspected or ended. The client that holds
+ * a key is identified by the key's value instead.
  */
 const keysRef = "_keys";
 
@@ -75,12 +75,15 @@ export function formatBlockers(obstacles: Obstacles): readonly string[] {
 type Obstacles = Pick<ProblemBody, "blockedBy" | "availableInMs" | "delayedBy" | "reason">;
 type Delay = Pick<LockView, "availableInMs" | "delayedBy">;
 
-/** End reasons after which a lock is delayed only for the remainder of its `--at-least`. */
+/**
+ * If a hold ended for one of these reasons, the lock stays unavailable only for its remaining `--at-least`
+ * time.
+ */
 const cleanEndReasons: ReadonlySet<string> = new Set(["released", "session-closed"]);
 
 /**
  * Formats `unavailable for another 57s (--at-least of billing@host)`. Returns undefined if the lock is
- * available, or delayed for another reason.
+ * available, or if it is unavailable for another reason.
  */
 export function formatAtLeast({ availableInMs, delayedBy }: Delay): string | undefined {
   if (availableInMs === undefined || delayedBy === undefined || !cleanEndReasons.has(delayedBy.reason))
@@ -89,7 +92,10 @@ export function formatAtLeast({ availableInMs, delayedBy }: Delay): string | und
   return `unavailable for another ${age(availableInMs)} (--at-least of ${printable(label) || sessionRef})`;
 }
 
-/** Formats the previous holder of a delayed lock and why its hold ended: `billing@host (session-expired)`. */
+/**
+ * Formats the previous holder of an unavailable lock and why that hold ended:
+ * `billing@host (session-expired)`.
+ */
 export function formatEndedHolder({ label, sessionRef, reason, note }: EndedHolderView): string {
   const why = note === undefined ? reason : `${reason}: ${printable(note)}`;
   return `${printable(label) || sessionRef} (${why})`;
@@ -105,7 +111,7 @@ export function formatLockState(lock: LockView, glue?: string): string {
   const minHold = formatAtLeast(lock);
   if (minHold !== undefined) return `${minHold}${waiting}`;
   const holder = holders[0];
-  // A free lock has waiters only if the first one is also waiting for another resource.
+  // A free lock can have waiters only if the first waiter is also waiting for another resource.
   const free =
     queueLength > 0 ? "reserved for the first waiter, which is also waiting for another resource" : state;
   const words =
@@ -134,8 +140,8 @@ export function formatMetadataCell(metadata: WireMetadata): string {
 }
 
 /**
- * Returns a member's replication lag and its last contact with the leader. Both are undefined unless the view
- * is the leader's.
+ * Returns a member's replication lag and the time since its last contact with the leader. Both are undefined
+ * unless the cluster view comes from the leader.
  */
 export function lagOf({ lagEntries, fetchedBytes, lastContactMs }: MemberView) {
   return {

@@ -19,7 +19,7 @@ export function lockNameOf(operand = ""): string {
   return name;
 }
 
-/** Parses the name of a named holder, whose holds outlive the processes that use it. */
+/** Parses a holder name (`--as`). A named holder's holds outlive the processes that use the name. */
 export function holderOf(name: string): string {
   if (name === "")
     throw usageError("--as is empty: expected a name such as release-42 (is a variable unset?)");
@@ -50,17 +50,19 @@ export function pathOf(operand: string | undefined, what: "file" | "data directo
   throw usageError(`the ${what} path is empty (is a variable unset?)`);
 }
 
-/** What `acquire` and `run` claim: a lock in either mode, or semaphore permits. */
+/**
+ * Options that select what `acquire` and `run` claim: an exclusive lock, a shared lock, or semaphore permits.
+ */
 export interface TargetOptions {
   readonly exclusive?: boolean;
   readonly shared?: boolean;
   readonly permits?: number;
-  /** Like `permits`, but numbered. */
+  /** Like `permits`, but each permit is assigned a slot number. */
   readonly slots?: number;
   readonly capacity?: number;
   /** The named holder that owns the hold. */
   readonly as?: string;
-  /** Additional locks and permits, acquired atomically with the first. */
+  /** Additional locks and permits, acquired atomically with the main resource. */
   readonly also?: readonly string[];
   readonly alsoShared?: readonly string[];
   /** Each in the form `COUNT:NAME`. */

@@ -1,6 +1,6 @@
 /**
  * The option format used in command tables, the options that several commands share, and their value parsers.
- * Environment variables and defaults are declared to commander so that they appear in the help.
+ * Environment variables and defaults are registered with commander so that they appear in the help text.
  */
 import { resolve } from "node:path";
 import { InvalidArgumentError, Option } from "commander";
@@ -12,7 +12,10 @@ import { type OutputFormat, outputFormats } from "./output.ts";
 /** Configures an option further, for example with a parser or a default. */
 export type OptionSetup = (option: Option) => Option;
 
-/** Each key is an option's flags. A value named `<duration>` is parsed into milliseconds. */
+/**
+ * Each key is an option's flag syntax. An option whose argument is named `<duration>` is parsed into
+ * milliseconds.
+ */
 export type Options = Readonly<Record<string, string | readonly [description: string, ...OptionSetup[]]>>;
 
 export function optionsOf(options: Options): readonly Option[] {
@@ -68,8 +71,8 @@ function durationArgument(text: string): number {
 }
 
 /**
- * Returns the output format: the last `-o` on the command line, else the environment's, else text. Does not
- * use commander, so it works even if parsing failed.
+ * Returns the output format from the last `-o` on the command line, falling back to the environment and then
+ * to text. Does not use commander, so it works even if parsing failed.
  */
 export function outputFormatOf(
   argv: readonly string[],
@@ -99,14 +102,17 @@ export interface ClientFlags {
   /** In milliseconds. */
   readonly timeout: number;
   /**
-   * True if `--timeout` was given. Requests are then retried for the full duration, even if no node is
+   * True if `--timeout` was given. Requests are then retried until the timeout expires, even if no node is
    * listening.
    */
   readonly hasExplicitTimeout?: boolean;
   readonly output?: OutputFormat;
 }
 
-/** Exports the file paths to the environment, where all requests and child processes find them. */
+/**
+ * Exports the credential file paths as environment variables, so that all requests and child processes use
+ * them.
+ */
 export function exportCredentialFiles({
   ca,
   tokenFile,
@@ -171,7 +177,9 @@ function endpointUrl(text: string): string {
 
 export const claimGroup = "What to acquire:";
 
-/** Selects a lock in either mode, or semaphore permits. The short flags match flock(1). */
+/**
+ * Options that select an exclusive lock, a shared lock, or semaphore permits. The short flags match flock(1).
+ */
 export const target = grouped(claimGroup, {
   "-x, --exclusive": "acquire an exclusive (write) lock (the default)",
   "-s, --shared": "acquire a shared (read) lock",
@@ -186,7 +194,7 @@ export const target = grouped(claimGroup, {
   ],
   "--as <holder>": "hold the lock as a named holder, shared by every command that passes the same name",
   "--latest <what>":
-    "among waiters for the same resources with the same value here, only the newest keeps waiting",
+    "coalescing key: among waiters for the same resources with the same key, only the newest keeps waiting",
   "--also <name>": ["also acquire this lock, atomically with the first (repeatable)", repeated],
   "--also-shared <name>": ["like --also, but acquire a shared lock", repeated],
   "--also-permits <count:name>": ["like --also, but acquire semaphore permits, such as 2:pool", repeated],
@@ -194,7 +202,7 @@ export const target = grouped(claimGroup, {
 
 /** Configuration options shared by `init`, `server` and `config check`. */
 export interface ConfigOptions {
-  /** Overrides of cluster file keys, by path. */
+  /** Overrides for cluster file keys, indexed by key path. */
   readonly set?: ReadonlyMap<string, string>;
 }
 

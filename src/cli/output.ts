@@ -42,7 +42,7 @@ export function createOutput(format: OutputFormat) {
     },
     /** Prints one record: as a JSON line for either JSON format, and otherwise as `text`. */
     line: (value: object, text: string): void => write(process.stdout, isText ? text : jsonOf(value)),
-    /** Prints several records in a single write, so that a reader gets all or none. */
+    /** Prints several records in a single write, so that a reader receives either all of them or none. */
     lines: <Value extends object>(values: readonly Value[], textOf: (value: Value) => string): void =>
       write(process.stdout, values.map((value) => (isText ? textOf(value) : jsonOf(value))).join("\n")),
     /** Prints a message to stderr. `event` and `fields` appear only in JSON output. */
@@ -102,7 +102,7 @@ export function table(rows: readonly TableRow[]): string {
 }
 
 /**
- * Formats `name  value` lines. A field with several values gets one line for each, and a field without a
+ * Formats `name  value` lines. A field with several values gets one line per value, and a field without a
  * value is omitted.
  */
 export function properties(

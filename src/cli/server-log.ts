@@ -12,7 +12,10 @@ import { jsonOf } from "./output.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The maximum length of one value. Errors get more, because they include a stack trace and are rare. */
+/**
+ * The maximum length of one value. The limit is higher for errors, because they include a stack trace and are
+ * rare.
+ */
 const charactersMax: Readonly<Record<LogLevel, number>> = { info: 1_500, warn: 1_500, error: 10_000 };
 
 export function createServerLog(
@@ -31,14 +34,20 @@ export function createServerLog(
   };
 }
 
-/** Gives the failure of `holdfast server` the fields of a log line, so that collectors see it as an error. */
+/**
+ * Adds the fields of a log line to a `holdfast server` failure, so that log collectors classify it as an
+ * error.
+ */
 export function asLogLine(failure: CliFailure, node = ""): CliFailure {
   const time = new Date().toISOString();
   const fields = { time, level: "error", node, event: "failed", message: failure.detail };
   return { ...failure, fields: { ...failure.fields, ...fields } };
 }
 
-/** Returns the value, or just the start and end of its string form if that is too long. */
+/**
+ * Returns the value unchanged, unless its string form is too long. In that case, returns only the start and
+ * end of the string.
+ */
 function truncate(value: unknown, max: number): unknown {
   const text = typeof value === "object" ? jsonOf(value) : value;
   if (typeof text !== "string" || text.length <= max) return value;

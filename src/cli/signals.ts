@@ -85,10 +85,11 @@ export interface SignalReceiver {
 export type RunSignals = ReturnType<typeof watchRunSignals>;
 
 /**
- * Handles the signals of `holdfast run`. Before the command starts, they cancel the wait. While it runs, they
- * are forwarded to it. Afterward, they abort the release. All are caught from the start, so that no default
- * action terminates this process. Signals in `ignored` never have any effect. Node.js does not reveal whether
- * a signal was ignored at startup, so `nohup` has no effect here.
+ * Handles signals for `holdfast run`. Before the command starts, a signal cancels the wait for the lock.
+ * While the command runs, signals are forwarded to it. After it exits, a signal aborts the release. All
+ * handlers are installed up front, so that no default action terminates this process. Signals in `ignored`
+ * never have any effect. Node.js does not expose whether a signal was ignored at startup, so `nohup` has no
+ * effect here.
  */
 export function watchRunSignals(ignored: readonly ForwardedName[] = []) {
   let controller = new AbortController();
@@ -103,8 +104,8 @@ export function watchRunSignals(ignored: readonly ForwardedName[] = []) {
       else if (name !== "USR1" && name !== "USR2") stop(controller, `SIG${name}`);
     });
   }
-  // Caught from the start. Otherwise, while the command is starting, the default action could suspend this
-  // process but not the command.
+  // Install this handler up front. Otherwise, while the command is starting, the default action could suspend
+  // this process but not the command.
   process.on("SIGTSTP", () => {
     receiver?.stopping();
     process.kill(process.pid, "SIGSTOP");
@@ -114,8 +115,8 @@ export function watchRunSignals(ignored: readonly ForwardedName[] = []) {
     /** Returns the last termination signal, whether it was handled by `run` or forwarded to its command. */
     lastStopSignal: (): ForwardedSignal | undefined => stopSignal,
     /**
-     * Returns a new AbortSignal. The next termination signal aborts it with a StopReason, and the one after
-     * that exits the process.
+     * Returns a new AbortSignal. The next termination signal aborts it with a StopReason, and a second
+     * termination signal exits the process.
      */
     untilStopped: (): AbortSignal => {
       receiver = undefined;

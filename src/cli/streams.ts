@@ -4,9 +4,10 @@ import { exitCodes } from "./exit-codes.ts";
 import type { Output } from "./output.ts";
 
 /**
- * Makes lost output fail the command, because a script would otherwise continue without it. Two cases are
- * ignored: a reader of stdout that has exited (`holdfast ls | head -1`), and any error on stderr. If `run`
- * exited on those, its command would keep running while its lock expired.
+ * Fails the command if its output cannot be written, because a script would otherwise continue with
+ * incomplete output. Two cases are ignored: the process reading stdout has exited (`holdfast ls | head -1`),
+ * or the error is on stderr. If `run` exited in those cases, its command would keep running while the lock
+ * expired.
  */
 export function guardStreams(output: Output): void {
   const fail = (error: NodeJS.ErrnoException): void => {
@@ -18,8 +19,8 @@ export function guardStreams(output: Output): void {
   process.stdout.on("error", fail);
   process.stderr.on("error", () => {});
   if (!isFile(process.stdout)) return;
-  // For files, Node.js ignores short writes and emits errors only after a short-lived command has exited.
-  // `writeFileSync` does neither.
+  // When stdout is a file, Node.js ignores short writes, and emits errors too late for a short-lived command
+  // to see them. `writeFileSync` has neither problem.
   process.stdout._write = (chunk: Buffer, _encoding, done) => {
     try {
       writeFileSync(process.stdout.fd, chunk);

@@ -122,7 +122,7 @@ function checkOptions(options: AcquireOptions): void {
   if (session !== undefined) sessionIdOf(session, "pass it with --session");
 }
 
-/** The session is renewed before the command exits if its last renewal is older than this. */
+/** If the last renewal is older than this, the command renews the session before exiting. */
 const staleMs = 1000;
 
 /** Renews the session before the command exits, to leave the caller as much of the lease as possible. */
@@ -162,7 +162,7 @@ async function keep(holding: {
   readonly output: Output;
   readonly session: ClientSession;
   readonly held: HeldClaim;
-  /** False if other commands may also rely on the claim, in which case it is not released on exit. */
+  /** False if other commands may also rely on the claim, in which case the claim is not released on exit. */
   readonly isOurs: boolean;
   /** Aborting this signal ends the command. */
   readonly signal: AbortSignal;
@@ -176,7 +176,7 @@ async function keep(holding: {
   const loss = hold.checkLoss();
   if (loss !== undefined) {
     const status = session.statusOf(claimId);
-    // The client detects an expired max-hold before the cluster reports it.
+    // The client detects that the maximum hold time has elapsed before the cluster reports it.
     const over =
       status.kind === "over" ? status.over : ({ kind: "claim-ended", reason: loss.reason } as const);
     const detail = `${name} was lost: ${formatLeaseLoss(over)}\nStop all work that relies on it immediately.`;

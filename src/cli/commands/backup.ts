@@ -23,7 +23,7 @@ import { loadNodeConfig, type NodeCommandOptions } from "./server.ts";
 
 /** Time allowed for a node to write a large snapshot. */
 const snapshotTimeoutMs = 290_000;
-/** Idle timeout between two chunks of a backup. */
+/** Maximum time to wait for the next chunk of a backup. */
 const idleMsMax = 60_000;
 const redirectsMax = 5;
 
@@ -133,8 +133,8 @@ function responseOf(status: number, text: string): ApiResponse {
 }
 
 /**
- * The new cluster derives its first fencing token from the clock. If the clock is behind the backup's, tokens
- * could be issued twice.
+ * The new cluster derives its first fencing token from the clock. If the clock is behind the time recorded in
+ * the backup, fencing tokens could be issued twice.
  */
 function checkClock(backupMs: number, ignoresClock: boolean): void {
   if (ignoresClock || Date.now() >= backupMs) return;
@@ -248,7 +248,7 @@ export async function recover({
   }
 }
 
-/** Describes a directory that no node can start from. */
+/** Explains why no node can start from this directory. */
 function formatUnusableSource({ report: { verdict } }: RecoverySource): string {
   return verdict.kind === "removed"
     ? "That directory belongs to a removed member: it lacks everything committed after the removal."
@@ -269,13 +269,13 @@ function checkOneCluster(examined: readonly Examination[]): void {
   if (first === undefined || other === undefined) return;
   const detail =
     `${first.path} belongs to cluster ${first.id}, but ${other.path} belongs to ${other.id}\n` +
-    "Pass directories of a single cluster. `holdfast doctor DATA` shows the cluster ID of each.";
+    "Pass only directories from the same cluster. `holdfast doctor DATA` shows the cluster ID of each.";
   throw new CliError({ exitCode: exitCodes.configuration, code: "wrong-cluster", detail });
 }
 
 /**
- * Builds the error for a directory written by a newer release. It cannot be skipped, because it may contain
- * entries that no other directory has.
+ * Builds the error for a directory written by a newer release. The directory cannot be skipped, because it
+ * may contain entries that no other directory has.
  */
 function newerFormatFailure({ report }: Examination): CliError {
   const detail = `${report.verdict.text}\nRun \`holdfast recover\` with that release or a later one.`;

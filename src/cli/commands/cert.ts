@@ -1,4 +1,4 @@
-/** `holdfast cert`: creates a cluster's TLS certificates and renews those that are due. */
+/** `holdfast cert`: creates a cluster's TLS certificates and renews those that are due for renewal. */
 import { dirname, join, resolve } from "node:path";
 import { formatAddress } from "../../base/host-port.ts";
 import { type CertificateRenewal, type Rotation, renewCertificates } from "../../server/certs/authority.ts";
@@ -43,7 +43,7 @@ export async function cert({ options, output }: Invocation<CertOptions>): Promis
     issued.length === 0
       ? ["No certificate is due for renewal; no files were changed."]
       : [
-          `Copy each directory with a new certificate to its node, into the directory that security.tls points to on that node.`,
+          `Copy each directory that contains a new certificate to the corresponding node, at the path given by security.tls on that node.`,
           ...(rotation === undefined ? [] : [rotationMessages[rotation]]),
           ...(isNew
             ? [

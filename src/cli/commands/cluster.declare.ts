@@ -27,7 +27,7 @@ export const accessCommands: CommandTable = {
   whoami: {
     summary: "show the permissions of your access token",
     details: "Without a token, shows the permissions of anonymous clients. Exits with 77 if they have none.",
-    examples: { "holdfast whoami --token-file tls/admin.token": "check which token a file contains" },
+    examples: { "holdfast whoami --token-file tls/admin.token": "identify the token stored in a file" },
     load: async () => (await import("./cluster.ts")).whoami,
   },
   token: {
@@ -77,7 +77,7 @@ export const accessCommands: CommandTable = {
   "token delete <name>": {
     summary: "delete a token so that it can no longer authenticate",
     details: [
-      "Locks acquired with the token stay held until their leases expire. To end its sessions immediately, run",
+      "Locks acquired with the token stay held until their leases expire. To end the token's sessions immediately, run",
       "`holdfast session kill --of-token NAME --reason TEXT`.",
     ],
     operands: { name: "token name" },
@@ -117,7 +117,7 @@ export const clusterCommands: CommandTable = {
   "cluster status": {
     summary: "show cluster health: members, leader and replication lag",
     details:
-      "Reports the leader's view if it is reachable, and otherwise that of any node. Exits with 69 if there is no leader.",
+      "Reports the leader's view, or another node's view if the leader is unreachable. Exits with 69 if there is no leader.",
     examples: {
       "holdfast cluster status": "query the local node",
       "holdfast cluster status --endpoint http://10.0.3.7:7400 -o json": "query another node and print JSON",
@@ -127,7 +127,7 @@ export const clusterCommands: CommandTable = {
   "cluster members": {
     summary: "list members and nodes waiting to join",
     details:
-      "Reports the leader's view if it is reachable, and otherwise that of any node. Only the leader's list of joining nodes is authoritative.",
+      "Reports the leader's view, or another node's view if the leader is unreachable. Only the leader's list of joining nodes is authoritative.",
     examples: { "holdfast cluster members": "show each member's ID, role and data directory incarnation" },
     load: async () => (await import("./members.ts")).members,
   },

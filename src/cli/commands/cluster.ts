@@ -83,8 +83,9 @@ function formatNoteUsage({ notes, noteBytes, noteBytesMax }: ClusterView["counts
 const countsTimeoutMs = 1_000;
 
 /**
- * Returns false if the view's counts are not valid: its node has restarted and does not know its commit index
- * until a leader sends it. Until then the node also rejects stale reads.
+ * Returns false if the counts in the view are not valid. This happens after a restart, because the node does
+ * not know its commit index until it receives one from a leader. Until then, the node also rejects stale
+ * reads.
  */
 export async function hasCounts({ leader, revision, node, members }: ClusterView): Promise<boolean> {
   if (leader !== undefined) return true;

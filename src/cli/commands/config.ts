@@ -1,6 +1,7 @@
 /**
- * `holdfast config check`, `show` and `schema`: validate a cluster file, print the effective configuration
- * after defaults, environment and flags, and print the JSON Schema.
+ * `holdfast config check`, `show` and `schema`. Respectively, they validate a cluster file, print the
+ * effective configuration (with defaults, environment variables and flags applied), and print the JSON
+ * Schema.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -44,8 +45,8 @@ export async function configCheck({ operands, options, output }: Invocation<Conf
 }
 
 /**
- * Checks only the certificate directories that exist: a node's host has just its own, while an operator's
- * host has all of them.
+ * Checks only the certificate directories that exist: a node's host has only that node's directory, whereas
+ * an operator's host has all of them.
  */
 function certificateWarnings({ clusterName, members, security: { tls } }: ClusterConfig): readonly string[] {
   if (tls === undefined) return [];

@@ -35,7 +35,7 @@ export async function dev({ options, output }: Invocation<DevDirectoryOptions>):
   return new DevCluster(directory, output).run();
 }
 
-/** The leader of the highest term for which any node knows one. */
+/** The most recent leader (by term) that any node knows about. */
 interface Leadership {
   readonly leader: string;
   readonly term: number;
@@ -107,7 +107,8 @@ class DevCluster {
   async #watch(sinceMs: number): Promise<void> {
     const views = await Promise.all(this.#running().map((running) => running.pollStatus()));
     if (this.#isStopping) return;
-    // npm forwards a termination signal only to its shell, so exit when reparented.
+    // npm forwards a termination signal only to the shell that it spawned, so exit when this process is
+    // reparented.
     if (process.env["npm_lifecycle_event"] !== undefined && process.ppid !== this.#parent)
       return this.#end(exitCodes.ok);
     const known = views.flatMap(({ leader, term }): readonly Leadership[] =>
@@ -118,7 +119,8 @@ class DevCluster {
       if (!this.#isReady) {
         if (views.every(({ isReady }) => isReady)) this.#ready(leader, sinceMs);
       } else if (leader.leader !== this.#leader?.leader) {
-        // Print the new leader's status page URL, because the browser may still show that of a stopped node.
+        // Print the new leader's status page URL, because the browser may still be showing the page of a
+        // stopped node.
         const page = this.#processes.get(leader.leader)?.http;
         const text = `${paint("bold", leader.leader)} is the leader (term ${leader.term}): ${page}/`;
         this.#output.line({ event: "leader", ...leader }, text);
@@ -193,9 +195,10 @@ class DevCluster {
 }
 
 /**
- * Returns two example requests that acquire a lock. The session's TTL leaves enough time to type the second
- * one. The lock stays held that long, so the README's examples use a different lock. The IDs are fixed, so
- * the same lines can be run again. They avoid `--json`, which requires curl 7.82.
+ * Returns two example requests that open a session and acquire a lock. The session's TTL leaves enough time
+ * to type the second request. The lock stays held for the whole TTL, so the README's examples use a different
+ * lock. The IDs are fixed, so the same commands can be run again. The commands avoid `--json`, which requires
+ * curl 7.82.
  */
 export function nextCommands(endpoints: readonly string[], tls?: string): readonly string[] {
   const [endpoint = ""] = endpoints;

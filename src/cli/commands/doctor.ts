@@ -175,8 +175,8 @@ export async function logDump({ operands, options }: Invocation<LogDumpOptions>)
 }
 
 /**
- * Prints to stdout with backpressure. `isClosed` means that the reader closed stdout, which is not an error
- * (see `main.ts`).
+ * Prints to stdout with backpressure. `isClosed` means that the reading process closed the pipe, which is not
+ * an error (see `main.ts`).
  */
 async function print(
   lines: Iterable<DumpLine> | AsyncIterable<DumpLine>,

@@ -25,9 +25,9 @@ const lossOptions: Options = {
   ],
   "--grace <duration>": "time between that signal and KILL (default: 5s)",
   "--lock-delay <duration>":
-    "how long the lock stays unavailable if this process dies (default: the session's)",
+    "how long the lock stays unavailable if this process dies (default: the session's lock-delay)",
   "--ignore <signal>": [
-    "ignore this signal here and in the command; HUP replaces nohup (repeatable)",
+    "ignore this signal in holdfast and in the command; use HUP instead of nohup (repeatable)",
     (option) =>
       option.argParser((text, before: readonly ForwardedName[] = []) => [
         ...before,
@@ -80,9 +80,9 @@ export const lockCommands: CommandTable = {
         "--at-least <duration>":
           "keep the lock unavailable for at least this long, even if the command finishes sooner (for cron on hosts with clock skew)",
         "--once <key>":
-          "skip the command and exit with 0 if this key is among the last 400 that succeeded on any host",
+          "skip the command and exit with 0 if this key is among the last 400 keys of successful runs on any host",
         "--newer <number>": [
-          "run only if no run with this or a higher number (such as a build number) has succeeded; with --latest, the highest number keeps waiting",
+          "run only if no run with this or a higher number (such as a build number) has succeeded; with --latest, the waiter with the highest number is kept",
           integerRange(0, Number.MAX_SAFE_INTEGER),
         ],
         ...lossOptions,
@@ -94,7 +94,7 @@ export const lockCommands: CommandTable = {
       "holdfast run nightly/backup --if-held skip --at-least 1m -- ./backup.sh":
         "cron job that runs on only one host",
       'holdfast run nightly/backup --once "$(date +%F)" -- ./backup.sh':
-        "cron job on every host that succeeds once a day, even if a host dies partway through",
+        "cron job installed on every host that succeeds once a day, even if a host dies partway through",
       "holdfast run gpu --permits 1 --capacity 4 -- python3 train.py": "allow at most four concurrent runs",
       "holdfast run acct/1 --also acct/2 -- ./move-money": "acquire two locks atomically",
       "holdfast run deploy -w 10m -v -c 'make && make install'": "run a shell command line",
@@ -137,7 +137,7 @@ export const lockCommands: CommandTable = {
       "--session <id>": ["use this existing session, and renew it while waiting", env("HOLDFAST_SESSION")],
       "--ttl <duration>": "TTL of the new session (default: the cluster's, 15s)",
       "--lock-delay <duration>":
-        "how long the lock stays unavailable if its holder dies (default: the session's)",
+        "how long the lock stays unavailable if its holder dies (default: the session's lock-delay)",
       "--max-hold <duration>": "end the hold after this long, even if the session is renewed",
       "--label <text>": "label of the new session, shown to other clients (default: user@host)",
       "--claim-file <file>": "save the IDs to this file for `release --claim-file`",
@@ -160,7 +160,7 @@ export const lockCommands: CommandTable = {
       "--as <holder>": "release everything that this named holder holds, instead of one claim",
       "--session <id>": ["the session that holds the claim", env("HOLDFAST_SESSION")],
       "--claim-file <file>":
-        "file written by acquire --claim-file; also closes the session it opened and deletes the file",
+        "file written by acquire --claim-file; also closes the session that acquire opened and deletes the file",
     },
     examples: {
       "holdfast release --claim-file c": "release the claim saved in the file c",
@@ -173,17 +173,17 @@ export const lockCommands: CommandTable = {
     summary: "check whether a lock is free, without acquiring it (exit 0 if free, 75 if not)",
     details: "Prints the holder, if any. For a try-lock that acquires the lock, use `acquire -n`.",
     operands: { name: "lock name" },
-    examples: { "holdfast try billing/close || echo busy": "report when the lock is not free" },
+    examples: { "holdfast try billing/close || echo busy": "print a message if the lock is not free" },
     load: async () => (await import("./resources.ts")).tryLock,
   },
   "ls [prefix]": {
     summary: "list locks that are in use",
     details:
-      "If stdout is not a terminal, prints tab-separated columns without a header. With -o json, prints one page and the cursor of the next.",
+      "If stdout is not a terminal, prints tab-separated columns without a header. With -o json, prints one page and a cursor for the next page.",
     operands: { prefix: "list only names that start with this prefix" },
     options: {
       "--state <state>": [
-        "list only locks in this state; free lists the unheld locks that have a note",
+        "list only locks in this state; free lists locks that are not held but have a note",
         (option) => option.choices(["free", "held", "delayed"]),
       ],
       ...page,
@@ -224,7 +224,7 @@ export const lockCommands: CommandTable = {
     summary: "validate sequencers (fencing tokens): exit 0 if all are current, 1 if not",
     details: [
       "For scripts that receive a holder's sequencer ($HOLDFAST_SEQUENCER). Treat any status other than `current` as invalid. The",
-      "hold may end before the response arrives, so where possible compare fencing tokens in the resource that you write to.",
+      "hold may end before the response arrives, so where possible have the resource that you write to compare fencing tokens.",
     ],
     operands: { sequencer: "from acquire or $HOLDFAST_SEQUENCER; up to 64" },
     examples: {
@@ -236,7 +236,7 @@ export const lockCommands: CommandTable = {
     summary: "force-unlock one lock, now or after a grace period",
     details: [
       "The holder keeps its other locks and is notified on its next renewal. `holdfast run` and the Holdfast client libraries stop",
-      "in time, and the lock becomes available as soon as they have. Without --in, the hold ends immediately, but the lock is not",
+      "in time, and the lock becomes available once they have stopped. Without --in, the hold ends immediately, but the lock is not",
       "granted again until the holder has been notified or its lease has expired. With --holder-is-gone, it becomes available after",
       "its lock-delay. If the holder is in fact alive, two clients run concurrently until it is notified, and only fencing tokens",
       "protect their writes.",
@@ -272,7 +272,7 @@ export const agentCommands: CommandTable = {
       ],
       "--root <dir>": ["a directory inside the repository (default: the working directory)", nonEmpty],
       "--prefix <name>": [
-        "lock name prefix for the repository; must be the same for all agents (default: its remote URL)",
+        "lock name prefix for the repository; must be the same for all agents (default: the repository's remote URL)",
         nonEmpty,
       ],
       "--label <text>":
@@ -356,7 +356,7 @@ export const sessionCommands: CommandTable = {
     options: {
       "--ttl <duration>": "how long the session lives without a renewal (default: the cluster's, 15s)",
       "--lock-delay <duration>":
-        "how long its locks stay unavailable if it expires (default: the cluster's, 5s)",
+        "how long the session's locks stay unavailable if it expires (default: the cluster's, 5s)",
       "--label <text>": "human-readable label, shown to other clients",
       "--id <id>": "session ID: 16 to 64 letters, digits and .-_~ (default: random)",
     },
@@ -388,7 +388,7 @@ export const sessionCommands: CommandTable = {
     summary: "force-close another client's session, or all sessions of a token",
     details: [
       "The session's locks are granted to others once the holder can no longer consider its lease valid, at the latest when its TTL",
-      "expires. Check with the owner first; `session show REF` identifies it. If you know that the holder is dead, --holder-is-gone",
+      "expires. Check with the owner first; `session show REF` shows who it is. If you know that the holder is dead, --holder-is-gone",
       "makes its locks available after their lock-delay; this also works up to an hour after a kill without the flag. If the holder is",
       "in fact alive, two clients run concurrently until it is notified, and only fencing tokens protect their writes.",
     ],

@@ -1,7 +1,8 @@
 /**
- * `holdfast mcp --hook`: run by a coding agent's client before each tool call. An edit locks its file, or is
- * blocked if another client holds the lock. `--hook pre-commit` is a git hook that blocks commits of files
- * locked by others. Both fail open only if the cluster is unreachable; any other failure blocks.
+ * `holdfast mcp --hook`: run by a coding agent's client before each tool call. The hook locks the file that
+ * is about to be edited, or blocks the edit if another client holds the lock. `--hook pre-commit` is a git
+ * hook that blocks commits of files locked by others. Both hooks fail open only if the cluster is
+ * unreachable; any other failure blocks the edit or commit.
  */
 import { existsSync } from "node:fs";
 import { resolve, sep } from "node:path";
@@ -33,7 +34,9 @@ type HookInvocation = Online<McpCommandOptions>;
 
 /** On this exit code, every supported agent client blocks the tool call and passes stderr to the agent. */
 const blockExitCode = 2;
-/** The longest that an unresponsive cluster may delay an edit. Most elections are faster. */
+/**
+ * Maximum time for which an unresponsive cluster may delay an edit. Most elections finish within this time.
+ */
 const editMsMax = 1_800;
 /** Claude Code kills a session-end hook after 1.5 s. */
 const endMsMax = 1_000;
@@ -69,7 +72,8 @@ async function readEvent(): Promise<HookEvent | undefined> {
   let text = "";
   for await (const part of process.stdin.setEncoding("utf8")) {
     text += part;
-    // An event that contains a large file arrives in many chunks, so parse only at a closing brace.
+    // An event that contains a large file arrives in many chunks, so try to parse it only when the input ends
+    // with a closing brace.
     const event = /\}\s*$/.test(text.slice(-10)) ? parseHookEvent(text) : undefined;
     if (event !== undefined) return event;
   }
@@ -82,8 +86,8 @@ function block(text: string): number {
 }
 
 /**
- * The MCP tools identify an agent by the name that it passes, while the hook uses its session, so the two
- * must match.
+ * The MCP tools identify an agent by the name that the agent passes, whereas the hook identifies it by its
+ * session. The name must therefore match the one that the hook uses.
  */
 function formatNameHint(name: string): string {
   return `Call this tool again with \`agent\`: ${JSON.stringify(name)}, and use that name in every call. Under any other name, your own locks would block your edits.`;
@@ -129,8 +133,8 @@ async function edit(
 }
 
 /**
- * Returns the lock for a file, or undefined if no agent can lock it because it is outside both the agent's
- * working directory and any repository.
+ * Returns the lock for a file. Returns undefined if the file is outside both the agent's working directory
+ * and any repository, in which case no agent can lock it.
  */
 function fileAt(resolver: ResourceResolver, path: string): AgentResource | undefined {
   try {
@@ -227,7 +231,7 @@ async function commit(invocation: HookInvocation): Promise<number> {
   }
 }
 
-/** Returns the session IDs of the agents whose shell this process runs in. */
+/** Returns the session IDs of any agents that this process is running under, as found in the environment. */
 function enclosingAgents(): readonly string[] {
   const names = ["CLAUDE_CODE_SESSION_ID", "CODEX_SESSION_ID", "CODEX_THREAD_ID"];
   return names.flatMap((name) => process.env[name] || []);
@@ -242,7 +246,7 @@ interface Requester {
 
 /**
  * Returns a request function with a per-request timeout of `limitMs`, or of `--timeout` if given. A large
- * patch may take longer in total.
+ * patch needs several requests, so it may take longer in total.
  */
 function createRequester({ options }: HookInvocation, limitMs: number): Requester {
   // Agents edit often, so fail fast if no cluster is running.
@@ -254,9 +258,9 @@ function createRequester({ options }: HookInvocation, limitMs: number): Requeste
 }
 
 /**
- * Returns a view of the locks held by others, from the perspective of `agents`. With no agents, the caller is
- * a person, who may commit what agents changed in this clone. Locks of an enclosing `holdfast run` count as
- * the caller's own.
+ * Returns a view of the locks held by others, from the perspective of `agents`. If there are no agents, the
+ * caller is a human, who may commit files that agents changed in this clone. Locks held by an enclosing
+ * `holdfast run` count as the caller's own.
  */
 async function othersFor(
   { send }: Requester,
@@ -284,8 +288,8 @@ async function othersFor(
 }
 
 /**
- * Error codes that mean that no leader is reachable. Excludes rejections such as `overloaded`, and
- * configuration errors.
+ * Error codes indicating that no leader is reachable. Excludes configuration errors and rejections such as
+ * `overloaded`.
  */
 const outageCodes: ReadonlySet<string> = new Set([
   "unreachable",

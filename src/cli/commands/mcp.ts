@@ -43,7 +43,7 @@ export async function mcp({ options, output }: Online<McpCommandOptions>): Promi
     } = options;
     const holdfast = createHoldfast({
       endpoints: client.endpoints,
-      // With --timeout, the client retries for the full duration, even if no node is listening.
+      // With --timeout, the client keeps retrying until the timeout expires, even if no node is listening.
       ...(hasExplicitTimeout ? { timeoutMs: timeout } : {}),
       label: label.slice(0, 256),
       ...(ttl === undefined ? {} : { ttlMs: ttl }),

@@ -41,7 +41,8 @@ const pollIntervalMs = 250;
 /** How long to retry while a new leader is not yet accepting membership changes. */
 const notReadyMsMax = 10_000;
 /**
- * If the configuration is stable with different members for this long, the change is considered rolled back.
+ * If the configuration stays stable for this long with members other than the requested ones, the change is
+ * considered rolled back.
  */
 const stableMsMax = 3_000;
 
@@ -121,8 +122,8 @@ class MembershipChange {
   readonly #requested: RequestedChange;
   readonly #before: ClusterView;
   /**
-   * The incarnation of the joining node, if it is already waiting. Only this distinguishes it from an old
-   * node with the same ID.
+   * The incarnation of the joining node, if that node is already waiting to join. Only the incarnation
+   * distinguishes it from an old node with the same ID.
    */
   readonly #incarnation: string | undefined;
 
@@ -140,8 +141,9 @@ class MembershipChange {
   }
 
   /**
-   * Submits the change, retrying until the leader is ready for it. If a response is lost, the retry is
-   * rejected because the membership has changed. That counts as success if it changed as requested.
+   * Submits the change, retrying until the leader is ready to accept it. If a response is lost, the retry is
+   * rejected because the membership has already changed. That rejection counts as success if the membership
+   * changed as requested.
    */
   async submit(dryRun: boolean | undefined): Promise<TypedResponse<MembersChange>> {
     const startedMs = performance.now();
@@ -162,7 +164,7 @@ class MembershipChange {
 
   /**
    * Returns true if the membership has changed, or is changing, as requested. Returns false if the request
-   * adds an existing member, because that may only change its addresses.
+   * adds an existing member, because such a request may change only the member's addresses.
    */
   #isApplied(now: ClusterView): boolean {
     const { joiningId, leavingId } = this.#requested;
@@ -196,8 +198,8 @@ class MembershipChange {
       if (isLeaders && view.configuration.phase === "at-rest" && view.configuration.committed) {
         const current = view.members.map(({ id }) => id).sort();
         if (current.join() === [...wanted].sort().join() && this.#hasJoined(view)) return;
-        // A new leader may not know of the change yet. If it is still missing after `stableMsMax`, it was
-        // rolled back.
+        // A new leader may not know about the change yet. If the change is still missing after `stableMsMax`,
+        // it was rolled back.
         stableSinceMs ??= performance.now();
         if (performance.now() - stableSinceMs > stableMsMax) throw rolledBackFailure(current);
       } else stableSinceMs = undefined;
@@ -207,7 +209,7 @@ class MembershipChange {
   }
 }
 
-/** Synthesizes a response from the current membership, to replace one that was lost. */
+/** Synthesizes a response from the current membership, to replace a response that was lost. */
 function synthesizeResponse(before: ClusterView, now: ClusterView): TypedResponse<MembersChange> {
   const { index, phase, committed } = now.configuration;
   const state = phase === "at-rest" && committed ? "done" : "started";
@@ -294,7 +296,7 @@ async function checkReachable(
   if (respondingId === undefined)
     throw unreachableFailure(`no node responded at --http ${addresses.http}\n${advice}`);
   if (respondingId !== id) {
-    const detail = `the node at --http ${addresses.http} is ${respondingId}, not ${id}\nPass the address of ${id}: clients are redirected there when it is the leader.`;
+    const detail = `the node at --http ${addresses.http} is ${respondingId}, not ${id}\nPass the address of ${id}: clients are redirected to that address when ${id} is the leader.`;
     throw new CliError({ exitCode: exitCodes.usage, code: "another-node", detail });
   }
   if (!isOpen) throw unreachableFailure(`cannot connect to --peer ${addresses.peer}\n${advice}`);

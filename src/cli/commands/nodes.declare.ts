@@ -15,7 +15,7 @@ export const nodeCommands: CommandTable = {
     ],
     options: {
       "--nodes <count>": [
-        "number of nodes (default: 3, or as many as in the existing data)",
+        "number of nodes (default: 3, or the number in the existing data directory)",
         integerRange(1, 9),
       ],
       "--data <dir>": [
@@ -27,7 +27,7 @@ export const nodeCommands: CommandTable = {
         "HTTP port of the first node (default: 7400, or the port of the previous run)",
         integerRange(1, 65500),
       ],
-      "--secure": "enable TLS and create an admin token, as in production; persists with the data",
+      "--secure": "enable TLS and create an admin token, as in production; later runs on the same data keep TLS",
       "--fresh": "delete the data of earlier `dev` runs first",
     },
     examples: {
@@ -49,7 +49,7 @@ export const nodeCommands: CommandTable = {
       ...ownNode,
       "--join": "join an existing cluster instead of bootstrapping a new one",
       "--if-needed":
-        "for containers, on every start: keep an existing data directory, but switch it to joining if the cluster rejected it as new",
+        "for containers that run init on every start: keep an existing data directory, but switch it to join mode if the cluster rejected it as new",
       ...overrides,
     },
     examples: {
@@ -71,7 +71,7 @@ export const nodeCommands: CommandTable = {
       ...ownNode,
       ...overrides,
       "--until-stdin-ends": [
-        "exit on EOF on stdin, and leave INT to the parent",
+        "exit when stdin is closed, and let the parent process handle INT",
         (option) => option.hideHelp(),
       ],
     },
@@ -94,7 +94,7 @@ export const nodeCommands: CommandTable = {
       "--renew": "renew all member certificates, even if they are not due",
       "--rotate": "rotate the CA without downtime: run three times, copying the directories after each run",
       "--new-admin":
-        "replace the initial admin token; a node rejects the old one once it has its new directory",
+        "replace the initial admin token; each node rejects the old token once it has its updated directory",
       ...overrides,
     },
     examples: {
@@ -143,7 +143,7 @@ export const nodeCommands: CommandTable = {
   "log dump <data>": {
     summary: "print a stopped node's log entries, one JSON object per line",
     details: [
-      "The first line gives the start of the log and its latest snapshot. Works on a copy and uses the same exit codes as `doctor`; also exits",
+      "The first line shows where the log starts and its latest snapshot. Works on a copy and uses the same exit codes as `doctor`; also exits",
       "with 70 if an entry cannot be decoded. Sessions are shown by ref, because their IDs are secrets.",
     ],
     operands: { data: "data directory" },

@@ -38,7 +38,8 @@ export async function note({ operands, options, output }: Online<NoteOptions>): 
     claimId: outer ?? claimIdOf(claimId),
     lock: lock === undefined ? undefined : lockNameOf(lock),
     note: text,
-    // This process does not know the claim's revision. The rejection of revision 0 returns the current one.
+    // This process does not know the claim's revision, so send 0. The server rejects it and returns the
+    // current revision.
     seen: 0,
   });
   if (isInvalidField(problemOf(response), "/lock"))

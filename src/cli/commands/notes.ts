@@ -29,7 +29,7 @@ export async function remove({
   output,
 }: Online<Filters & { readonly all?: boolean }>): Promise<void> {
   const { lock, ofToken, olderThan, all = false } = options;
-  // An empty prefix, such as from an unset shell variable, must not remove every note.
+  // An empty prefix, for example from an unset shell variable, must not remove every note.
   const isFiltered = prefix !== "" || lock !== undefined || ofToken !== undefined || Boolean(olderThan);
   if (isFiltered === all)
     throw usageError("pass either --all or a filter (a prefix, --lock, --of-token or --older-than)");

@@ -45,7 +45,8 @@ export async function release({ operands, options, output }: Online<ReleaseOptio
   const client = connect(options, record?.endpoints);
   const response = await endClaim(client.request, sessionId, claimId);
   const hasEnded = response.status === 200 || isLost(problemOf(response).code);
-  // The session was opened only for this claim and is not being renewed, so it expires if this request fails.
+  // The session was opened only for this claim and is not being renewed, so it will expire anyway if this
+  // request fails.
   if (hasEnded && record?.ownSession === true)
     await client.request({ method: "DELETE", path: `/v1/sessions/${sessionId}` }).catch(() => {});
   if (hasEnded && claimFile !== undefined) rmSync(claimFile, { force: true });
@@ -55,8 +56,8 @@ export async function release({ operands, options, output }: Online<ReleaseOptio
     response,
     properties({ lock: record?.lock, claim: claimId, state: `ended (${String(reason)})` }),
   );
-  // The cluster also responds `cancelled` for an unknown ID, so that a delayed copy of its acquire is never
-  // granted.
+  // The cluster also responds with `cancelled` for an unknown claim ID, so that a delayed acquire request
+  // with that ID is never granted.
   if (reason === "cancelled") {
     const text = `not held, so nothing was released; \`holdfast show NAME\` lists the claim that holds a lock`;
     output.note("not-held", `${claimId}: ${text}`, { claimId });
@@ -67,8 +68,8 @@ export async function release({ operands, options, output }: Online<ReleaseOptio
 const usualClaimId = /^[0-9a-f]+_[0-9]+$|^c_[0-9a-f]{32}$/;
 
 /**
- * Returns true if the operand is probably a lock name. Applications may use claim IDs of any format, but then
- * they also pass the session.
+ * Returns true if the operand is probably a lock name. Applications may use claim IDs of any format, but a
+ * caller with such an ID also passes the session.
  */
 function isLockName(operand: string, session = process.env["HOLDFAST_SESSION"] ?? ""): boolean {
   const isClaim = usualClaimId.test(operand) || (session !== "" && isClaimId(operand));
@@ -85,7 +86,7 @@ function formatLockNameHint(operand: string): string {
 }
 
 /**
- * Closes a named holder's session. Idempotent, so the last step of a pipeline can call it whether or not the
+ * Closes a named holder's session. Idempotent, so the last step of a pipeline can run it whether or not the
  * first step ran.
  */
 async function releaseAll(

@@ -172,8 +172,8 @@ export function listSemaphores(invocation: Online<ListOptions>): Promise<void> {
 const pageItems = 1000;
 
 /**
- * Prints a listing. With JSON output, prints one page unchanged, including the cursor of the next. Otherwise
- * prints all items, unless `--limit` was given.
+ * Prints a listing. With JSON output, prints one page unchanged, including the cursor for the next page.
+ * Otherwise prints all items, unless `--limit` was given.
  */
 export async function listAll<Item extends object>(
   { operands: [prefix], options, output }: Online<ListOptions>,

@@ -1,6 +1,6 @@
 /**
- * `holdfast revoke`: force-unlocks one hold of another client, now or after a grace period. The session's
- * other holds are not affected.
+ * `holdfast revoke`: force-unlocks one of another client's holds, immediately or after a grace period. The
+ * session's other holds are not affected.
  */
 
 import type { HeldClaimView, LockView, SemaphoreView } from "../../api/types.ts";
@@ -40,7 +40,7 @@ export async function revoke({ operands, options, output }: Online<RevokeOptions
   const when = left === undefined ? "" : ` in ${age(left.leftMs)}`;
   const availability =
     left !== undefined
-      ? "The holder is notified on its next renewal. The lock becomes available once it has stopped."
+      ? "The holder is notified on its next renewal. The lock becomes available once the holder has stopped."
       : holderIsGone === true
         ? "The lock becomes available after its lock-delay."
         : "The lock becomes available once the holder is notified or its lease expires. If you know that the holder is dead, repeat this command with --holder-is-gone.";
@@ -57,7 +57,7 @@ async function holdersOf(client: HttpClient, name: string): Promise<readonly Hol
     .holders;
 }
 
-/** Selects the holder to revoke. A shared lock or a semaphore can have several. */
+/** Selects the holder whose claim to revoke. A shared lock or a semaphore can have several holders. */
 function selectHolder(name: string, holders: readonly Holder[], claimId: string | undefined): Holder {
   const [first, ...more] = claimId === undefined ? holders : holders.filter((one) => one.claimId === claimId);
   if (first !== undefined && more.length === 0) return first;

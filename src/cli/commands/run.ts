@@ -1,7 +1,7 @@
 /**
  * `holdfast run`: runs a command under a lock or semaphore. Waits for the claim, starts and supervises the
- * command, and releases the claim when the last process of its group has exited. docs/reference/run.md has the rules
- * and their rationale.
+ * command, and releases the claim when the last process of its group has exited. docs/reference/run.md has
+ * the rules and their rationale.
  */
 
 import { printable } from "../../base/printable.ts";
@@ -31,8 +31,8 @@ export async function run(invocation: Invocation<RunOptions>): Promise<number> {
 }
 
 /**
- * Campaigns and runs the command as leader, campaigning again after each loss, until the command exits on its
- * own or this process is signaled to stop.
+ * Campaigns for leadership and runs the command while elected. Campaigns again whenever leadership is lost,
+ * until the command exits on its own or this process is signaled to stop.
  */
 export async function elect(invocation: Invocation<RunOptions>): Promise<number> {
   return runUnder(invocation, async (parts) => {
@@ -93,7 +93,7 @@ async function runUnder(
 /** Exit codes for a command that was terminated because its hold was about to end. */
 const endedCodes = { "max-hold": exitCodes.maxHold, revoked: exitCodes.lost } as const;
 
-/** Timeout for acknowledging the end of a hold. */
+/** Timeout for acknowledging that a hold has ended. */
 const acknowledgeMsMax = 2_000;
 
 /**
@@ -102,7 +102,7 @@ const acknowledgeMsMax = 2_000;
  */
 const verifyIntervalMs = 5_000;
 
-/** How often a run that is covered by an outer hold checks whether that hold was released. */
+/** How often a run that is covered by an outer hold checks whether the outer hold was released. */
 const coveredPollIntervalMs = 1_000;
 
 class Run {
@@ -123,8 +123,8 @@ class Run {
 
   async execute(): Promise<number> {
     const { plan, signals, report } = this.#parts;
-    // With a min-hold, check the command first: if it cannot run on this host, the lock must stay available
-    // to a host where it can.
+    // With a minimum hold time, check the command first. If it cannot run on this host, the lock must stay
+    // available to a host that can run it.
     if (plan.minHoldMs !== undefined) checkCommand(plan.file);
     const stopped = signals.untilStopped();
     try {
@@ -166,7 +166,7 @@ class Run {
     const maxHoldUntilMs = Math.min(session.clock.now() + maxHoldMs, isCovered ? Infinity : hold.untilMs);
     const isTerminal = isOnTerminal();
     const environment = childEnvironment(acquired, client);
-    // Let signals that have already arrived be handled before the final check.
+    // Yield to the event loop so that pending signals are handled before the final check.
     await new Promise((resolve) => setImmediate(resolve));
     await new Promise((resolve) => setImmediate(resolve));
     stopped.throwIfAborted();
@@ -203,7 +203,8 @@ class Run {
       : undefined;
     const end = await supervising
       .catch((error: unknown) => {
-        // This is a bug in `run`. The lock is no longer being renewed, so the command must not continue.
+        // An error here is a bug in `run`. The lock is no longer being renewed, so the command must not
+        // continue.
         group.signal("SIGKILL");
         throw error;
       })
@@ -223,11 +224,11 @@ class Run {
     if (isKept && cause === undefined)
       await Promise.all([session.isOfName && session.verify(acknowledgeMsMax), watch.poll(acknowledgeMsMax)]);
     watch?.stop();
-    // The command no longer acts on the hold, so its end can be acknowledged.
+    // The command no longer relies on the hold, so it is safe to acknowledge that the hold has ended.
     session.remove(hold);
     if (cause?.kind === "lost") {
-      // The process group has exited. Only now is it safe to acknowledge the end, which lets the next client
-      // acquire the lock. Guarantees §4.
+      // The process group has exited. Only now is it safe to acknowledge that the hold has ended, which lets
+      // the next client acquire the lock. Guarantees §4.
       if (cause.over.kind !== "lapsed" || !cause.isOwnLease) {
         if (session.isOwn) await session.verify(acknowledgeMsMax);
         await session.close();
@@ -240,7 +241,8 @@ class Run {
     }
     this.isLost = cause?.kind === "revoked";
     const endCode = cause === undefined ? childExitCode(end.child) : endedCodes[cause.kind];
-    // The lease may expire during the requests below. The command no longer needs it by then.
+    // The lease may expire during the requests below. That is harmless, because the command no longer needs
+    // the lease.
     const status = watch?.status ?? session.statusOf(claimId);
     const isSuccess = cause === undefined && endCode === exitCodes.ok;
     const ownCode = isSuccess ? await this.#recordDone(hold, session, { stopSignal, stopped }) : endCode;
@@ -273,8 +275,8 @@ class Run {
   }
 
   /**
-   * Records a `--once` or `--newer` job as done. Returns the exit code for a command that succeeded, or the
-   * reason why the lock was lost.
+   * Called after the command has succeeded. Records a `--once` or `--newer` job as done, and returns either
+   * the exit code or the reason why the lock was lost.
    */
   async #recordDone(
     hold: Hold,
@@ -289,8 +291,8 @@ class Run {
     const { name } = hold;
     if (once === undefined) return exitCodes.ok;
     if (stopSignal !== undefined) {
-      // Many programs exit with 0 when they are signaled to stop, such as at shutdown, even if their work is
-      // incomplete.
+      // Many programs exit with 0 when they are signaled to stop, for example at shutdown, even if their work
+      // is incomplete.
       const text = `${name}: the command exited with 0 but was interrupted by ${stopSignal}, so ${formatNoteLine(once.note)} is not recorded as done`;
       report.warn("unnoted", text, { lock: name, signal: stopSignal });
       return signalExitCode(stopSignal);
@@ -306,8 +308,8 @@ class Run {
   }
 
   /**
-   * Reports that the claim stays held. Another command of the same named holder may be working under it, so
-   * only `holdfast release --as` releases it.
+   * Reports that the claim remains held. Another command of the same named holder may be working under the
+   * claim, so only `holdfast release --as` releases it.
    */
   #reportKept(name: string, session: ClientSession): void {
     const leftMs = session.leftMs();

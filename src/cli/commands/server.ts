@@ -128,9 +128,9 @@ export async function server({ options, output }: Invocation<NodeCommandOptions>
 }
 
 /**
- * Makes V8 11 (Node 20) optimize functions sooner. V8 optimizes only after many calls, which takes a long
- * time in a lightly loaded cluster, so the first few thousand locks would be several times slower than later
- * ones. Later V8 versions have a mid-tier compiler for this.
+ * Makes V8 11 (Node 20) optimize functions sooner. V8 optimizes a function only after many calls, which takes
+ * a long time in a lightly loaded cluster, so the first few thousand lock operations would be several times
+ * slower than later ones. Later V8 versions avoid this problem with a mid-tier compiler.
  */
 function optimizeSooner(): void {
   if (process.versions.v8.startsWith("11.")) setFlagsFromString("--interrupt-budget=20000");
@@ -142,8 +142,8 @@ function watchForShutdown(
   reload: () => void,
 ): void {
   process.on("SIGTERM", () => end({ kind: "stop", why: "SIGTERM" }));
-  // Node.js does not preserve the ignored SIGHUP that `nohup` sets up, so detect `nohup` by the absence of a
-  // terminal.
+  // `nohup` sets SIGHUP to be ignored, but Node.js resets that disposition. Detect `nohup` by the absence of
+  // a terminal instead.
   const isOnTerminal = [0, 1, 2].some(isatty);
   process.on("SIGHUP", () => {
     if (isOnTerminal) end({ kind: "stop", why: "SIGHUP" });

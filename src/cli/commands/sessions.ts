@@ -83,8 +83,8 @@ export interface KillOptions {
 }
 
 /**
- * Kills another client's session. Accepts only a ref, because other clients never see IDs and the server
- * would report an ID as a nonexistent session.
+ * Kills another client's session. Accepts only a ref: a client never sees another client's session ID, and if
+ * given an ID, the server would report that the session does not exist.
  */
 export async function kill(invocation: Online<KillOptions>): Promise<void> {
   const { operands, options, output } = invocation;
@@ -108,8 +108,8 @@ export async function kill(invocation: Online<KillOptions>): Promise<void> {
 }
 
 /**
- * Kills all sessions of a token. Repeats the request until none are left, because each request ends a limited
- * number.
+ * Kills all sessions of a token. Each request ends only a limited number of sessions, so the request is
+ * repeated until none are left.
  */
 async function killOfToken({ options, output }: Online<KillOptions>, name: string): Promise<void> {
   const { reason, holderIsGone } = options;
@@ -129,8 +129,8 @@ async function killOfToken({ options, output }: Online<KillOptions>, name: strin
 }
 
 /**
- * Describes when a killed session's locks become available: not while its holder may still rely on an earlier
- * renewal.
+ * Describes when a killed session's locks become available. They stay unavailable as long as the holder may
+ * still rely on an earlier renewal.
  */
 function formatAvailability(response: ApiResponse): string {
   const { claims = [], expiresInMs = 0 } = viewOf<SessionView>(response) ?? {};

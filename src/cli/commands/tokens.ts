@@ -39,7 +39,8 @@ export async function setToken({
   // Older nodes reject this field, and always invalidate the old secret immediately.
   if (rawResponse.status === 422 && oldSecretMs !== undefined)
     rawResponse = await put({ oldSecretMs: undefined });
-  // A freshly started cluster rejects tokens until it knows that all its members support them.
+  // A freshly started cluster rejects requests to set a token until it knows that all of its members support
+  // tokens.
   for (let i = 0; problemOf(rawResponse).reason === "version" && i < triesMax; i++) {
     await sleep(250);
     rawResponse = await put();
@@ -57,7 +58,7 @@ export async function setToken({
   if (bare !== undefined)
     output.note(
       "all-names",
-      `${bare} without names applies to all of them: use ${bare}:billing/ to limit it to a prefix`,
+      `${bare} without a name or prefix applies to all names: use ${bare}:billing/ to limit it to a prefix`,
     );
   const { oldSecretUntil } = response.body;
   const old =
@@ -71,13 +72,16 @@ export async function setToken({
 }
 
 const triesMax = 20;
-/** How long the old secret stays valid by default, because clients pick up the new one at different times. */
+/**
+ * Default grace period for the old secret. It is needed because clients pick up the new secret at different
+ * times.
+ */
 const oldSecretMsDefault = 10 * 60_000;
 
 /**
- * Validates the output file before changing anything in the cluster. Throws if it is not writable or contains
- * another token's secret. A secret that this cluster does not recognize may be the only copy of another
- * cluster's token.
+ * Validates the output file before changing anything in the cluster. Throws if the file is not writable or
+ * contains another token's secret. That includes a secret that this cluster does not recognize, which may be
+ * the only copy of another cluster's token.
  */
 async function checkFile(file: string, name: string, client: HttpClient): Promise<void> {
   const before = contentToReplace(file);
@@ -106,7 +110,8 @@ function contentToReplace(file: string): string {
     if (found === undefined) accessSync(dirname(file), constants.W_OK);
     if (found === undefined || !(found.isFile() || found.isDirectory())) return "";
     const text = readFileSync(file, "utf8").trim();
-    // Leaves the mode unchanged, but fails now if `writeSecret` would be unable to make the file private.
+    // This call does not change the mode. It exists to fail early if `writeSecret` would be unable to make
+    // the file private.
     chmodSync(file, found.mode & 0o7777);
     return text;
   } catch (error) {

@@ -1,6 +1,6 @@
 /**
- * `holdfast top`: a live view of the cluster. Prints a single sample for JSON output, or if stdout is not a
- * terminal.
+ * `holdfast top`: a live view of the cluster. Prints a single sample instead if the output format is JSON or
+ * stdout is not a terminal.
  */
 
 import type { ChangesView } from "../../api/types.ts";
@@ -83,8 +83,8 @@ async function watch(collect: Collector, client: HttpClient, intervalMs: number)
       draw();
       const isHealthy =
         failure === undefined && sample?.nodes.every(({ answers: isReachable }) => isReachable) === true;
-      // Long-poll only while the cluster is healthy. Otherwise its state can change without any lock
-      // changing.
+      // Long-poll only while the cluster is healthy. The state of an unhealthy cluster can change without any
+      // lock changing.
       const changed = isHealthy && sample !== undefined && awaitChange(poll, sample).catch(() => undefined);
       await Promise.all([changed, sleep(intervalMs, signal)]);
     }
@@ -98,7 +98,10 @@ async function watch(collect: Collector, client: HttpClient, intervalMs: number)
   return (signal.reason as StopReason).exitCode;
 }
 
-/** Resolves when a new sample may differ from this one. Rates keep changing until they reach 0. */
+/**
+ * Resolves when a new sample may differ from this one. Even without new activity, the displayed rates keep
+ * changing until they reach 0.
+ */
 async function awaitChange(poll: LongPollGet, { cluster, rates }: TopSample): Promise<void> {
   const isAtRest = rates !== undefined && rates.proposals + rates.reads + rates.refusals === 0;
   for (let isSame = true; isSame; ) {
@@ -112,7 +115,7 @@ const leave = "\u001b[?7h\u001b[?25h\u001b[?1049l";
 
 /**
  * Takes over the terminal: alternate screen, no cursor, no line wrapping. The terminal is restored on any
- * exit except SIGKILL. Calls `resized` when its size changes.
+ * exit except SIGKILL. Calls `resized` when the terminal is resized.
  */
 function openScreen(resized: () => void) {
   const { stdout: stream } = process;
@@ -136,8 +139,8 @@ function openScreen(resized: () => void) {
     get height() {
       return stream.rows || 24;
     },
-    // Overwrites the previous lines and clears the rest of each, because clearing the screen first would
-    // flicker.
+    // Overwrites the previous output and clears the rest of each line, because clearing the screen first
+    // would cause flicker.
     show: (lines: readonly string[]): void => {
       if (isOpen) stream.write(`\u001b[H${lines.map((line) => `${line}\u001b[K`).join("\r\n")}\u001b[J`);
     },

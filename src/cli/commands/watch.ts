@@ -29,7 +29,7 @@ export async function watch({ operands, options, output }: Online<WatchOptions>)
     since: options.since,
     signal,
     get: async (path, heldMs) => {
-      // A node that was down may lack changes that other nodes still retain.
+      // A node that was down may be missing changes that other nodes still retain.
       const isEnough = (response: RawResponse): boolean => viewOf<ChangesView>(response)?.forgotten !== true;
       const response = await client.plain.request({ method: "GET", path, heldMs, signal, isEnough });
       mustSucceed(response);

@@ -46,9 +46,9 @@ const defaultPort = 7400;
 const peerPortOffset = 10;
 
 /**
- * Finds or creates the directory, and empties it if `fresh` is set. Validates before writing anything:
- * rejects with CliError (71, 73, 78) or ConfigError, for example if a cluster is running in the directory or
- * a port is in use.
+ * Finds or creates the directory, and empties it if `fresh` is set. All validation happens before anything is
+ * written. Rejects with CliError (71, 73, 78) or ConfigError, for example if a cluster is running in the
+ * directory or a port is in use.
  */
 export async function prepareDevDirectory(options: DevDirectoryOptions) {
   const { data, fresh: isFresh = false } = options;
@@ -81,7 +81,7 @@ export async function prepareDevDirectory(options: DevDirectoryOptions) {
       path,
       configPath,
       nodes,
-      // If no node has ever run, all of them are needed to bootstrap the cluster.
+      // If no node has ever run, all nodes must be up to bootstrap the cluster.
       isNew: !nodes.some(({ dataPath }) => isBootstrapped(dataPath)),
       /** The certificate directory. Undefined without TLS. */
       tls: security.tls,
@@ -95,7 +95,10 @@ export async function prepareDevDirectory(options: DevDirectoryOptions) {
   }
 }
 
-/** An unreadable identity counts as bootstrapped; `server` will reject it with an explanation. */
+/**
+ * A node with an unreadable identity file counts as bootstrapped; `server` will reject the file with an
+ * explanation.
+ */
 function isBootstrapped(dataPath: string): boolean {
   try {
     return readIdentity(dataPath)?.state !== "new";
@@ -104,7 +107,9 @@ function isBootstrapped(dataPath: string): boolean {
   }
 }
 
-/** Throws if nodes are running in the directory, because their data and ports must not change under them. */
+/**
+ * Throws if nodes are running in the directory, because their data and ports must not change while they run.
+ */
 async function checkIdle(path: string): Promise<void> {
   for (const name of readdirSync(path)) {
     const store = join(path, name, storeDirectoryName);
@@ -123,7 +128,7 @@ function checkOwn(path: string, configPath: string): void {
 }
 
 /**
- * Empties the directory. The cluster file goes last, because it marks the directory as belonging to
+ * Empties the directory. The cluster file is deleted last, because it marks the directory as belonging to
  * `holdfast dev`.
  */
 function wipe(path: string): void {
@@ -168,7 +173,7 @@ async function checkPorts(nodes: readonly DevNode[]): Promise<void> {
     const why = await probePort(port);
     if (why === undefined) continue;
     const other = (nodes[0]?.httpPort ?? defaultPort) + 100;
-    // npm consumes all options before `--`.
+    // npm consumes all options before `--`, so the suggested command must account for that.
     const command = process.env["npm_lifecycle_event"] === "start" ? "npm start --" : "holdfast dev";
     const detail = `port ${port} ${why}\nChoose other ports with --port: \`${command} --port ${other}\`.`;
     throw new CliError({ exitCode: exitCodes.cannotListen, code: "cannot-listen", detail });

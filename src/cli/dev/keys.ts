@@ -1,4 +1,6 @@
-/** Reads single keypresses from a terminal. Without a terminal, only signals control the command. */
+/**
+ * Reads single keypresses from a terminal. Without a terminal, the command can be controlled only by signals.
+ */
 import { readFileSync } from "node:fs";
 
 /**
@@ -23,8 +25,8 @@ export function watchKeys(keys: Readonly<Record<string, () => void>>): () => voi
 }
 
 /**
- * Returns true if keys can be read. False in a background job, which would be stopped if it changed the
- * terminal mode.
+ * Returns true if keypresses can be read. Returns false in a background job, because changing the terminal
+ * mode would suspend the job.
  */
 export function hasKeys(): boolean {
   return process.stdin.isTTY === true && isForeground();

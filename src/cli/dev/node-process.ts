@@ -40,7 +40,8 @@ export class NodeProcess {
   #rest = "";
 
   /**
-   * `configPath` is a cluster file that lists the node. `isAppending` keeps the log of a previous process.
+   * `configPath` is a cluster file that lists the node. With `isAppending`, output is appended to the
+   * previous process's log file.
    */
   constructor(
     node: DevNode,
@@ -85,7 +86,7 @@ export class NodeProcess {
   }
 
   /**
-   * Scans stderr for a failure, which is an object with `exitCode` and `detail`. All other lines are log
+   * Scans stderr for a failure report: a JSON object with `exitCode` and `detail`. All other lines are log
    * records.
    */
   #read(text: string): void {
@@ -97,7 +98,7 @@ export class NodeProcess {
         const { detail } = JSON.parse(line) as { readonly detail?: unknown };
         if (typeof detail === "string") this.#lastFailure = detail;
       } catch {
-        // Not a JSON failure. The line is still in the log file.
+        // The line is not a JSON failure report. It is still written to the log file.
       }
     }
   }
@@ -117,8 +118,8 @@ export class NodeProcess {
   }
 
   /**
-   * Polls the node's status. `leader` is undefined if the node knows of none, and `term` if the node did not
-   * respond.
+   * Polls the node's status. `leader` is undefined if the node knows of no leader, and `term` is undefined if
+   * the node did not respond.
    */
   async pollStatus() {
     const [cluster, ready] = await Promise.all([this.#get("/v1/cluster"), this.#get("/readyz")]);
@@ -127,8 +128,8 @@ export class NodeProcess {
 
   /** Returns the response body, or undefined on an error or timeout. */
   async #get(path: string): Promise<Partial<ClusterView> | undefined> {
-    // Not `AbortSignal.timeout`: Node 20 may garbage-collect that signal, and the request to an unresponsive
-    // node would then hang forever.
+    // Do not use `AbortSignal.timeout`: Node 20 may garbage-collect that signal, and a request to an
+    // unresponsive node would then hang forever.
     const timeout = new AbortController();
     const timer = setTimeout(() => timeout.abort(), requestMsMax);
     try {

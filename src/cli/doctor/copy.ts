@@ -2,9 +2,9 @@
  * Copies a data directory so that the copy can be opened, and checks whether a process has the original open.
  * Never modifies the original.
  *
- * LevelDB writes when it opens a store: it renames its own log (`LOG`) before trying to take the lock. The
- * lock is therefore probed from an empty directory in which `LOCK` is a symlink to the real file. The lock
- * belongs to the file, whichever path leads to it.
+ * Opening a LevelDB store modifies it: LevelDB renames its own log (`LOG`) before trying to take the lock.
+ * The lock is therefore probed from an empty directory in which `LOCK` is a symlink to the real file. This
+ * works because a file lock applies to the file itself, regardless of the path used to open it.
  */
 import {
   constants,
@@ -38,15 +38,16 @@ export interface TempDirectory {
 }
 
 /**
- * Creates a temporary directory that only this user can read (`mkdtemp` ensures that), because the log
- * contains session IDs.
+ * Creates a temporary directory. Only this user can read it (`mkdtemp` ensures that), because the copied Raft
+ * log contains session IDs.
  */
 export function createTempDirectory(): TempDirectory {
   let path: string | undefined;
   const remove = (): void => {
     if (path !== undefined) removeFolder(path);
   };
-  // Register the cleanup first, or a signal right after the directory is created would leave it behind.
+  // Register the cleanup first. Otherwise, a signal arriving just after the directory is created would leave
+  // it behind.
   const unregister = removeOnExit(remove);
   try {
     path = createFolder();
@@ -105,8 +106,8 @@ export async function checkNotHeld(path: string, tempDir: TempDirectory): Promis
     await db.close();
   } catch (error) {
     if (isLocked(error)) throw failure("in-use", path, `${path} is in use by another process`, error);
-    // On a read-only file system, no process can hold the lock. Errors other than environment errors come
-    // from opening the empty directory, so the lock was free.
+    // On a read-only file system, no process can hold the lock. Any error that is not caused by the
+    // environment comes from opening the empty directory, which means that the lock was free.
     const text = formatStorageError(error).replaceAll(probe, join(path, storeDirectoryName));
     if (isEnvironmentError(error) && !text.includes("Read-only file system"))
       throw failure("unusable", path, `cannot use ${path}: ${text}`, error);
@@ -114,10 +115,13 @@ export async function checkNotHeld(path: string, tempDir: TempDirectory): Promis
 }
 
 export interface DirectoryCopy {
-  /** The copy to open. It contains everything that startup reads, except snapshots and REFUSED. */
+  /**
+   * The copy to open. It contains everything that is read at startup, except the snapshots and the REFUSED
+   * file.
+   */
   readonly path: string;
   /**
-   * A second copy of the store, because opening the first one modifies it. Undefined if there is no store.
+   * A second copy of the store, needed because opening a store modifies it. Undefined if there is no store.
    */
   readonly store: string | undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * Converts log entries to plain objects for output. Session IDs are secrets, so every kind of command shows
- * its session by ref.
+ * Converts log entries to plain objects for output. Session IDs are secrets, so the output identifies
+ * sessions only by ref.
  */
 
 import { unreachable } from "../../base/assert.ts";
@@ -35,7 +35,7 @@ interface DumpedEntry {
   /** The command, without its session ID. */
   readonly command?: object;
   readonly configuration?: ShownConfiguration;
-  /** The decoding error, if there is neither a command nor a configuration. */
+  /** The decoding error, if the entry could be decoded as neither a command nor a configuration. */
   readonly undecodable?: string;
   /** Size of the entry on disk and on the wire. */
   readonly bytes: number;
@@ -113,8 +113,8 @@ export function shownConfiguration({ voters, outgoing, wished }: Configuration):
 }
 
 /**
- * Redacts anything that may be a session ID, because a decoding error may quote the entry's contents. No
- * other word in these messages is as long as the shortest session ID.
+ * Redacts anything that may be a session ID, because a decoding error may quote the entry's contents. All
+ * other words in these messages are shorter than the shortest session ID, so they are not affected.
  */
 function redactIds(text: string): string {
   return text.replace(/[A-Za-z0-9._~-]{16,}/g, "…");
@@ -145,7 +145,7 @@ function redactCommand(command: Command): object {
       return rest;
     }
     case "change-keys":
-      // Omit each key's value, because any client that knows it can release the lock.
+      // Omit each key's value, because any client that knows the value can release the lock.
       return {
         ...command,
         keys: command.keys.map(({ name, seen, fate, leaseMs }) => ({ name, seen, fate, leaseMs })),

@@ -1,6 +1,7 @@
 /**
  * Examines a stopped node's data directory without modifying it, and reports what would happen on startup.
- * The verdict comes from a real trial start on a copy (`store-child.ts`). The other details only explain it.
+ * The verdict comes from a real trial start on a copy (`store-child.ts`). The rest of the report only
+ * explains the verdict.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { accessSync, constants, existsSync, readFileSync } from "node:fs";
@@ -51,8 +52,8 @@ export interface Examination {
    */
   readonly storeCopy: string | undefined;
   /**
-   * A copy of the directory without its snapshots, used for the trial start. If that succeeded, it can be
-   * opened again.
+   * A copy of the directory without its snapshots, used for the trial start. If the trial start succeeded,
+   * the copy can be opened again.
    */
   readonly copy: string;
 }
@@ -72,7 +73,7 @@ export async function examineDirectory(dataPath: string, tempDir: TempDirectory)
     await checkNotHeld(path, tempDir);
     return examination;
   } catch (error) {
-    // Disk errors have a code. Any other error is a bug.
+    // File system errors have a `code`. Any other error is a bug.
     throw (error as NodeJS.ErrnoException).code === undefined ? error : asDirectoryError(path, error);
   }
 }
@@ -163,7 +164,10 @@ function describeSnapshot(
   return { ...details, place, whole: false, why: "it does not match this log" };
 }
 
-/** Returns true if the snapshot belongs to this log, or if a corrupt log lacks the entry needed to decide. */
+/**
+ * Returns true if the snapshot belongs to this log, or if the log is corrupt and the entry needed for the
+ * check is missing.
+ */
 function isOfLog(last: LogBoundary, { positions, summary: details }: Survey): boolean {
   const held = positions.find(({ index }) => index === last.index);
   return held === undefined ? details.faults.length > 0 : isSamePrefix(held, last);
@@ -198,8 +202,8 @@ function unwritable(path: string): readonly string[] {
 }
 
 /**
- * Warns about corruption that the trial start did not hit. Startup reads little of the log before the latest
- * snapshot.
+ * Warns about corruption that the trial start did not encounter. At startup, a node reads very little of the
+ * log that precedes the latest snapshot.
  */
 function latentCorruption({ kind }: DoctorVerdict, survey: Survey | undefined): readonly string[] {
   if (kind !== "sound" || survey === undefined || survey.summary.faults.length === 0) return [];
@@ -220,15 +224,16 @@ async function tryStart(path: string, task: StoreTask) {
     JSON.parse(line, (_, value: unknown) => (typeof value === "string" ? own(value) : value)) as Parsed;
   const [first, second] = lines;
   const tried = first === undefined ? aborted(path, signal, own(stderr)) : parseLine<TriedStart>(first);
-  // The disk that holds the copy is full. That says nothing about the original directory, which was only
-  // read.
+  // The disk that holds the copy is full. This does not indicate a problem with the original directory, which
+  // was only read.
   if (first !== undefined && tried.verdict.kind === "unusable" && isOutOfSpace(tried.verdict.text))
     throw outOfSpaceError((JSON.parse(first) as TriedStart).verdict.text);
   return { tried, survey: second === undefined ? undefined : parseLine<Survey>(second) };
 }
 
 /**
- * Returns a function that replaces the paths of the copies in a message with those of the original directory.
+ * Returns a function that rewrites a message, replacing paths in the copies with the corresponding paths in
+ * the original directory.
  */
 function restorePaths(path: string, { copy, store }: StoreTask): (text: string) => string {
   return (text) => {
@@ -238,8 +243,8 @@ function restorePaths(path: string, { copy, store }: StoreTask): (text: string) 
 }
 
 /**
- * Builds the verdict for a LevelDB abort, which would also abort a real start. `stderr` contains LevelDB's
- * message.
+ * Builds the verdict for the case where LevelDB aborted the process, as it would at a real startup. `stderr`
+ * contains LevelDB's message.
  */
 function aborted(path: string, signal: string | null, stderr: string): TriedStart {
   const line = stderr.trim().split("\n")[0] ?? "";
@@ -249,7 +254,10 @@ function aborted(path: string, signal: string | null, stderr: string): TriedStar
 }
 
 interface ChildResult {
-  /** A TriedStart and, if there is a store, a Survey. Fewer lines if the process exited early. */
+  /**
+   * The child's output lines: a TriedStart and, if there is a store, a Survey. Lines are missing if the
+   * process exited early.
+   */
   readonly lines: readonly string[];
   /** The exit code, or 0 if the process is still running. */
   readonly code: number | null;
@@ -260,8 +268,8 @@ interface ChildResult {
 let idle: ChildProcessWithoutNullStreams | undefined;
 
 /**
- * Sends a task to `store-child.ts`. The child is reused, because starting it takes longer than a task. If
- * LevelDB aborted it, the next task spawns a new one.
+ * Sends a task to `store-child.ts`. The child process is reused, because spawning it takes longer than
+ * running a task. If LevelDB aborted the child, the next task spawns a new one.
  */
 function runStoreTask(task: StoreTask): Promise<ChildResult> {
   const child = idle ?? spawnChild();

@@ -9,7 +9,7 @@ import type { DataDirectoryCode } from "../../server/storage/failure.ts";
 export interface DoctorReport {
   readonly path: string;
   readonly verdict: DoctorVerdict;
-  /** Warnings that startup would log before continuing, and anything that `doctor` could not verify. */
+  /** Non-fatal warnings that the node would log at startup, and anything that `doctor` could not verify. */
   readonly warnings: readonly string[];
   readonly identity?: ReadResult<IdentityReport> | undefined;
   readonly anchor?: ReadResult<AnchorReport> | undefined;
@@ -21,13 +21,16 @@ export interface DoctorReport {
    * the latter.
    */
   readonly unfinished: readonly { readonly file: string; readonly bytes: number }[];
-  /** The REFUSED file, in which an earlier startup recorded why it considered the directory corrupt. */
+  /**
+   * The REFUSED file, in which the node recorded why it considered the directory corrupt at an earlier
+   * startup.
+   */
   readonly refused?: RefusedFileReport | undefined;
 }
 
 /**
- * The result of a trial start. The node starts on `sound` and `new`. Any other kind is a failure, with the
- * node's own message and exit code.
+ * The result of a trial start. The node would start if the kind is `sound` or `new`. Any other kind is a
+ * failure, and carries the node's own message and exit code.
  */
 export interface DoctorVerdict {
   readonly kind: "sound" | "new" | DataDirectoryCode;
@@ -112,8 +115,8 @@ export interface SnapshotReport {
 interface RefusedFileReport {
   readonly text: string;
   /**
-   * The verdict if that file is ignored. `sound` proves nothing, because the startup that found the
-   * corruption may have erased the evidence.
+   * The verdict if the REFUSED file is ignored. A `sound` verdict proves nothing here, because the node may
+   * have erased the evidence when it first found the corruption.
    */
   readonly without: DoctorVerdict;
 }

@@ -34,7 +34,7 @@ import { recordsOf } from "./survey.ts";
 export interface RecoverySource extends Examination {
   /** The last recoverable entry. Undefined if nothing can be recovered. */
   readonly last: Pick<LogBoundary, "index" | "term"> | undefined;
-  /** The verified part of a directory that a node would not start from. */
+  /** The part that could be verified, if the directory is one that a node would refuse to start from. */
   readonly remains: Replay | undefined;
 }
 
@@ -83,8 +83,8 @@ export async function salvage(best: RecoverySource, found: readonly RecoverySour
     backup: await receiveBackup(chunks, path),
     // Voters for which no usable directory was given.
     missing: votersOf(configuration.configuration).filter((voter) => !present.has(voter)),
-    // With a quorum, the backup contains every acknowledged write, unless one of the directories is an
-    // outdated copy.
+    // If the directories cover a quorum, the backup contains every acknowledged write, unless one of them is
+    // an outdated copy.
     isWhole: isQuorum(configuration.configuration, (voter) => present.has(voter)),
   };
 }
@@ -113,8 +113,8 @@ function identityOf({ report: { identity } }: RecoverySource): IdentityReport | 
 }
 
 /**
- * A state, the last entry that it covers, and the configuration at that entry. Entries are applied to it
- * offline.
+ * A state machine state, together with the last entry applied to it and the configuration at that entry.
+ * Further entries are applied offline.
  */
 interface Replay {
   readonly state: LockState;
@@ -128,7 +128,9 @@ function emptyReplay(initialMembers: Roster): Replay {
   return { state: createLockState(), last: emptyBoundary, configuration };
 }
 
-/** Applies one entry. Throws NewerVersionError if the entry raises the lock machine to an unknown version. */
+/**
+ * Applies one entry. Throws NewerVersionError if the entry upgrades the lock machine to an unknown version.
+ */
 function applyNext(replay: Replay, { index, term, time, chain, kind, data }: Entry): void {
   const command = kind === "command" ? decodeCommand(data) : undefined;
   apply(replay.state, { index, time, command, isConfiguration: kind === "configuration" });
@@ -137,11 +139,11 @@ function applyNext(replay: Replay, { index, term, time, chain, kind, data }: Ent
 }
 
 /**
- * Reads the verified part of a directory that a node would not start from: its latest complete snapshot, plus
- * the log up to the first entry that is missing, unreadable or inconsistent. A node must not start from this
- * state, because it had acknowledged more. Reads the copy of the store, because opening modifies it. Returns
- * undefined if nothing is recoverable, and rejects with NewerVersionError if only a newer release can read
- * it.
+ * Reads the verifiable part of a directory that a node would refuse to start from: its latest complete
+ * snapshot, plus the log up to the first entry that is missing, unreadable or inconsistent. A node must not
+ * start from this state, because it may lack entries that the node had acknowledged. Reads from the copy of
+ * the store, because opening a store modifies it. Returns undefined if nothing is recoverable, and rejects
+ * with NewerVersionError if only a newer release can read the directory.
  */
 async function readVerifiedPrefix({ report, storeCopy }: Examination): Promise<Replay | undefined> {
   const { path, identity, snapshots, store } = report;
@@ -161,8 +163,8 @@ async function readVerifiedPrefix({ report, storeCopy }: Examination): Promise<R
 }
 
 /**
- * Yields the entries after `last`, up to the first gap or corruption. An entry's data is a view that is valid
- * only until the next entry.
+ * Yields the entries after `last`, up to the first gap or corruption. An entry's data is a buffer view that
+ * is valid only until the next entry is read.
  */
 async function* entriesAfter(storeCopy: string, last: LogBoundary): AsyncGenerator<Entry> {
   const db = await openDatabase(storeCopy, false).catch(() => undefined);
@@ -177,7 +179,7 @@ async function* entriesAfter(storeCopy: string, last: LogBoundary): AsyncGenerat
       before = record.entry;
     }
   } catch {
-    // The log ends here. `doctor` reports the corruption that the database found.
+    // Treat the error as the end of the log. `doctor` reports the corruption that the database found.
   } finally {
     await db?.close();
   }

@@ -1,8 +1,9 @@
 /**
- * A child process that runs trial starts on copies: the real open, the real snapshot load, and a survey of
- * the store. It is a separate process because LevelDB may abort on corrupt data. Each line of stdin is a
- * StoreTask as JSON. The response on stdout is one line with a TriedStart and, if there is a store, one with
- * a Survey. Later readers open the copy of the store that the survey used.
+ * A child process that runs trial starts on copies. It opens the directory and loads the snapshot with the
+ * same code as a real node, then surveys the store. It is a separate process because LevelDB may abort on
+ * corrupt data. Each line of stdin is a StoreTask as JSON. The response on stdout is one line with a
+ * TriedStart and, if there is a store, a second line with a Survey. Code that reads the store afterward opens
+ * the same copy as the survey.
  */
 import { writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
@@ -23,17 +24,18 @@ export interface StoreTask {
   readonly indexes: readonly LogIndex[];
 }
 
-/** The result of a trial start. Its messages refer to the path of the copy. */
+/** The result of a trial start. Paths in its messages refer to the copy. */
 export interface TriedStart {
   readonly verdict: DoctorVerdict;
-  /** Warnings that startup would log before continuing. */
+  /** Non-fatal warnings that the node would log at startup. */
   readonly warnings: readonly string[];
 }
 
 for await (const line of createInterface({ input: process.stdin })) {
   const task = JSON.parse(line) as StoreTask;
   writeLine(await tryStart(task));
-  // A failed open may have removed data from its copy, so the survey reads the second copy of the store.
+  // A failed attempt to open the first copy may have removed data from it, so the survey reads the second
+  // copy of the store.
   if (task.store !== undefined) writeLine(await surveyStore(task.store, task.indexes));
 }
 

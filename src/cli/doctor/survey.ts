@@ -1,7 +1,7 @@
 /**
- * Reads as much of a store as possible for the report, continuing past errors that would stop startup. Purely
- * informational: the verdict comes from a real open (`store-child.ts`). Opening the database writes to it, so
- * always pass a copy.
+ * Reads as much of a store as possible for the report, continuing past errors that would be fatal at startup.
+ * Purely informational: the verdict comes from a trial start (`store-child.ts`). Opening the database writes
+ * to it, so always pass a copy.
  */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +21,10 @@ export interface Survey {
   readonly positions: readonly LogBoundary[];
 }
 
-/** One decoded store record. An entry's data is a view that is valid only until the next record. */
+/**
+ * One decoded store record. An entry's data is a buffer view that is valid only until the next record is
+ * read.
+ */
 export type SeenRecord =
   | { readonly kind: "head"; readonly head: AnchorSlotReport }
   | { readonly kind: "start"; readonly start: LogStart }

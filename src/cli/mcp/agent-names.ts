@@ -16,12 +16,15 @@ export function agentName(session: string, subagentId: string): string {
   return `${session}/sub-${createHash("sha256").update(subagentId).digest("hex").slice(0, 8)}`;
 }
 
-/** Returns the named holder for the edit locks of `agent`'s session. */
+/** Returns the named holder that owns the edit locks for `agent`'s session. */
 export function editorOf(agent: string): string {
   return `agent ${sessionOf(agent)}`;
 }
 
-/** Returns true for the same agent, or a main agent and its subagent. Returns false for two subagents. */
+/**
+ * Returns true if the two names refer to the same agent, or to a main agent and one of its subagents. Returns
+ * false for two different subagents.
+ */
 export function canShareFiles(one: string, other: string): boolean {
   return sessionOf(one) === other || one === sessionOf(other) || one === other;
 }

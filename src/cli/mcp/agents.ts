@@ -1,7 +1,7 @@
 /**
- * The agents of one MCP client. They share a session but exclude each other like agents of different clients.
- * A client may run several conversations concurrently, and its requests do not identify the conversation, so
- * a call without a name is never attributed to a known agent.
+ * The agents of one MCP client. They share a session, but their locks conflict just like those of agents in
+ * different clients. A client may run several conversations concurrently, and its requests do not identify
+ * the conversation, so a call without an agent name is never attributed to an existing agent.
  */
 import { randomBytes } from "node:crypto";
 import type { ClusterView } from "../../api/types.ts";
@@ -19,7 +19,7 @@ export interface AgentsOptions extends Pick<Agent, "explain">, Omit<HoldingsOpti
   readonly read: ClusterRead;
 }
 
-/** The longest that a response waits for the cluster's name. */
+/** Maximum time that a response is delayed while the cluster's name is fetched. */
 const clusterTimeoutMs = 2_000;
 
 export class Agents {
@@ -32,7 +32,7 @@ export class Agents {
   }
 
   /**
-   * Returns the agent with this name. An empty `name` creates a new agent, which is assigned a name for its
+   * Returns the agent with this name. If `name` is empty, creates a new agent and assigns it a name to use in
    * later calls.
    */
   of(name: string): Agent {
@@ -56,7 +56,8 @@ export class Agents {
   }
 
   /**
-   * The label is visible to other clients. An assigned name must not be, because it authenticates the caller.
+   * The label is visible to other clients. An assigned name must stay private, because it authenticates the
+   * caller.
    */
   #create(name: string, label: string): Agent {
     const { holdfast, resolver, read, explain } = this.#options;
@@ -83,7 +84,7 @@ export class Agents {
     return `unnamed ${number}`;
   }
 
-  /** Returns the cluster's name and address on the first call only. */
+  /** Returns the cluster's name and address on the first call, and undefined after that. */
   async #cluster(): Promise<ClusterAddress | undefined> {
     if (this.#isClusterReported) return undefined;
     this.#isClusterReported = true;

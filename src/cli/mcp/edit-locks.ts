@@ -17,14 +17,14 @@ export interface EditLocksOptions {
   readonly name: string;
   /** The label shown to other clients. */
   readonly label: string;
-  /** How long the locks outlive the last edit. */
+  /** How long the locks stay held after the last edit. */
   readonly ttlMs: number;
   /** Details of the edit that other clients can read. */
   readonly metadata: Readonly<Record<string, string>>;
   readonly others: HolderLookup;
   /** Sends a request. Rejects if no node responds. */
   readonly send: (request: ApiRequest) => Promise<ApiResponse>;
-  /** The timeout of one request. */
+  /** The per-request timeout. */
   readonly timeoutMs: number;
 }
 
@@ -43,7 +43,10 @@ export type EditRejection =
   /** An operator revoked the agent's locks. Reported once. */
   | { readonly kind: "ended"; readonly note: string };
 
-/** Maximum attempts for files whose holder released them between the conflict and the lookup. */
+/**
+ * Maximum number of attempts. An attempt is retried if the holder releases a file between the conflict and
+ * the lookup of that holder.
+ */
 const triesMax = 3;
 /** The maximum number of resources in one claim, including directories. */
 const resourcesMax = 64;
@@ -92,8 +95,8 @@ export class EditLocks {
   }
 
   /**
-   * Locks all files atomically, so that a blocked edit holds nothing. A conflict blocks the edit unless it is
-   * caused solely by the agent's own holds.
+   * Locks all files atomically, so that a blocked edit leaves no locks held. A conflict blocks the edit
+   * unless it is caused solely by the agent's own holds.
    */
   async #takeAll(files: readonly AgentResource[], tries = 1): Promise<EditRejection | undefined> {
     const response = await this.#claim(files);
@@ -106,7 +109,7 @@ export class EditLocks {
       files,
       availableInMs: typeof availableInMs === "number" ? availableInMs : undefined,
     };
-    // The claim was rejected, so an outage from here on must not allow the edit.
+    // The claim was rejected, so from here on the hook must not fail open if the cluster becomes unreachable.
     return this.#takeRest(files, tries, unexplained).catch((error: unknown) => {
       if (error instanceof RefusedError) throw error;
       return unexplained;
@@ -154,8 +157,8 @@ export class EditLocks {
       if (response.status === 200) return undefined;
       const { code, claim } = problemOf(response);
       if (code !== "already-held" || claim?.state !== "held") return response;
-      // A named holder may request only locks that it does not hold yet. Drop those in the claim that the
-      // response returned, and retry.
+      // A named holder may request only locks that it does not hold yet. Remove the locks covered by the
+      // claim in the response, and retry.
       const { resources: had } = claim;
       const rest = resources.filter(
         ({ lock, mode }) =>
@@ -171,8 +174,8 @@ export class EditLocks {
   }
 
   /**
-   * Releases all locks and returns the reason given by the operator who revoked one. Until then the cluster
-   * keeps the revoked lock unavailable, because the agent might still be using it.
+   * Releases all locks, and returns the reason that an operator gave for revoking one of them. Until this
+   * release, the cluster keeps the revoked lock unavailable, because the agent might still be using it.
    */
   async #releaseAll(): Promise<string> {
     const { send, name } = this.#options;

@@ -1,6 +1,6 @@
 /**
- * Queries the cluster for locks held by other clients: those that block a resource, and all those in the
- * repository.
+ * Queries the cluster for locks held by other clients: either the locks that block one resource, or all locks
+ * in the repository.
  */
 import { encodeLockName } from "../../api/names.ts";
 import type { HolderView, ListView, LockView } from "../../api/types.ts";
@@ -9,7 +9,7 @@ import type { Holdings } from "./holdings.ts";
 import type { AgentResource, ResourceResolver } from "./lock-names.ts";
 import { plain, quoted } from "./quoting.ts";
 
-/** Sends one GET request to the cluster. Rejects with an actionable error. */
+/** Sends one GET request to the cluster. On failure, rejects with an error that suggests a fix. */
 export type ClusterRead = <View extends object>(path: string) => Promise<View>;
 
 /** Another client that holds a resource, or is first in its queue. */
@@ -31,7 +31,7 @@ export interface OtherHolder {
 export interface ResourceStatus {
   /** The caller holds the resource or a parent directory. */
   readonly isOwn: boolean;
-  /** The resource is a directory in which only the caller holds files. */
+  /** The resource is a directory, and all locked files inside it are held by the caller. */
   readonly isOwnInside?: boolean;
   readonly others: readonly OtherHolder[];
   /** The number of waiters for the resource itself. */
@@ -41,7 +41,7 @@ export interface ResourceStatus {
 }
 
 const listedMax = 1_000;
-/** Truncation limit for names, because labels can be up to 256 characters long. */
+/** Holder names are truncated to this length, because labels can be up to 256 characters long. */
 const nameMax = 100;
 
 /** The calling agent. Its own holds are not reported. */
@@ -55,7 +55,7 @@ export interface HolderLookupOptions {
   readonly holdings: Caller;
 }
 
-/** Shown as the holder if a lost session of this agent still holds the lock. */
+/** Shown as the holder if the lock is still held by a session that this agent has lost. */
 const formerSelf = "your own lost session (it expires within seconds)";
 
 /** Shown as the holder if the calling agent locked the resource by editing it. */
@@ -78,8 +78,8 @@ export class HolderLookup {
     const isShared = own.state === "held" && own.mode === "shared";
     const others = [
       ...folders.flatMap((folder) => this.#above(folder)),
-      // A shared lock on a directory means that its holder has locked something inside, so report those
-      // resources.
+      // A shared lock on a directory means that its holder has locked a resource inside the directory, so
+      // report the locks inside.
       ...(isShared ? (await this.#below(lock)).others : []),
     ];
     const { availableInMs: freeInMs, queueLength: waiting } = own;
@@ -124,7 +124,8 @@ export class HolderLookup {
   async ofFiles(paths: readonly string[]): Promise<readonly OtherHolder[]> {
     const { resolver } = this.#options;
     const { lock: root, above } = resolver.exactly(resolver.root);
-    // Listing silently omits forbidden locks. Get the root first, so that missing permissions cause an error.
+    // The list request silently omits locks that the caller may not read. Get the root's lock first, so that
+    // missing permissions cause an error.
     const around = await Promise.all([...above, root].map((name) => this.#view(name)));
     const held = around.filter(({ mode }) => mode === "exclusive");
     let cursor: string | undefined;
@@ -155,7 +156,8 @@ export class HolderLookup {
   }
 
   /**
-   * A parent directory blocks a resource if another client holds or is waiting for an exclusive lock on it.
+   * A parent directory blocks a resource if another client holds, or is waiting for, an exclusive lock on the
+   * directory.
    */
   #above(folder: LockView): readonly OtherHolder[] {
     if (folder.mode === "exclusive") return this.#holders(folder);
@@ -174,7 +176,7 @@ export class HolderLookup {
       .map(({ label, sessionRef: session, heldMs, metadata, owner }) => {
         const { why, agent = "" } = metadata;
         const isSelf = holdings.isOwnSession(session) && agent === holdings.agent;
-        // The label of an agent's edit locks already includes its name.
+        // The label on an agent's edit locks already includes the agent's name.
         const isEdit = owner === editorOf(agent);
         const isByEdit = isEdit && canShareFiles(agent, holdings.agent);
         const client = nameOf(label, session);

@@ -1,7 +1,8 @@
 /**
- * Tracks the resources that one agent holds, is waiting for, and has lost. Holding a resource means holding
- * its own lock and shared locks on its parent directories in one claim, so a directory and its contents
- * exclude each other. A wait that outlasts a tool call continues in the background for a while.
+ * Tracks the resources that one agent holds, is waiting for, and has lost. A resource is held through one
+ * claim that combines the resource's own lock with shared locks on its parent directories, so a lock on a
+ * directory conflicts with locks on its contents. If a tool call returns before the lock is granted, the
+ * claim stays queued in the background for a while.
  */
 import type { HolderView } from "../../api/types.ts";
 import { untilAborted } from "../../clients/typescript/abort.ts";
@@ -18,14 +19,14 @@ export interface Holding {
   readonly lock: Lock;
 }
 
-/** An in-flight acquire of a resource. Several calls may share it. */
+/** An in-flight attempt to acquire a resource. Several tool calls may share one attempt. */
 interface PendingAcquire extends Pick<Holding, "resource" | "why"> {
   readonly waits: boolean;
   readonly controller: AbortController;
   readonly result: Promise<Holding>;
   /** The number of calls waiting for the result. */
   calls: number;
-  /** Set once the lock is granted, which may happen while no call is waiting. */
+  /** Set once the lock is granted, which may happen when no tool call is waiting for it. */
   granted?: Holding;
   lapse?: NodeJS.Timeout;
 }
@@ -40,7 +41,7 @@ export interface TakeRequest extends Pick<Holding, "resource" | "why"> {
 
 export type TakeOutcome =
   | { readonly kind: "taken"; readonly holding: Holding }
-  /** The agent already holds the resource, or a parent directory, from an earlier call. */
+  /** The agent already holds the resource, or one of its parent directories, from an earlier call. */
   | { readonly kind: "had"; readonly holding: Holding }
   /**
    * The agent holds or is waiting for a parent or child of the resource, so it would deadlock with itself.
@@ -86,7 +87,10 @@ export class Holdings {
     return [...this.#held.values()];
   }
 
-  /** Resources that were granted between two calls. They are kept for the next call. */
+  /**
+   * Resources that were granted while no tool call was waiting. They stay held until the next call picks them
+   * up.
+   */
   get granted(): readonly Holding[] {
     const granted = [...this.#pending.values()].flatMap((pending) => pending.granted ?? []);
     return granted.filter((holding) => !isLost(holding));
@@ -101,7 +105,7 @@ export class Holdings {
     return this.#options.agent;
   }
 
-  /** Returns true if the ref is that of a current or former session of this agent. */
+  /** Returns true if `ref` identifies a current or former session of this agent. */
   isOwnSession(ref: string): boolean {
     return this.#sessions.has(ref);
   }
@@ -111,7 +115,9 @@ export class Holdings {
     return [...this.#pending.values()].filter(({ waits }) => waits).map(({ resource }) => resource);
   }
 
-  /** Acquires a resource. Rejects like the library's `lock`, or with the signal's reason. */
+  /**
+   * Acquires a resource. Rejects with the same errors as the library's `lock`, or with the signal's reason.
+   */
   async take(request: TakeRequest): Promise<TakeOutcome> {
     const { resource, waits, limitMs } = request;
     const untilMs = performance.now() + limitMs;
@@ -125,10 +131,12 @@ export class Holdings {
       const pending = known ?? this.#begin(request);
       const holding = await this.#awaitResult(pending, {
         ...request,
-        // A try-lock on a queued request only checks whether it was granted in the meantime.
+        // If a request is already queued, a try-lock only checks whether that request has been granted in the
+        // meantime.
         limitMs: known?.waits === true && !waits ? 0 : Math.max(0, untilMs - performance.now()),
       }).catch((error: unknown) => {
-        // The shared request was only a try-lock, so this call must retry and wait.
+        // The in-flight request that this call joined was only a try-lock, so retry with a request that
+        // waits.
         if (known?.waits === false && waits && error instanceof NotAcquiredError) return undefined;
         throw error;
       });
@@ -218,8 +226,8 @@ export class Holdings {
       {
         metadata: { why, ...(agent === "" ? {} : { agent }), ...(clone === undefined ? {} : { clone }) },
         signal,
-        // A client that is waiting for a whole directory waits for this agent to release everything inside. The
-        // agent must not queue behind that client, or they would deadlock.
+        // A client that is waiting for a whole directory is blocked until this agent releases everything
+        // inside it. The agent must not queue behind that client, or the two would deadlock.
         beside: [...this.held, ...this.granted][0]?.lock,
         ...(waits ? {} : { waitMs: 0 }),
         ...(maxHoldMs === undefined ? {} : { maxHoldMs }),
@@ -230,7 +238,9 @@ export class Holdings {
     return { resource, why, sinceMs: performance.now(), lock };
   }
 
-  /** Releases a resource, or cancels the wait for it. Rejects like the library's `release`. */
+  /**
+   * Releases a resource, or stops waiting for it. Rejects with the same errors as the library's `release`.
+   */
   async release(resource: AgentResource): Promise<"released" | "not-held" | "no-longer-waiting"> {
     const holding = this.#held.get(resource.lock);
     if (holding !== undefined) {
@@ -246,8 +256,8 @@ export class Holdings {
 
   /** Detects lost locks and reports them. */
   detectLosses(): void {
-    // A lock that detects its loss calls its listeners synchronously, which re-enters this method. Skip
-    // resources that the inner call already reported.
+    // When a lock detects that it was lost, it calls its listeners synchronously, which re-enters this
+    // method. Skip resources that the inner call already reported.
     const lostHoldings = this.held.filter(isLost).filter((one) => this.#held.get(one.resource.lock) === one);
     const losses = lostHoldings.map((holding): LostHolding => {
       this.#held.delete(holding.resource.lock);

@@ -1,7 +1,7 @@
 /**
  * Parses the JSON event that an agent's client passes to a hook on stdin. Claude Code, Codex, Gemini CLI,
- * Cursor and VS Code send the same fields under slightly different names. VS Code calls a hook for every tool
- * regardless of its settings, so read-only tools are filtered out here.
+ * Cursor and VS Code send the same fields under slightly different names. VS Code calls a hook for every
+ * tool, regardless of how the hook is configured, so read-only tools are filtered out here.
  */
 import { agentName } from "./agent-names.ts";
 import { isObject } from "./rpc.ts";
@@ -51,14 +51,14 @@ export function parseHookEvent(text: string): HookEvent | undefined {
 }
 
 /**
- * Types of Claude Code background tasks that do not edit through this session's hook. Any other type may,
- * including future ones.
+ * Types of Claude Code background tasks that never edit files through this session's hook. Any other type,
+ * including future ones, is assumed to edit files.
  */
 const passiveTasks: ReadonlySet<unknown> = new Set(["shell", "monitor", "MCP task", "cloud session"]);
 
 /**
- * Claude Code also sends `Stop` when the main agent merely pauses, and then lists the tasks that are still in
- * flight.
+ * Claude Code also sends `Stop` when the main agent merely pauses. In that case, the event lists the tasks
+ * that are still running.
  */
 function hasSubagents(tasks: unknown): boolean {
   return Array.isArray(tasks) && tasks.some((task) => isObject(task) && !passiveTasks.has(task["type"]));
@@ -73,7 +73,7 @@ function tryParseJson(text: string): unknown {
 }
 
 const pathNames = /^(?:(?:file_?|notebook_?)?path|files)$/i;
-/** Matches the lines of a Codex patch that name a file. */
+/** Matches the lines in a Codex patch that contain a file name. */
 const patched = /^[ \t]*\*\*\* (?:(?:Add|Update|Delete) File|Move to): *(.*?)\s*$/gm;
 
 /**

@@ -6,9 +6,9 @@ import type { AgentResource } from "./lock-names.ts";
 import { cloneName, repositoryRootOf } from "./repository.ts";
 
 /**
- * Given file locks keyed by absolute path, narrows those of ignored files to their clone. The narrowed lock
- * is nested under the file's usual one, so an explicit lock on the file or a parent directory still blocks
- * the edit. Without git, nothing is narrowed.
+ * Takes file locks keyed by absolute path, and scopes the locks of git-ignored files to their clone. A
+ * clone-scoped lock is nested under the file's usual lock, so an explicit lock on the file or a parent
+ * directory still blocks the edit. If git is unavailable, the locks are left unchanged.
  */
 export function narrowIgnored(files: ReadonlyMap<string, AgentResource>): readonly AgentResource[] {
   const topOfFile = new Map([...files.keys()].map((path) => [path, repositoryRootOf(dirname(path))]));

@@ -1,7 +1,7 @@
 /**
- * Resolves what an agent wants to lock to a lock name. A file or directory is named by its repository and its
- * path from the root, so that all agents use the same lock for it. Any other resource uses the name that the
- * agent gave.
+ * Maps an agent's resource to a lock name. The lock name of a file or directory consists of the repository
+ * name and the path from the repository root, so that all agents use the same lock for it. Any other resource
+ * uses the name that the agent passed.
  */
 import { existsSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
@@ -25,7 +25,7 @@ export interface ResourceResolverOptions {
   readonly root: string;
   /** The repository's name. */
   readonly prefix: string;
-  /** The base for relative paths, if it is inside the root. */
+  /** The base directory for relative paths, provided that it is inside the root. */
   readonly folder: string;
   /** The locks of the root's parent directories, outermost first. */
   readonly above?: readonly string[];
@@ -43,8 +43,8 @@ export interface ResolverLocation {
 }
 
 /**
- * Creates a resolver that yields the same names from anywhere in a repository, even if it was reached through
- * a symlink.
+ * Creates a resolver that yields the same lock names from any directory in a repository, even if the
+ * repository was reached through a symlink.
  */
 export function createResourceResolver({
   folder,
@@ -99,8 +99,8 @@ export class ResourceResolver {
   }
 
   /**
-   * Like `atPath`, but takes the path literally. For paths that come from software rather than a model, since
-   * a file may have any name.
+   * Like `atPath`, but takes the path literally. Use it for paths that come from software rather than from a
+   * model, because a real file may have any name.
    */
   exactly(path: string): AgentResource {
     return this.#at(path, resolve(this.#folder, path));
@@ -157,8 +157,8 @@ export class ResourceResolver {
       );
     const own = { shown: given, lock: given, above: [] };
     const exists = existsSync(join(this.root, given));
-    // Reject only what is clearly a file: `deploy` may also be the name of a script, and `v1.2` that of a
-    // release.
+    // Reject a name only if it clearly refers to a file. A task named `deploy` may share its name with a
+    // script, and `v1.2` may be a release rather than a file.
     const mayBeNew = given.includes("/") && existsSync(join(this.root, dirname(given)));
     if (/\.\w+$/.test(given) && (exists || mayBeNew))
       throw new NameError(`${given} is a file: pass it as \`path\`, not as \`name\`.`);
@@ -167,7 +167,7 @@ export class ResourceResolver {
     return { ...own, warning };
   }
 
-  /** Returns the path or name that a lock represents. */
+  /** Returns the path or resource name that corresponds to a lock name. */
   shownOf(lock: string): string {
     if (lock === this.prefix) return "the whole repository";
     return lock.startsWith(`${this.prefix}/`) ? lock.slice(this.prefix.length + 1) : lock;

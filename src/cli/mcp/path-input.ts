@@ -1,12 +1,13 @@
 /**
- * Parses the ways in which models write a path: quoted, as a URL, or with a line number. Unambiguous input is
- * accepted. Anything else is rejected with a correction, because its lock would protect nothing.
+ * Parses the forms in which models write a path: quoted, as a URL, or with a line number. Unambiguous input
+ * is accepted. Anything else is rejected with a suggested correction, because a lock on a misread path would
+ * protect nothing.
  */
 import { readdirSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** An invalid path or name. The message says what to pass instead. */
+/** Thrown for an invalid path or name. The message explains what to pass instead. */
 export class NameError extends Error {
   override readonly name = "NameError";
 }
@@ -19,7 +20,10 @@ export function stripQuotes(given: string): string {
     .trim();
 }
 
-/** Returns the path that a model meant. The path of an existing file is returned unchanged. */
+/**
+ * Returns the path that the model intended. If `given` is the path of an existing file, it is returned
+ * unchanged.
+ */
 export function parsePathInput(given: string, exists: (path: string) => boolean): string {
   if (exists(given)) return given;
   const path = /^file:/i.test(stripQuotes(given)) ? pathOfUrl(stripQuotes(given)) : stripQuotes(given);
@@ -54,7 +58,7 @@ function pathOfUrl(url: string): string {
 }
 
 /**
- * Returns the segments of a path under `root` with the letter case of the existing entries. For
+ * Returns the segments of a path under `root`, in the letter case that they have on disk. Used on
  * case-insensitive file systems.
  */
 export function asStored(root: string, parts: readonly string[]): readonly string[] {

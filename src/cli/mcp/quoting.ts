@@ -1,9 +1,10 @@
 /**
- * Sanitizes untrusted text for responses to agents: marked as data, truncated, and without invisible
- * characters.
+ * Sanitizes untrusted text before it is sent to an agent: marks it as data, truncates it, and removes
+ * invisible characters.
  */
 /**
- * Returns the text on one line, truncated, and without characters that a model reads but a person cannot see.
+ * Collapses the text to one line, truncates it, and removes characters that a model can read but a human
+ * cannot see.
  */
 export function plain(text: string, max = 200): string {
   const seen = text.replace(/[\p{Cc}\u2028\u2029]+/gu, " ").replace(/[\p{Cf}\u{E0000}-\u{E007F}]/gu, "");

@@ -1,5 +1,5 @@
 /**
- * Resolves the host of a git remote through SSH host aliases. Users with two accounts often alias a host in
+ * Resolves SSH host aliases in a git remote URL. Users with two accounts on one host often define an alias in
  * their SSH config, and other users do not share that alias. Reads the SSH config files without running ssh.
  */
 import { readdirSync, readFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { basename, dirname, join, resolve } from "node:path";
 /** These forges have additional SSH host names, such as ssh.github.com for port 443. */
 const forges = ["github.com", "gitlab.com", "bitbucket.org"];
 
-/** Returns the canonical host for `written`, the host in an SSH remote URL. */
+/** Returns the canonical host name for `written`, which is the host as it appears in an SSH remote URL. */
 export function resolveSshHost(written: string, home = homedir()): string {
   const host = written.toLowerCase();
   const own = forgeOf(host);
@@ -18,8 +18,8 @@ export function resolveSshHost(written: string, home = homedir()): string {
   if (configured === undefined) return host;
   const forge = forgeOf(configured);
   if (forge !== undefined) return forge;
-  // Other users may reach this domain without any configuration, so `HostName` is only an alternate route to
-  // it, such as a VPN.
+  // If the host is a real domain, other users may reach it without any SSH config. Its `HostName` is then
+  // only an alternate route, for example through a VPN.
   const isDomain = /\.[a-z]{2,}$/.test(host);
   return isDomain ? host : configured;
 }

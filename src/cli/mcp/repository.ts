@@ -29,8 +29,8 @@ export function cloneName(root: string): string {
 }
 
 /**
- * Returns the lock names of the parent directories, starting at the host, if `address` is a host and path.
- * Empty for the name of a remote.
+ * If `address` is this machine's host name followed by a path, returns the lock names of its parent
+ * directories, starting with the host name. Returns an empty list for a name derived from a remote URL.
  */
 export function foldersAbove(address: string): readonly string[] {
   const parts = address.split("/");
@@ -38,13 +38,13 @@ export function foldersAbove(address: string): readonly string[] {
 }
 
 /**
- * Returns the repository's name, such as `github.com/org/name`, from the URL of the `origin` remote. A clone
- * of a local directory takes that directory's name. A repository without a remote is named by its host and
- * path.
+ * Derives the repository's name, such as `github.com/org/name`, from the URL of the `origin` remote. A clone
+ * of a local repository uses the name of that repository. A repository without a remote is identified by its
+ * host name and path.
  */
 export function repositoryNameOf(root: string): string {
   let dir = root;
-  // Bounded, because two directories may have each other as their remote.
+  // The loop is bounded because two local repositories may have each other as their remote.
   for (let steps = 0; steps < 10; steps++) {
     const common = commonFolderOf(dir);
     if (common === undefined) break;
@@ -103,8 +103,8 @@ function originIn(config: string): string | undefined {
 }
 
 /**
- * Applies git's `insteadOf` rules, turning `gh:acme/shop` into `git@github.com:acme/shop`. URLs with a domain
- * are not rewritten, because they would point to mirrors that other users do not share.
+ * Applies git's `insteadOf` rules, turning `gh:acme/shop` into `git@github.com:acme/shop`. URLs that already
+ * contain a domain are not rewritten, because such rules point to mirrors that other users do not share.
  */
 function longForm(url: string, config: string): string {
   if (!/^[\w-]+:(?![\\/])/.test(url)) return url;

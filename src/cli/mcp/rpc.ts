@@ -1,6 +1,6 @@
 /**
- * Newline-delimited JSON-RPC 2.0. Dispatches requests to their methods and writes the responses. A cancelled
- * request is aborted and gets no response. Independent of what the methods do.
+ * Newline-delimited JSON-RPC 2.0. Dispatches requests to their handlers and writes the responses. A cancelled
+ * request is aborted and gets no response. Contains no method-specific logic.
  */
 import { errorMessageOf } from "../../base/error-message.ts";
 
@@ -47,7 +47,7 @@ export class Rpc {
   readonly #options: RpcOptions;
   readonly #running = new Map<Id, AbortController>();
   readonly #inFlight = new Set<Promise<void>>();
-  /** The incomplete last line received so far. */
+  /** Buffered input after the last complete line. */
   #rest = "";
 
   constructor(options: RpcOptions) {
@@ -110,7 +110,7 @@ export class Rpc {
       return failure(null, errorCodes.invalidRequest, 'A message must be an object with "jsonrpc": "2.0".');
     const { id, method, params = {} } = message;
     if (typeof method !== "string") {
-      // Ignore responses, because this side never sends requests.
+      // Ignore responses, because this server never sends requests.
       if ("result" in message || "error" in message) return undefined;
       return failure(isId(id) ? id : null, errorCodes.invalidRequest, "A request must have a method.");
     }

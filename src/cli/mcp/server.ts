@@ -18,11 +18,11 @@ export const negotiatedVersions = [
 ] as const;
 /** Versions specified per request. */
 export const perRequestVersions = ["2026-07-28"] as const;
-/** The first version in which results have structured content. */
+/** The first protocol version that supports structured content in results. */
 const structuredSince = "2025-06-18";
 
 const unsupportedVersion = -32022;
-/** The prefix of the protocol's own `_meta` keys. */
+/** The prefix of the `_meta` keys that MCP itself defines. */
 const metaPrefix = "io.modelcontextprotocol/";
 /** Clients may cache the tool list, because it changes only between Holdfast releases. */
 const cached = { ttlMs: 3_600_000, cacheScope: "public" } as const;
@@ -37,7 +37,10 @@ Do not touch anything that you could not lock: wait for it, or work on something
 export interface McpOptions {
   readonly version: string;
   readonly write: (line: string) => void;
-  /** Returns agent `name` of the MCP client named `client`. `name` is empty if the call did not pass one. */
+  /**
+   * Looks up the agent called `name` within the MCP client called `client`. `name` is empty if the call did
+   * not pass an agent name.
+   */
   readonly agentOf: (name: string, client: string) => Agent;
 }
 
@@ -135,7 +138,8 @@ export class McpServer {
     const named = typeof args["agent"] === "string" ? args["agent"].trim().slice(0, agentNameMax) : "";
     const agent = this.#options.agentOf(named, client.name);
     const { text, fields, isError } = await callTool(agent, name, { given: args, signal });
-    // Some clients show an agent only the text content, others only the structured content.
+    // Some clients show the agent only the text content, and others show only the structured content, so the
+    // message goes in both.
     const structuredContent = { message: text, ...fields };
     return {
       content: [{ type: "text", text }],
@@ -151,7 +155,7 @@ function withoutEmpty(args: unknown): Params {
   return Object.fromEntries(Object.entries(args).filter(([, value]) => value !== null && value !== ""));
 }
 
-/** Returns the name that a client reports for itself. */
+/** Returns the client's self-reported name. */
 function nameIn(info: unknown): string {
   return isObject(info) && typeof info["name"] === "string" ? info["name"] : "agent";
 }

@@ -1,6 +1,6 @@
 /**
- * Lists the files that a commit changes. Runs git, which sets up the environment for its hooks:
- * `git commit FILE` uses a temporary index.
+ * Lists the files that a commit changes. Runs git instead of reading the index directly, because
+ * `git commit FILE` uses a temporary index, which git passes to its hooks through the environment.
  */
 import { spawnSync } from "node:child_process";
 

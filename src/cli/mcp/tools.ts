@@ -1,6 +1,6 @@
 /**
- * The MCP tools and their results. An agent knows nothing about Holdfast, so each description says when to
- * use the tool, and every result says what to do next.
+ * The MCP tools and their results. An agent knows nothing about Holdfast, so each description explains when
+ * to use the tool, and every result explains what to do next.
  */
 import { formatDuration } from "../../base/duration.ts";
 import { sleep } from "../../clients/typescript/abort.ts";
@@ -38,9 +38,11 @@ export interface Agent {
   readonly holdings: Holdings;
   readonly others: HolderLookup;
   readonly resolver: ResourceResolver;
-  /** Formats a library or cluster error, with advice. */
+  /** Formats a library or cluster error, with a suggested fix. */
   readonly explain: (error: unknown) => string;
-  /** Returns the cluster that manages the locks, on the first call only. */
+  /**
+   * Returns the address of the cluster that manages the locks on the first call, and undefined after that.
+   */
   readonly cluster: () => Promise<ClusterAddress | undefined>;
   /** Present if the call did not identify its agent. */
   readonly newcomer?: UnnamedCaller;
@@ -180,7 +182,8 @@ export async function callTool(agent: Agent, name: string, call: Call): Promise<
     const text = `These locks are managed by cluster ${quoted(cluster.name)} at ${cluster.address}.`;
     return { ...result, text: `${result.text}\n${text}`, fields: { ...result.fields, cluster } };
   } catch (error) {
-    // An error response does not carry the assigned name, so the caller could never release its locks.
+    // An error response does not include the assigned name, so the caller could never release its locks.
+    // Release them now.
     await agent.newcomer?.leave();
     throw error;
   }
@@ -191,7 +194,8 @@ export function holdsOrAwaits({ holdings }: Pick<Agent, "holdings">): boolean {
 }
 
 /**
- * For an unnamed caller, appends the name that it was assigned, or explains why no lock counts as its own.
+ * If the caller passed no agent name, appends either the name assigned to it or an explanation of why no lock
+ * is recognized as its own.
  */
 function withName(agent: Agent, result: ToolResult): ToolResult {
   const { newcomer } = agent;
@@ -243,7 +247,7 @@ function whyIn({ why: given }: Params): string {
   return [...given.trim()].slice(0, whyMax).join("");
 }
 
-/** The maximum length of `why`, which other agents have to read. */
+/** The maximum length of `why`. Kept short because other agents have to read it. */
 const whyMax = 200;
 /** The maximum number of resources listed in a result. */
 const listedMax = 50;
@@ -313,7 +317,7 @@ function formatAlreadyHeld(
     : `${shown} is already covered by your lock on ${resource.shown}, held ${since}.`;
 }
 
-/** How long a wait may be delayed to look up the agent's edit locks. */
+/** Maximum time spent looking up the agent's edit locks before it starts waiting. */
 const lookupMsMax = 2_000;
 
 async function editedBefore({ others }: Agent, resource: AgentResource): Promise<ToolResult | undefined> {
@@ -324,7 +328,7 @@ async function editedBefore({ others }: Agent, resource: AgentResource): Promise
 
 /**
  * Returns the result for a resource that is blocked by the agent's own edit locks. The agent keeps those
- * until it finishes, so a wait would never end.
+ * locks until it finishes, so it would wait forever.
  */
 function ownEditResult({ shown }: AgentResource, others: readonly OtherHolder[]): ToolResult | undefined {
   const files = others.flatMap(({ what, isByEdit }) => (isByEdit ? what : []));
@@ -361,7 +365,10 @@ async function deniedResult(agent: Agent, resource: AgentResource, untilMs: numb
   };
 }
 
-/** Looks up why a lock was denied, if the cluster responds in time. The denial stands either way. */
+/**
+ * Looks up why a lock was denied, if the cluster responds in time. The lock is reported as denied even if the
+ * lookup fails.
+ */
 async function reasonsFor(
   { holdings, others, explain }: Agent,
   resource: AgentResource,

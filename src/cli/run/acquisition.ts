@@ -1,6 +1,6 @@
 /**
- * Acquires everything that `holdfast run` needs before its command starts: a session, the claim, and the
- * guard lock of a job under a shared hold.
+ * Acquires everything that `holdfast run` needs before its command starts: a session, the claim, and a guard
+ * lock if the job shares its hold with other jobs.
  */
 
 import { basename } from "node:path";
@@ -30,8 +30,8 @@ export interface RunParts {
 }
 
 /**
- * Returns true if the claim stays with a named holder after the run. Permits are always released with the
- * command that acquired them.
+ * Returns true if a named holder keeps the claim after the run ends. Permits are always released when the
+ * command that acquired them exits.
  */
 export function isKeptByNamedHolder({ plan, options }: RunParts): boolean {
   return options.as !== undefined && !isOnlyPermits(plan.wanted);
@@ -42,7 +42,7 @@ export function enclosingHolder({ options: { as } }: RunParts): string {
   return as === undefined ? "the enclosing run" : printable(as);
 }
 
-/** The fields shared by a claim and its guard. */
+/** The request fields shared by the main claim and the claim for its guard lock. */
 type Waiting = Pick<ClaimRequest, "client" | "waitMs" | "waiting" | "metadata">;
 
 export class Acquisition {
@@ -51,7 +51,7 @@ export class Acquisition {
   /** When the first claim was sent. `--wait` is measured from this time. */
   #waitingSinceMs: number | undefined;
   #session: ClientSession | undefined;
-  /** When the lease of the last replacement session began, on that session's clock. */
+  /** The start time of the most recent replacement session's lease, on that session's clock. */
   #replacedAtMs: number | undefined;
   #held: HeldClaim | undefined;
   #guardSession: ClientSession | undefined;
@@ -97,15 +97,16 @@ export class Acquisition {
   }
 
   /**
-   * Replaces a session that lapsed during an outage, until `--timeout` expires. This is safe because nothing
-   * relies on it before the command starts.
+   * Replaces a session that lapsed during an outage, retrying until `--timeout` expires. This is safe because
+   * nothing relies on the session before the command starts.
    */
   async #reopen(error: unknown, lapsed: ClientSession, signal: AbortSignal): Promise<RunSession> {
     const { client, report } = this.#parts;
     const isLapse = error instanceof CliError && error.failure.code === "lapsed";
     const { nowMs, renewedAtMs } = lapsed.lease();
     const leftMs = Math.floor(client.timeoutMs - (nowMs - renewedAtMs));
-    // A replacement that lapses without a single renewal is not replaced again, or this could loop forever.
+    // If a replacement session lapses without a single renewal, do not replace it again. Otherwise this could
+    // loop forever.
     if (!isLapse || leftMs <= 0 || renewedAtMs === this.#replacedAtMs) throw error;
     report.info("session", `the session lease lapsed; retrying for up to ${age(leftMs)} (--timeout)`);
     await Promise.all([this.releaseGuard(), lapsed.close()]);
@@ -123,8 +124,8 @@ export class Acquisition {
     const { plan, client, options } = this.#parts;
     const { session } = opened;
     const sentAtMs = session.clock.now();
-    // Learn all node addresses for the command's environment, so that a nested run can reach the cluster if
-    // this node is down.
+    // Discover all node addresses for the command's environment, so that a nested run can reach the cluster
+    // if this node is down.
     const [lockDelayMs, holds] = await Promise.all([
       options.lockDelay ?? lockDelayOf(client, session, signal),
       session.isOwn ? [] : enclosingHolds(client, signal),
@@ -148,8 +149,8 @@ export class Acquisition {
   }
 
   /**
-   * The guard uses its own session, because the shared one outlives this process and would keep the guard
-   * held after a crash.
+   * The guard lock uses its own session, because the shared session outlives this process and would keep the
+   * guard lock held after a crash.
    */
   async #guard(
     acquired: Acquired,
@@ -174,7 +175,7 @@ export class Acquisition {
     return { ...acquired, claimIds: [...claimIds, claimId], guard: () => session.statusOf(claimId) };
   }
 
-  /** Sends a claim with the remainder of `--wait`, and reports while it waits. */
+  /** Sends a claim that waits for the remaining `--wait` time, and reports progress while it is queued. */
   #wait<T>(name: string, send: (waiting: Waiting) => Promise<T>): Promise<T> {
     const { plan, client, options, report } = this.#parts;
     let lastReported = "";
@@ -182,7 +183,8 @@ export class Acquisition {
     const stopReminders = remind((passedMs) => {
       const aged = agedBy(last.claim, performance.now() - last.atMs);
       const text = `${formatWaiting(name, aged)}; waited ${age(passedMs)} so far`;
-      // With --once, all hosts but one wait under cron, which would email the output of each.
+      // With --once, waiting is normal on every host but one, and cron would email the output from each of
+      // them.
       const log = options.once === undefined ? report.warn : report.hint;
       log("still-waiting", text, aged);
     });

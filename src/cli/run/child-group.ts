@@ -1,12 +1,14 @@
 /**
- * The command and all its descendants, as one unit that can be signaled and awaited. Independent of locks.
+ * Treats the command and all its descendants as one unit that can be signaled and awaited. Contains no lock
+ * logic.
  *
- * Where possible, the command gets its own process group (a new session, via setsid). One kill then reaches
- * all of it, and the kernel reports when the group is empty. On a terminal, the command stays in the
- * foreground group, because only that group may read the terminal and is subject to job control. The command
- * of a nested run stays in the outer run's group, so that the outer run's signals reach it too. In these two
- * cases, its processes are found in the process table (`processes.ts`): descendants, and orphans in the same
- * group. A process that escapes with setsid and a double fork is never reached.
+ * Where possible, the command gets its own process group (a new session, via setsid). A single kill then
+ * reaches all of its processes, and the kernel reports when the group is empty. There are two exceptions. On
+ * a terminal, the command stays in the foreground group, because only that group may read from the terminal
+ * and is subject to job control. The command of a nested run stays in the outer run's group, so that the
+ * outer run's signals reach it too. In these two cases, the command's processes are found in the process
+ * table (`processes.ts`): its descendants, plus orphans in the same group. A process that escapes with setsid
+ * and a double fork is never reached.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { accessSync, constants, readFileSync, statSync } from "node:fs";
@@ -29,7 +31,7 @@ export interface ChildGroup {
   signal(signal: NodeJS.Signals): void;
   /** Returns true if no process in the group is alive. */
   isGone(): boolean;
-  /** Returns the group's live processes. `/proc` may hide some of them. */
+  /** Returns the group's live processes. The list may be incomplete if `/proc` hides some processes. */
   members(): readonly number[];
 }
 
@@ -43,14 +45,14 @@ export interface Launch {
 }
 
 /**
- * Returns true if any standard stream is a terminal. Avoids `process.stdin`, because accessing it creates a
- * stream and makes a pipe non-blocking, and the command reads the same pipe.
+ * Returns true if any standard stream is a terminal. Avoids `process.stdin`: accessing it creates a stream
+ * and puts a pipe into non-blocking mode, which would affect the command because it reads from the same pipe.
  */
 export function isOnTerminal(): boolean {
   return isatty(0) || isatty(1) || isatty(2);
 }
 
-/** Throws the CliError (126 or 127) with which starting this command would fail. */
+/** Throws the CliError (126 or 127) that spawning this command would produce, if any. */
 export function checkCommand(file: string): void {
   const candidates = file.includes("/")
     ? [file]
@@ -69,7 +71,7 @@ export function checkCommand(file: string): void {
 }
 
 /**
- * Spawns the command synchronously, so that nothing runs between the caller's last check and the start.
+ * Spawns the command synchronously, so that no other code runs between the caller's last check and the spawn.
  * Rejects with CliError (126 or 127).
  */
 export async function startGroup(launch: Launch): Promise<ChildGroup> {
@@ -83,7 +85,7 @@ export async function startGroup(launch: Launch): Promise<ChildGroup> {
   const ended = new Promise<ChildEnd>((resolve) => {
     child.once("exit", (code, signal) => resolve({ code, signal }));
   });
-  // Ignore later errors: failing to send a signal is not a failure to start.
+  // Ignore later errors, which mean that a signal could not be sent, not that the spawn failed.
   child.on("error", () => {});
   return before === undefined ? ownGroup(pid, ended) : sharedGroup(pid, ended, child, before);
 }
@@ -99,8 +101,8 @@ function tryToSpawn(launch: Launch): ChildProcess {
 }
 
 /**
- * Wraps the command in a shell that ignores the signals and then execs it, because Node.js resets ignored
- * signals in its children.
+ * Wraps the command in a shell that sets the signals to be ignored and then execs the command. This is needed
+ * because Node.js resets ignored signals in its child processes.
  */
 function ignoring({ file, args, ignored }: Launch): Pick<Launch, "file" | "args"> {
   const script = `trap '' ${ignored.join(" ")}; exec "$@"`;
@@ -156,7 +158,8 @@ function sharedGroup(
     const rows = readProcesses() ?? [];
     const found = membersOf(rows, { child: pid, pgid, self: process.pid, before: members });
     const hasEnded = child.exitCode !== null || child.signalCode !== null;
-    // The process table may hide the command itself, but its exit is known from the child handle.
+    // The process table may hide the command itself, but the child process handle shows whether it has
+    // exited.
     return hasEnded || found.includes(pid) ? found : [pid, ...found];
   };
   return {
@@ -181,8 +184,8 @@ function kill(pid: number, signal: NodeJS.Signals | 0): SignalDelivery {
 }
 
 /**
- * How long to wait for the witness's exit event. A signal to all processes arrives within a millisecond, but
- * the event takes several, and more on a busy host.
+ * How long to wait for the witness's exit event. A broadcast signal reaches all processes within a
+ * millisecond, but the exit event takes several milliseconds, and longer on a busy host.
  */
 const exitEventMsMax = 50;
 
@@ -198,10 +201,10 @@ interface WitnessProcess {
 export type Witness = ReturnType<typeof startWitness>;
 
 /**
- * Starts an idle process, the witness, alongside the command. Nothing signals the witness individually, so if
- * it receives a signal, that signal was sent to all processes, as when systemd stops a unit. The command then
- * already has the signal and must not get it twice, because many programs abort on a second one. Without
- * `/proc` or `cat`, the witness always reports that it received no signal.
+ * Starts an idle process, the witness, alongside the command. The witness is never signaled individually, so
+ * any signal that it receives was broadcast to all processes, for example by systemd stopping a unit. In that
+ * case the command has already received the signal, and forwarding it would be harmful because many programs
+ * abort on a second signal. Without `/proc` or `cat`, the witness always reports that it received no signal.
  */
 export function startWitness() {
   let witness = spawnWitness();
@@ -212,7 +215,8 @@ export function startWitness() {
      * `pids` too.
      */
     async hasGot(pids: readonly number[]): Promise<boolean> {
-      // A witness that exited before this signal was sent proves nothing about it, so start a new one.
+      // A witness that had already exited when this signal was sent cannot show whether it was broadcast, so
+      // start a new witness.
       if (performance.now() - (witness.endedAtMs ?? Infinity) > exitEventMsMax) witness = spawnWitness();
       const current = witness;
       // If this process was paused, the timer may fire before the witness's exit event. `setImmediate` lets
@@ -220,7 +224,7 @@ export function startWitness() {
       const timeout = new Promise((resolve) => setTimeout(() => setImmediate(resolve), exitEventMsMax));
       await Promise.race([current.ended, timeout]);
       if ((!current.isKilled && !hasPendingSignal(current.child?.pid)) || isStopped) return false;
-      // Several signals may be broadcast in a row. Start the next witness after them.
+      // Several signals may be broadcast in quick succession, so wait before starting the next witness.
       setTimeout(() => {
         if (witness === current && !isStopped) witness = spawnWitness();
       }, exitEventMsMax).unref();
@@ -243,8 +247,7 @@ function spawnWitness(): WitnessProcess {
     // `cat` exits whenever this process does, because its stdin closes.
     child = spawn("cat", { stdio: ["pipe", "ignore", "ignore"], detached: true });
   } catch {
-    // The spawn may fail for lack of memory. The command is already running, so supervise it without a
-    // witness.
+    // The spawn may fail if memory is low. The command is already running, so supervise it without a witness.
     return { child: undefined, ended: Promise.resolve(), endedAtMs: 0, isKilled: false };
   }
   child.unref();
@@ -266,8 +269,8 @@ function spawnWitness(): WitnessProcess {
 }
 
 /**
- * Returns true if the process has a pending signal. On a busy host, it may be a long time before it is
- * scheduled to handle it.
+ * Returns true if the process has a pending signal. On a busy host, the process may not be scheduled to
+ * handle the signal for a long time.
  */
 function hasPendingSignal(pid: number | undefined): boolean {
   try {
@@ -278,8 +281,8 @@ function hasPendingSignal(pid: number | undefined): boolean {
 }
 
 /**
- * Returns true if the process has the same cgroup and user as this one, so that a signal to all processes
- * reaches it too. Also returns true if it has exited.
+ * Returns true if the process has the same cgroup and user as this one, which means that a broadcast signal
+ * reaches it too. Also returns true if the process has exited.
  */
 function sharesCgroup(pid: number): boolean {
   try {

@@ -1,6 +1,6 @@
 /**
- * Watches the hold of a covered command, which runs under a hold that another process releases. Session
- * renewals do not report a release, so the run polls.
+ * Watches the hold that covers a command when another process is responsible for releasing that hold. Session
+ * renewals do not report releases, so the run polls the claim.
  */
 
 import type { ClaimView } from "../../api/types.ts";
@@ -24,7 +24,10 @@ export class CoverWatch {
     this.#claimId = claimId;
   }
 
-  /** Checks the claim once. Never rejects: while no node responds, the session's lease applies. */
+  /**
+   * Checks the claim once. Never rejects: if no node responds, the session's lease still limits how long the
+   * command runs.
+   */
   async poll(timeoutMs: number): Promise<void> {
     const { signal } = this.#stopped;
     const { plain } = this.#client;
@@ -34,7 +37,8 @@ export class CoverWatch {
     const reason =
       response?.status === 404 ? "forgotten" : claim?.state === "ended" ? claim.reason : undefined;
     if (reason === undefined) return;
-    // For any other end reason, renew the session, which also reports how long the command has to stop.
+    // For any other end reason, renew the session. The renewal response reports how much time the command has
+    // left to stop.
     if (reason !== "released" && reason !== "forgotten") return void (await this.#session.verify(timeoutMs));
     const knownUntilMs = this.#session.clock.now();
     this.status ??= { kind: "over", over: { kind: "claim-ended", reason }, knownUntilMs };

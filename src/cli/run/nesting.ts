@@ -1,7 +1,7 @@
 /**
- * Nested runs. They share the session and owner of the outermost run, so that the cluster detects their
- * deadlocks. However, a command is covered only by the hold of a run that encloses it: sibling runs, as under
- * `make -j`, exclude each other like any two clients.
+ * Nested runs. They share the session and owner of the outermost run, so that the cluster can detect
+ * deadlocks among them. However, a command is covered only by the hold of a run that encloses it. Sibling
+ * runs, for example under `make -j`, exclude each other like any two clients.
  */
 
 import { isClaimId } from "../../api/names.ts";
@@ -19,7 +19,7 @@ import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import { newOwner } from "./session.ts";
 
-/** Returns the claims of the enclosing runs that are still held, outermost first. Rejects with CliError. */
+/** Returns the enclosing runs' claims that are still held, outermost first. Rejects with CliError. */
 export async function enclosingHolds(
   client: HttpClient,
   signal?: AbortSignal,
@@ -43,8 +43,8 @@ export interface Enclosing {
 }
 
 /**
- * Acquires a run's claim, or finds the enclosing hold that covers it. The returned `owner` is the one that
- * its own nested runs inherit.
+ * Acquires a run's claim, or finds the enclosing hold that covers it. Runs nested inside this one inherit the
+ * returned `owner`.
  */
 export async function claimNested(
   request: ClaimRequest & { readonly owner: string },
@@ -70,8 +70,8 @@ export async function claimNested(
 }
 
 /**
- * Finds an enclosing hold that covers the request. Decided locally, because an enclosing run may have a
- * different owner. A named holder's own holds are reported by the cluster instead.
+ * Finds an enclosing hold that covers the request. This is decided locally, because an enclosing run may have
+ * a different owner. For a named holder's own holds, the cluster decides instead.
  */
 function coverOf({ session, wanted }: ClaimRequest, { holds, sentAtMs }: Enclosing): HeldClaim | undefined {
   const locks = resourcesIn(wanted).filter((resource) => "lock" in resource);

@@ -14,8 +14,8 @@ import { lockNamesOf } from "./nesting.ts";
 import type { RunReport } from "./report.ts";
 
 /**
- * Returns the first guard of the lock that no enclosing run holds. A nested job must wait for its siblings,
- * but not for its parent.
+ * Returns the first guard lock for `lock` that is not held by an enclosing run. A nested job must wait for
+ * its siblings, but not for its parent.
  */
 export function freeGuardOf(lock: string, enclosing: readonly HeldClaimView[]): string {
   const held = new Set(enclosing.flatMap(lockNamesOf));
@@ -26,7 +26,7 @@ export function freeGuardOf(lock: string, enclosing: readonly HeldClaimView[]): 
 
 /**
  * Returns true if the command must run, and false if the job is already done. Rejects with CliError if the
- * job is superseded or its success could not be recorded.
+ * job is superseded, or if it would not be possible to record its success.
  */
 export async function isDue(check: {
   readonly request: HttpClient["request"];
@@ -34,8 +34,8 @@ export async function isDue(check: {
   readonly hold: JobHold;
   readonly job: Job;
   /**
-   * True if other steps share the hold. One of them may have done the job, which is expected under cron but
-   * may be a surprise in a pipeline.
+   * True if other steps share the hold. Another step may already have done the job, which is expected under
+   * cron but may be surprising in a pipeline.
    */
   readonly isShared: boolean;
 }): Promise<boolean> {
@@ -74,6 +74,6 @@ export async function isDue(check: {
 function notStarted(error: CliError): CliError {
   const { failure } = error;
   if (failure.code !== "quota") return error;
-  const why = "The command was not started, because its success could not be recorded.";
+  const why = "The command was not started, because it would not be possible to record its success.";
   return new CliError({ ...failure, detail: `${failure.detail}\n${why}` }, error);
 }

@@ -1,6 +1,7 @@
 /**
- * Validates the options of `holdfast run` and turns them into a plan. Computes when to signal, when to kill,
- * and the exit code. Pure: no clock, processes or requests. docs/reference/run.md describes the same rules.
+ * Validates the options of `holdfast run` and turns them into a plan. Also computes the exit code and the
+ * times at which to signal and kill the command. Pure: no clock, processes or requests. docs/reference/run.md
+ * describes the same rules.
  */
 import { utf8Length } from "../../api/names.ts";
 import { unreachable } from "../../base/assert.ts";
@@ -37,7 +38,7 @@ export interface RunPlan {
   /** All claimed names, for use in messages. */
   readonly name: string;
   readonly wanted: RequestedResources;
-  /** The file to execute. No shell is involved unless the file is one. */
+  /** The file to execute. It is executed directly, not through a shell. */
   readonly file: string;
   readonly args: readonly string[];
   /** In milliseconds. 0 is a try-lock; undefined waits indefinitely. */
@@ -64,8 +65,8 @@ export interface NotAcquiredCodes {
 const defaultGraceMs = 5000;
 
 /**
- * Builds the plan, or throws a usage error. Needs the full `argv`, because only it shows the position of
- * `--`.
+ * Builds the plan, or throws a usage error. Needs the full `argv`, because the parsed operands do not show
+ * where `--` was.
  */
 export function planRun(options: RunOptions, operands: readonly string[], argv: readonly string[]): RunPlan {
   const { nonblock, wait, ifHeld } = options;
@@ -169,14 +170,14 @@ function shellWord(word: string): string {
 }
 
 /**
- * Returns the time allowed between the signal and KILL. Capped at the lock-delay, because after the client's
- * own deadline, only the lock-delay keeps other clients out.
+ * Returns the time allowed between the signal and KILL. Capped at the lock-delay, because once the
+ * client-side lease deadline has passed, only the lock-delay keeps other clients out.
  */
 export function clipGrace(graceMs: number, lockDelayMs: number): number {
   return Math.min(graceMs, lockDelayMs);
 }
 
-/** Returns the time at which the group is killed after a loss, on the session's clock. */
+/** Returns the time at which to kill the group after the lock is lost, on the session's clock. */
 export function killAtMs(
   status: ClaimStatus & { readonly kind: "over" },
   times: { readonly nowMs: number; readonly graceMs: number; readonly lockDelayMs: number },
@@ -185,13 +186,13 @@ export function killAtMs(
   const { nowMs, graceMs, lockDelayMs } = times;
   switch (over.kind) {
     case "lapsed":
-      // Measured from the deadline, not from when the lapse was detected. After a suspend, the lock-delay may
-      // have expired too.
+      // Measured from the deadline, not from when the lapse was detected. If the host was suspended, the
+      // lock-delay may already have expired too.
       return knownUntilMs + clipGrace(graceMs, lockDelayMs);
     case "claim-ended":
     case "session-ended":
-      // Hand-back ends at the deadline that the client had before it learned that the hold ended
-      // (Guarantees §4).
+      // The hand-back period ends at the client's last lease deadline from before it learned that the hold
+      // had ended (Guarantees §4).
       return Math.min(nowMs + graceMs, knownUntilMs);
     default:
       return unreachable(over);
@@ -199,9 +200,9 @@ export function killAtMs(
 }
 
 /**
- * Returns when to signal and when to kill a group whose max-hold ends at `untilMs`. The signal precedes the
- * KILL by `graceMs`, but by at most half of the max-hold. The KILL is sent slightly early, because it takes
- * time to take effect.
+ * Returns when to signal and when to kill a group whose maximum hold time ends at `untilMs`. The signal is
+ * sent `graceMs` before KILL, or half the maximum hold time before it if that is shorter. KILL is sent
+ * slightly early, because it does not take effect instantly.
  */
 export function maxHoldTimes(options: {
   readonly untilMs: number;
@@ -230,7 +231,7 @@ export function spawnExitCode(code: string | undefined): number {
 
 const defaultCodes: NotAcquiredCodes = { held: exitCodes.notAcquired, other: exitCodes.notAcquired };
 
-/** Rejections that persist until the request is changed. */
+/** Error codes for requests that will keep failing unless the request is changed. */
 const invalidRequestCodes: ReadonlySet<string> = new Set([
   "capacity-conflict",
   "exceeds-capacity",
@@ -242,8 +243,8 @@ const invalidRequestCodes: ReadonlySet<string> = new Set([
 const heldByOthers: ReadonlySet<string> = new Set(["locked", "wait-timeout", "refused", "superseded"]);
 
 /**
- * Returns the exit code for a failure before the command ran. -E replaces only 75. Never returns 1, which
- * would be indistinguishable from the command's own 1.
+ * Returns the exit code for a failure that occurred before the command ran. -E overrides only exit code 75.
+ * Never returns 1, which would be indistinguishable from the command itself exiting with 1.
  */
 export function exitCodeBeforeStart(
   { exitCode, code }: CliFailure,
@@ -254,7 +255,7 @@ export function exitCodeBeforeStart(
   if (exitCode === exitCodes.notAcquired) return heldByOthers.has(code) ? codes.held : codes.other;
   if (invalidRequestCodes.has(code)) return exitCodes.usage;
   if (code === "already-waiting") return codes.other;
-  // Temporary: an operator can raise the quota, or finish upgrading the members.
+  // These failures are temporary: an operator can raise the quota, or finish upgrading the members.
   if (code === "quota" || code === "config-conflict") return exitCodes.unavailable;
   return exitCode === exitCodes.failed ? exitCodes.fault : exitCode;
 }

@@ -46,7 +46,8 @@ const threadsIndex = 17;
 
 /**
  * Parses `pid (name) state ppid pgrp …`. The name may contain any character, including parentheses. The state
- * is the main thread's: it is Z as soon as that thread exits, even if others are still running.
+ * field describes the main thread: it is Z as soon as that thread exits, even if other threads are still
+ * running.
  */
 export function parseStat(text: string): ProcessRow | undefined {
   const pid = Number.parseInt(text, 10);
@@ -73,9 +74,10 @@ export function parsePs(text: string): readonly ProcessRow[] {
 }
 
 /**
- * Returns the live processes of a command that shares its group with other processes: its descendants in any
- * group, and orphans that joined the group after it started. `before` lists the members from before the
- * start, such as other commands of the same shell pipeline, which are excluded.
+ * Returns the live processes of a command that shares its process group with other processes. These are the
+ * command's descendants in any group, plus orphans that joined the group after the command started. `before`
+ * lists the processes that were already in the group, such as other commands in the same shell pipeline; they
+ * are excluded.
  */
 export function membersOf(
   rows: readonly ProcessRow[],
@@ -102,9 +104,10 @@ export function membersOf(
 }
 
 /**
- * Returns true if no process in the group is alive. `delivery` is the result of signal 0, which also succeeds
- * for zombies. If nothing reaps orphans, as in many containers, zombies stay in the group forever. If the
- * group exists but has no member in the table, `/proc` is hiding processes (`hidepid`), which may be alive.
+ * Returns true if no process in the group is alive. `delivery` is the result of sending signal 0, which also
+ * succeeds for zombies. If no process reaps orphans, as in many containers, zombies stay in the group
+ * forever. If the group exists but the table lists none of its members, `/proc` is hiding processes
+ * (`hidepid`), and they may be alive.
  */
 export function isGroupGone(
   delivery: SignalDelivery,
@@ -117,8 +120,8 @@ export function isGroupGone(
 }
 
 /**
- * Returns true if a zombie's parent is not in the table. That parent is alive and may be a hidden member of
- * the same group. Orphans belong to process 1.
+ * Returns true if a zombie's parent is not in the table. Such a parent is alive and may be a hidden member of
+ * the same group. Process 1 does not count, because it adopts all orphans.
  */
 function hasHiddenParent({ ppid }: ProcessRow, rows: readonly ProcessRow[]): boolean {
   return ppid > 1 && !rows.some(({ pid }) => pid === ppid);

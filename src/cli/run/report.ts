@@ -1,6 +1,7 @@
 /**
- * The diagnostics of `holdfast run`. They go to stderr only, because stdout belongs to the command. By
- * default only problems are reported; -v prints one line per event, and --json one JSON object per line.
+ * Diagnostic output for `holdfast run`. It goes to stderr only, because stdout belongs to the command. By
+ * default, only problems are reported; -v prints one line per event, and --json prints one JSON object per
+ * line.
  */
 
 import type { BlockerView, WaitsForView } from "../../api/types.ts";
@@ -24,7 +25,10 @@ export function createRunReport(
   const info: Log = (event, text, fields) => {
     if (isJson || options.verbose === true) warn(event, text, fields);
   };
-  /** Like `info`, but also printed on a terminal. Silent under cron, which would email it. */
+  /**
+   * Like `info`, but also printed if stderr is a terminal. Not printed under cron, which would email the
+   * output.
+   */
   const hint: Log = process.stderr.isTTY ? warn : info;
   const failure = (failed: CliFailure): void => {
     if (!isJson) return events.failure(failed);
@@ -55,8 +59,8 @@ export function remind(log: (passedMs: number) => void): () => void {
 }
 
 /**
- * Returns a waiting claim's last response with its durations advanced by `passedMs`. Everything else is
- * assumed unchanged.
+ * Returns the last response for a waiting claim, with its elapsed and remaining times adjusted by `passedMs`.
+ * Everything else is assumed unchanged.
  */
 export function agedBy<View extends object>(view: View, passedMs: number): View {
   const moved = Object.entries(view).map(([key, value]) => {

@@ -16,7 +16,7 @@ export type RetryOutcome =
   | { readonly kind: "done" }
   /** The claim had already ended, so the command ran unprotected for at least part of the time. */
   | { readonly kind: "lost"; readonly detail: string }
-  /** No node confirmed the request. The claim ends with its session. */
+  /** No node confirmed the request. The claim will end when its session does. */
   | { readonly kind: "undecided"; readonly detail: string; readonly leftMs: number };
 
 /** The limits of one attempt. */
@@ -27,8 +27,8 @@ export interface RetryLimits {
 
 const retryEveryMs = 250;
 /**
- * The minimum time to keep retrying, even if the session should have expired by now, because the response
- * shows whether the lock was held until the end.
+ * The minimum time to keep retrying, even if the session has probably expired. The response is still useful,
+ * because it shows whether the lock was held until the command exited.
  */
 const tryMsMin = 2000;
 
@@ -47,8 +47,8 @@ function soonAfter(stopped: AbortSignal): AbortSignal {
 }
 
 /**
- * Retries the request until a node returns a definite result, the session expires, or shortly after `stopped`
- * is aborted. Guarantees §3.
+ * Retries the request until a node returns a definite result or the session expires. Also gives up shortly
+ * after `stopped` is aborted. Guarantees §3.
  */
 export async function retryUntilDecided(
   session: ClientSession,
@@ -60,8 +60,8 @@ export async function retryUntilDecided(
   const untilMs = Math.max(session.lease().ttlUntilMs, clock.now() + tryMsMin);
   let detail = "no node responded";
   const undecided = (): RetryOutcome => {
-    // Renewals continued during the retries and stop now, so the remaining time is measured from the last
-    // one.
+    // The session was still being renewed during the retries. Renewals stop now, so the remaining time is
+    // measured from the last renewal.
     return { kind: "undecided", detail, leftMs: Math.max(0, session.lease().ttlUntilMs - clock.now()) };
   };
   for (;;) {
@@ -84,8 +84,8 @@ export async function retryUntilDecided(
 }
 
 /**
- * Returns why the claim was lost. Only a renewal returns the reason that an operator gave for killing the
- * session.
+ * Returns why the claim was lost. If an operator killed the session, the operator's reason is available only
+ * in a renewal response.
  */
 async function lossReason(session: ClientSession, response: ApiResponse): Promise<string> {
   const { reason, code } = problemOf(response);

@@ -1,6 +1,6 @@
 /**
- * Selects a run's session: its own, or that of the enclosing run. Also determines the claim's lock-delay, and
- * builds the command's environment, through which a nested run finds the session. Guarantees §3 (`owner`).
+ * Selects a run's session: either a new one or the enclosing run's. Also determines the claim's lock-delay,
+ * and builds the command's environment, which is how a nested run finds the session. Guarantees §3 (`owner`).
  */
 
 import { randomBytes } from "node:crypto";
@@ -17,7 +17,7 @@ import { holderOf, sessionIdOf } from "../operands.ts";
 import type { RunOptions } from "./plan.ts";
 import type { RunReport } from "./report.ts";
 
-/** Prefix of the owners that runs generate. */
+/** Prefix for the `owner` values that `holdfast run` generates. */
 const ownPrefix = "run-";
 
 export interface RunSession {
@@ -37,8 +37,8 @@ export interface Acquired extends RunSession {
   readonly claimIds: readonly string[];
   readonly lockDelayMs: number;
   /**
-   * Returns the status of the guard that serializes jobs under the same hold. Undefined if no guard is
-   * needed.
+   * Returns the status of the guard lock that serializes jobs under the same hold. Undefined if no guard lock
+   * is needed.
    */
   readonly guard: (() => ClaimStatus) | undefined;
 }
@@ -78,8 +78,9 @@ export async function openRunSession(request: {
 }
 
 /**
- * Returns a run's owner. A nested run inherits the enclosing run's. A named holder's run that acquires only
- * permits gets a new owner, so that each such run has its own permits. `name` is the named holder, if any.
+ * Returns a run's owner. A nested run inherits the enclosing run's owner. If a run under a named holder
+ * acquires only permits, it gets a new owner, so that each such run has its own permits. `name` is the named
+ * holder, if any.
  */
 function ownerIn({ id, isOfName }: ClientSession, wanted: RequestedResources, name?: string): string {
   const { HOLDFAST_SESSION, HOLDFAST_OWNER } = process.env;
@@ -111,7 +112,7 @@ async function borrow(from: {
   } catch (error) {
     if (!(error instanceof CliError) || !["not-found", "session-expired"].includes(error.failure.code))
       throw error;
-    // This run shares no endpoint with the enclosing run, so it uses a different cluster.
+    // If this run has no endpoint in common with the enclosing run, it is using a different cluster.
     const inherited = process.env["HOLDFAST_ENDPOINTS"]?.split(",") ?? [];
     if (inherited.length > 0 && !inherited.some((endpoint) => client.endpoints.includes(endpoint)))
       return "elsewhere";
@@ -123,9 +124,9 @@ async function borrow(from: {
 
 /**
  * Returns true if the enclosing run has ended. A run closes its session when its command's last process
- * exits. Only a process that left the group, such as a daemon, can still see the closed session, and it is
- * not part of the run. The cluster forgets ended sessions after an hour; a run that lost its lock terminates
- * its command long before that.
+ * exits. Only a process that left the group, such as a daemon, can still see the closed session, and such a
+ * process is not part of the run. A session that the cluster has forgotten also counts as ended: that takes
+ * an hour, and a run that lost its lock terminates its command long before then.
  */
 export function isOfEndedRun({ code, body }: CliFailure): boolean {
   if (code === "not-found") return true;
@@ -155,8 +156,8 @@ export async function lockDelayOf(
 }
 
 /**
- * Builds the command's environment. Sets or removes every variable below, because values inherited from an
- * enclosing run would be wrong.
+ * Builds the command's environment. Every variable below is either set or removed, because values inherited
+ * from an enclosing run would be wrong.
  */
 export function childEnvironment(
   { held: { hold, response }, session, owner, claimIds }: Acquired,
@@ -169,8 +170,8 @@ export function childEnvironment(
   const { HOLDFAST_NODE_OPTIONS, ...inherited } = process.env;
   return {
     ...inherited,
-    // The standalone archive hides NODE_OPTIONS from its bundled Node.js (release.mjs). Restore them for the
-    // command.
+    // The standalone archive hides NODE_OPTIONS from its bundled Node.js (release.mjs). Restore the variable
+    // for the command.
     ...(HOLDFAST_NODE_OPTIONS !== undefined && { NODE_OPTIONS: HOLDFAST_NODE_OPTIONS }),
     HOLDFAST_LOCK: name,
     HOLDFAST_MODE: lock?.mode ?? "semaphore",

@@ -1,11 +1,12 @@
 /**
  * Supervises a command that runs under a claim, until the last process in its group exits. Forwards signals,
- * and terminates the group if the claim is lost or its max-hold is about to expire. Never releases the claim.
+ * and terminates the group if the claim is lost or is about to reach its maximum hold time. Never releases
+ * the claim.
  *
- * All decisions are made in `#check`, which reads the clock first. Whatever woke this process (a response, a
- * signal, or resuming from suspend), the deadline is therefore checked before anything else. If the deadline
- * has passed only because the wall clock jumped, the group is stopped until the cluster confirms whether the
- * session is still live.
+ * All decisions are made in `#check`, which reads the clock first. The deadline is therefore checked before
+ * anything else, regardless of what woke this process (a response, a signal, or resuming from suspend). If
+ * the deadline has passed only because the wall clock jumped, the group is paused until the cluster confirms
+ * whether the session is still live.
  */
 
 import { printable } from "../../base/printable.ts";
@@ -21,7 +22,10 @@ import { type RunReport, remind } from "./report.ts";
 
 /** Why `run` terminated the group. */
 type EndCause =
-  /** `isOwnLease` is true if the run's own session or hold ended, rather than one of `alsoNeeds`. */
+  /**
+   * `isOwnLease` is true if the run's own session or hold ended, and false if a dependency in `alsoNeeds`
+   * did.
+   */
   | { readonly kind: "lost"; readonly over: LeaseOver; readonly isOwnLease: boolean }
   | { readonly kind: "max-hold" }
   /** An operator revoked the hold. `note` is the reason given. */
@@ -42,7 +46,7 @@ export interface Supervised {
   readonly lockDelayMs: number;
   /** When the max-hold expires, on the session's clock. Used only if the plan has a max-hold. */
   readonly maxHoldUntilMs: number;
-  /** True on a terminal, which sends INT and QUIT to its foreground group itself. */
+  /** True if running on a terminal, which sends INT and QUIT directly to its foreground group. */
   readonly isOnTerminal: boolean;
   /** Undefined if the command is in the process group of `run`. */
   readonly witness: Witness | undefined;
@@ -64,9 +68,9 @@ export function supervise(supervised: Supervised): Promise<SupervisionEnd> {
 }
 
 const checkIntervalMs = 250;
-/** A revocation deadline that moves by less than this is not reported again. */
+/** If a revocation deadline shifts by less than this, it is not reported again. */
 const sameEndMs = 1_000;
-/** The initial and maximum interval between checks for whether the group has exited. */
+/** The initial and maximum polling intervals for detecting that the group has exited. */
 const goneMsMin = 20;
 const goneMsMax = 1000;
 /** Timeout for confirming with the cluster that the session survived a clock jump. */
@@ -80,9 +84,9 @@ class Supervision {
   readonly #jumps: ReturnType<typeof watchJumps>;
   /** True while checking with the cluster whether the session is still live. */
   #isResuming = false;
-  /** True while `run` keeps the group stopped for that check. */
+  /** True while `run` keeps the group paused to check whether the session is still live. */
   #isGroupStopped = false;
-  /** The size of the clock jump after which the session could not be renewed. */
+  /** The size of the clock jump, if the session could not be renewed after it. */
   #fatalJumpMs: number | undefined;
   #child: ChildEnd | undefined;
   #childEndedAtMs = 0;
@@ -107,8 +111,8 @@ class Supervision {
     const { group, hold, signals, isOnTerminal } = this.#parts;
     signals.forwardTo({
       forward: (signal) => void this.#forward(signal),
-      // A stopped `run` cannot renew, so the command must be stopped too. A terminal stops the whole job
-      // itself.
+      // `run` cannot renew the session while it is suspended, so the command must be suspended too. A
+      // terminal suspends the whole job on its own.
       stopping: () => {
         if (!isOnTerminal) group.signal("SIGSTOP");
       },
@@ -117,7 +121,8 @@ class Supervision {
     void group.ended.then((end) => this.#childEnded(end));
     hold.signal.addEventListener("abort", () => this.#wake());
     for (;;) {
-      // The group has exited. The response to the release will show whether it was protected until the end.
+      // The group has exited. The release response will show whether the command was protected until it
+      // exited.
       if (this.#child !== undefined && group.isGone()) {
         this.#stopReminders();
         this.#isFinished = true;
@@ -139,8 +144,8 @@ class Supervision {
     const isOwnLease = status === own;
     const nowMs = session.clock.now();
     if (status.kind === "over") {
-      // A command that exited while this process was stopped needs no signal. The release will show whether
-      // it was protected.
+      // A command that exited while this process was suspended needs no signal. The release response will
+      // show whether the command was protected.
       if (this.#ending?.cause.kind !== "lost" && !this.#parts.group.isGone()) {
         const jumpedMs = this.#jumps.jumpedMs();
         const mayResume = isOwnLease && this.#ending === undefined && this.#fatalJumpMs === undefined;
@@ -166,7 +171,7 @@ class Supervision {
     return (this.#parts.alsoNeeds ?? []).flatMap((status) => status() ?? []);
   }
 
-  /** Treats a revocation deadline like a max-hold, if it comes first. */
+  /** Handles a revocation deadline like the maximum hold time, if the revocation deadline is earlier. */
   #noteRevoke(nowMs: number): void {
     const { hold, plan, report } = this.#parts;
     const revoke = this.#session.revokeOf(hold.claimId);
@@ -177,15 +182,15 @@ class Supervision {
     const known = this.#revoke;
     this.#revoke = revoke;
     this.#maxHold = times;
-    // Every renewal reports the same deadline again, shifted slightly by its latency.
+    // Every renewal reports the same deadline again, shifted slightly by the request latency.
     if (known?.note === note && known.untilMs - untilMs < sameEndMs) return;
     const text = `an operator is revoking ${plan.name} in ${age(untilMs - nowMs)}: ${printable(note)}`;
     report.warn("revoked", text, { lock: plan.name, leftMs: Math.floor(untilMs - nowMs), note });
   }
 
   /**
-   * Stops the group until the cluster responds. If the host really was suspended, another client may hold the
-   * lock, and the two must not run concurrently.
+   * Pauses the group until the cluster responds. If the host really was suspended, another client may now
+   * hold the lock, and the command must not run concurrently with that client.
    */
   async #resume(jumpedMs: number): Promise<void> {
     const { group, hold, report } = this.#parts;
@@ -197,8 +202,8 @@ class Supervision {
       session.add(hold);
       this.#session = session;
       const { signalAtMs, killAtMs: killAt } = this.#maxHold ?? {};
-      // The max-hold limits real time, so the jump does not count. If the time really passed, the cluster
-      // ends the hold itself.
+      // The maximum hold time is measured in elapsed time, so the clock jump does not count toward it. If
+      // that much time really passed, the cluster ends the hold itself.
       if (signalAtMs !== undefined && killAt !== undefined)
         this.#maxHold = { signalAtMs: signalAtMs + jumpedMs, killAtMs: killAt + jumpedMs };
       const text = `${formatClockJump(jumpedMs)}; the session holding ${hold.name} is still live`;
@@ -212,7 +217,7 @@ class Supervision {
   }
 
   /**
-   * Resumes a stopped group. Called after `#check`, so that a group that must terminate is signaled before it
+   * Resumes a paused group. Called after `#check`, so that a group that must terminate is signaled before it
    * resumes.
    */
   #continueGroup(): void {
@@ -274,7 +279,7 @@ class Supervision {
     // The terminal has already sent this signal to the command, and many programs abort on a second Ctrl-C.
     // To stop the command from elsewhere, send TERM.
     if (isOnTerminal && (signal === "SIGINT" || signal === "SIGQUIT")) {
-      // Processes that a shell started in the background ignore both signals.
+      // Processes that a shell started in the background ignore both SIGINT and SIGQUIT.
       if (this.#child !== undefined && !group.isGone())
         this.#reportLingering(performance.now() - this.#childEndedAtMs);
       return;
@@ -314,8 +319,8 @@ class Supervision {
   }
 
   /**
-   * Reports leftover processes even without -v, because a finished job whose processes keep running appears
-   * to hang.
+   * Reports leftover processes even without -v, because otherwise a finished job whose processes keep running
+   * would appear to hang.
    */
   #reportLingering(passedMs: number): void {
     const { group, hold, report } = this.#parts;
@@ -327,7 +332,7 @@ class Supervision {
     const who = named.length === 0 ? "a hidden process" : `process ${named.join(", ")}${rest}`;
     const remedy =
       named.length === 0 ? "" : `. To release it, run: kill ${processes.map(({ pid }) => pid).join(" ")}`;
-    const text = `the command exited ${age(passedMs)} ago, but ${hold.name} is still held because of what it left running in the background: ${who}${remedy}`;
+    const text = `the command exited ${age(passedMs)} ago, but ${hold.name} is still held because it left processes running in the background: ${who}${remedy}`;
     report.warn("still-lingering", text, { lock: hold.name, passedMs: Math.round(passedMs), processes });
   }
 
@@ -355,17 +360,18 @@ class Supervision {
 }
 
 /**
- * Measures wall clock jumps. Leases are measured by the larger of monotonic and wall clock time
- * (`typescript/elapsed.ts`), because the monotonic clock stops during suspend. A wall clock that is set
- * forward therefore looks like a suspend, and only the cluster knows whether the session is still live.
+ * Measures wall clock jumps. A lease's age is the larger of the elapsed monotonic time and the elapsed wall
+ * clock time (`typescript/elapsed.ts`), because the monotonic clock stops while the host is suspended.
+ * Setting the wall clock forward therefore looks like a suspend, and only the cluster knows whether the
+ * session is still live.
  */
 export function watchJumps(clock: ClientSession["clock"]) {
   const monotonicMs = (): number => clock.host.readClocks().monotonicMs;
   let goodMs = 0;
   /** Call this while the lease is valid. Jumps are measured from the last call. */
   const sawGood = (): void => {
-    // On a busy host, time may pass between the two readings. In this order, that can make a jump look
-    // smaller, but never larger.
+    // On a busy host, time may pass between the two clock readings. With the clocks read in this order, the
+    // delay can make a jump look smaller, but never larger.
     const beforeMs = monotonicMs();
     goodMs = clock.now() - beforeMs;
   };
@@ -383,7 +389,7 @@ export function formatClockJump(jumpedMs: number): string {
 /** A smaller jump is a rounding error, or a correction too small to end a lease on its own. */
 const jumpMsMin = 1000;
 
-/** Returns true if the deadline would not have passed without the jump. */
+/** Returns true if the deadline has passed only because of the clock jump. */
 export function isOverByJump(
   { over, knownUntilMs }: ClaimStatus & { readonly kind: "over" },
   { nowMs, jumpedMs }: { readonly nowMs: number; readonly jumpedMs: number },

@@ -1,7 +1,8 @@
 /**
  * Collects one sample of a cluster for `top`, from `GET /v1/cluster`, the list endpoints and each node's
- * `/metrics`. Unavailable parts are omitted, with the reason. Throws only if no node responds. None of these
- * requests needs a quorum, so it works without a leader and costs the leader a single response.
+ * `/metrics`. If a part is unavailable, the sample omits it and records the reason. Throws only if no node
+ * responds. None of these requests needs a quorum, so sampling works without a leader, and each sample costs
+ * the leader only one response.
  */
 import { setMaxListeners } from "node:events";
 import type { ClusterView, ListView, LockView, MemberView, SemaphoreView } from "../../api/types.ts";
@@ -36,7 +37,8 @@ interface Contention {
 }
 
 /**
- * The node scans all names for every page, so read only a few pages, and none if there are too many names.
+ * The node scans all names to produce each page, so read only a few pages, and none if there are too many
+ * names.
  */
 const pagesMax = 5;
 const pageItems = 1_000;
@@ -49,8 +51,8 @@ const listMs = 3_000;
 export type Collector = (signal: AbortSignal | undefined) => Promise<TopSample>;
 
 /**
- * Creates a collector that computes rates from the difference to its previous sample. It rejects with
- * CliError if no node responds, or with the reason of an aborted signal.
+ * Creates a collector that computes rates by comparing each sample with the previous one. The collector
+ * rejects with CliError if no node responds, or with the signal's reason if it is aborted.
  */
 export function createCollector(client: HttpClient, prefix: string | undefined): Collector {
   let before: { readonly atMs: number; readonly scrapes: Scrapes } | undefined;
@@ -75,7 +77,7 @@ type Scrapes = ReadonlyMap<string, ScrapedMetrics>;
 async function scrapeAll({ members }: ClusterView, signal: AbortSignal | undefined): Promise<Scrapes> {
   const scrapes = new Map<string, ScrapedMetrics>();
   const { controller, release } = deriveController(signal);
-  // Every member's request listens to this signal, so lift the listener limit.
+  // The request to each member adds a listener to this signal, so lift the listener limit.
   setMaxListeners(0, controller.signal);
   const timer = setTimeout(() => controller.abort(), nodeMs);
   const scrape = async ({ id, http }: MemberView): Promise<void> => {
@@ -105,13 +107,13 @@ function nodeSampleOf(
   return {
     id,
     http,
-    /** The role that the node reports itself if it responds, and otherwise the role in the cluster view. */
+    /** The node's self-reported role if it responds, and otherwise its role in the cluster view. */
     role: leads === 1 ? "leader" : leads === 0 && role === "leader" ? "follower" : role,
     /** Whether the queried node is connected to this node. */
     state,
     /**
-     * True if the node's `/metrics` could be read. The values below come from there, except those that the
-     * leader reports.
+     * True if the node's `/metrics` could be read. The values below come from those metrics, except for the
+     * ones that the leader reports.
      */
     answers: own !== undefined,
     term: own?.sum("holdfast_raft_term"),
@@ -119,7 +121,7 @@ function nodeSampleOf(
     logBytes: own?.sum("holdfast_raft_log_bytes"),
     /**
      * An upper bound on the p99 latency of durable writes since the previous sample, or since the node
-     * started. Undefined if there were none.
+     * started. Undefined if there were no writes.
      */
     fsyncP99Ms: seconds === undefined ? undefined : seconds * 1_000,
     lagEntries,
@@ -128,8 +130,8 @@ function nodeSampleOf(
 }
 
 /**
- * Computes rates per second. Every node counts every grant, so grants use the maximum; the other rates are
- * summed over the nodes. A node without an earlier sample contributes nothing.
+ * Computes per-second rates. Every node counts every grant, so the grant rate is the maximum across nodes;
+ * the other rates are summed across nodes. A node without an earlier sample is skipped.
  */
 function ratesOf(scrapes: Scrapes, before: Scrapes, overMs: number) {
   const added = (name: string): readonly number[] =>
@@ -142,7 +144,7 @@ function ratesOf(scrapes: Scrapes, before: Scrapes, overMs: number) {
   return {
     overMs,
     grants: perSecond(Math.max(0, ...added("holdfast_claims_granted_total"))),
-    // Client commands and linearizable reads. The requests of `top` are not included.
+    // Client commands and linearizable reads. Requests sent by `top` itself are not included.
     proposals: perSecond(total("holdfast_raft_proposals_total")),
     reads: perSecond(total("holdfast_raft_reads_total")),
     refusals: perSecond(total("holdfast_http_problems_total")),
@@ -231,7 +233,7 @@ export class ScrapedMetrics {
     return known === undefined ? undefined : [...known.values()].reduce((sum, value) => sum + value, 0);
   }
 
-  /** Returns the cumulative counts by upper bound, in ascending order. */
+  /** Returns a histogram's cumulative bucket counts, sorted by upper bound. */
   buckets(name: string): readonly (readonly [bound: number, count: number])[] {
     const known = [...(this.#values.get(`${name}_bucket`) ?? [])];
     return known

@@ -111,7 +111,7 @@ function contended(
   return rows.length === 0 ? [title] : [title, ...withHeader(rows, width)];
 }
 
-/** The width that a long name must leave for the holder and duration columns. */
+/** The minimum width reserved for the holder and duration columns when a name is long. */
 const shownMin = 45;
 
 /** Elides the middle of a string that is too long, because its start and end are the most informative. */

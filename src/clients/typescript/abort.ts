@@ -1,11 +1,12 @@
 /**
- * Abortable waits. They use plain listeners instead of `AbortSignal.any`, whose signal may be
+ * Helpers for abortable waiting. They use plain listeners instead of `AbortSignal.any`, whose signal may be
  * garbage-collected while code is still waiting on it.
  */
 import { type ClientHost, machineHost } from "./host.ts";
 
 /**
- * Creates a controller that is also aborted when `parent` is. `release` removes the link and is idempotent.
+ * Creates a controller that is aborted automatically when `parent` is aborted. `release` unlinks it from
+ * `parent` and is idempotent.
  */
 export function deriveController(parent: AbortSignal | undefined): {
   readonly controller: AbortController;
@@ -35,7 +36,8 @@ export function sleep(ms: number, signal?: AbortSignal, host: ClientHost = machi
 }
 
 /**
- * A sleep that `wake` can end early. It does not keep the process alive. Supports only one sleep at a time.
+ * A timer that `wake` can end early. It does not keep the process alive. Supports only one sleeping caller at
+ * a time.
  */
 export class WakeableSleep {
   #end = (): void => undefined;
@@ -53,8 +55,8 @@ export class WakeableSleep {
 }
 
 /**
- * Waits for `work`, or rejects with the signal's reason if it is aborted first. The work is not cancelled, so
- * the caller must undo its result.
+ * Waits for `work`, or rejects with the signal's reason if the signal is aborted first. The work is not
+ * cancelled, so the caller must undo any effect that it has later.
  */
 export function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return work;

@@ -1,4 +1,4 @@
-/** The input of `acquire`: the request, and the services that it needs from its client. */
+/** The inputs to `acquire`: the request, and the services that `acquire` needs from the client. */
 import type { ElapsedClock } from "./elapsed-clock.ts";
 import type { LockEvent } from "./options.ts";
 import type { Undoing } from "./owners.ts";
@@ -20,20 +20,20 @@ export interface AcquireRequest {
   readonly metadata: Readonly<Record<string, string>> | undefined;
   readonly owner: string | undefined;
   /**
-   * True if other processes may use the same owner, in which case the owner's existing hold counts as
-   * acquired.
+   * True if other processes may use the same owner. In that case, the acquire succeeds if the owner already
+   * holds the lock.
    */
   readonly isOneOfMany?: boolean;
   /**
-   * True for permits that one process of a named holder acquires for its own work. They are returned on
-   * release, not when the named holder's session ends.
+   * True for permits that one process of a named holder acquires for its own work. They are returned when
+   * that process releases them, rather than kept until the named holder's session ends.
    */
   readonly isForWork?: boolean;
   /**
    * True for a claim in a borrowed session that the caller releases when its work ends (see `isScopedClaim`).
    */
   readonly isScoped?: boolean | undefined;
-  /** Lets a caller that retries `acquire` keep the age of its original request. */
+  /** Lets a caller that retries `acquire` preserve the time at which it first started waiting. */
   readonly waitOrigin?: WaitOrigin;
   readonly signal: AbortSignal | undefined;
   readonly undoing: Undoing;
@@ -41,8 +41,8 @@ export interface AcquireRequest {
 }
 
 /**
- * The revision at which a call's first claim started waiting. Later claims of the same call send it, so that
- * they do not count as newer for `latest`.
+ * The revision at which a call's first claim started waiting. Later claims from the same call send this
+ * revision, so that `latest` does not treat them as newer.
  */
 export interface WaitOrigin {
   since: number | undefined;

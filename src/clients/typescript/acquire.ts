@@ -1,7 +1,7 @@
 /**
  * Acquires a lock or permits: sends a claim under a live session and waits in the queue. If the session ends
- * during the wait, retries under a new session. If the caller gives up, the claim is released, so that a late
- * grant does not stay held. Guarantees §3.
+ * while waiting, retries under a new session. If the caller gives up, the claim is released, so that a late
+ * grant does not leave the lock held. Guarantees §3.
  */
 import type { ClusterView, HeldClaimView } from "../../api/types.ts";
 import { unreachable } from "../../base/assert.ts";
@@ -15,20 +15,20 @@ import { namesIn, type RequestedResources, resourcesIn, wantedName } from "./res
 import { type RawResponse, viewOf } from "./responses.ts";
 import { type ClientSession, isScopedClaim } from "./session.ts";
 
-/** The longest wait that the API allows. A cluster's settings may allow less. */
+/** The maximum wait time that the API allows. A cluster's settings may impose a lower limit. */
 const claimWaitMsMax = 86_400_000;
-/** Fallback if the cluster does not report its maximum wait. */
+/** Used if the cluster does not report its maximum wait time. */
 const fallbackWaitMs = 60_000;
 /**
- * How long to retry unsupported fields. A cluster that has just started rejects newer fields until it knows
- * that all members support them.
+ * How long to keep retrying a request that is rejected for an unsupported field. A cluster that has just
+ * started rejects newer fields until it knows that all members support them.
  */
 const unsupportedRetryMs = 5_000;
 const unsupportedPauseMs = 200;
 /** Retry interval while the same owner holds the lock for other work, or is waiting for another resource. */
 const ownerBusyPauseMs = 500;
 
-/** Extracts the maximum wait for one claim from a `GET /v1/cluster` response. */
+/** Extracts the maximum wait time per claim from a `GET /v1/cluster` response. */
 export function waitMsMaxIn(response: RawResponse): number {
   return viewOf<ClusterView>(response)?.settings?.["waitMsMax"] ?? fallbackWaitMs;
 }
@@ -38,11 +38,11 @@ interface Call {
   readonly context: AcquireContext;
   readonly request: AcquireRequest;
   readonly startedMs: number;
-  /** Maximum wait for one claim. */
+  /** Maximum wait time per claim. */
   limitMs: number;
 }
 
-/** What to do after a denied claim. A `Hold` is an existing hold of the same owner. */
+/** What to do after a claim is denied. A `Hold` value means that the same owner already has this hold. */
 type Next = "retry" | "fail" | Hold;
 
 /**
@@ -60,7 +60,8 @@ export async function acquire(context: AcquireContext, request: AcquireRequest):
     const result = await new ClaimAttempt(context, session, request, waitOrigin).run(waitMs);
     if (result.kind === "hold") return result.hold;
     if (result.kind === "session-over") {
-      // The claim was never decided, so resend it under a new session even if little time is left.
+      // The claim was neither granted nor denied, so resend it under a new session, even if little time is
+      // left.
       checkClosed(session, request);
       continue;
     }
@@ -68,7 +69,8 @@ export async function acquire(context: AcquireContext, request: AcquireRequest):
     if (next instanceof Hold) return next;
     if (next === "retry") continue;
     const error = errorOf(request, result.response, session.ref);
-    // The hold ended before its grant arrived. No work is running under it, so its end can be acknowledged.
+    // The hold ended before the grant response arrived. No work is running under the hold, so it is safe to
+    // acknowledge that it ended.
     if (error instanceof LockLostError) session.acknowledgeSoon();
     throw error;
   }
@@ -87,7 +89,7 @@ async function afterDenial(
   const { context, request } = call;
   switch (denial.kind) {
     case "not-found":
-      // Renew to find out whether the session or the semaphore is missing.
+      // Renew the session to find out which one is missing: the session or the semaphore.
       await untilAborted(session.verify(), request.signal);
       checkClosed(session, request);
       return session.isOver ? "retry" : "fail";
@@ -129,8 +131,8 @@ async function afterAlreadyHeld(
     return isOneOfMany === true
       ? (holdOfOwner(session, wanted, claim, sentAtMs) ?? retryAfter(call, ownerBusyPauseMs))
       : "fail";
-  // The cluster does not queue a claim behind a hold of the same named holder, so poll instead. Other callers
-  // can retry under a different owner.
+  // The cluster does not queue a claim behind a hold of the same named holder, so poll instead. Callers that
+  // are not named holders fail, because they can retry under a different owner.
   if (!session.isOfName) return "fail";
   if (leftMsOf(call) > 0) return retryAfter(call, ownerBusyPauseMs);
   throw new NotAcquiredError(wantedName(wanted), {
@@ -170,7 +172,7 @@ async function checkLosses(session: ClientSession, { wanted, signal }: AcquireRe
 
 /**
  * Returns the owner's existing hold on the requested resources, as reported by an `already-held` rejection.
- * Returns undefined if its `maxHoldMs` has elapsed and the cluster is about to end it.
+ * Returns undefined if that hold's `maxHoldMs` has elapsed and the cluster is about to end it.
  */
 export function holdOfOwner(
   session: ClientSession,

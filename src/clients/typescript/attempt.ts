@@ -1,4 +1,4 @@
-/** A single attempt of a request against one node. Redirects and retries are left to `requests.ts`. */
+/** Sends a request once, to one node. Redirects and retries are handled in `requests.ts`. */
 import type { ClientHost } from "./host.ts";
 import type { ClientHttpRequest, ClientHttpResponse, Ending, HttpFailure } from "./http-types.ts";
 import { parseObject, parseProblem, type RawResponse } from "./responses.ts";
@@ -16,19 +16,22 @@ export interface ApiRequest {
    * pings, a queued request has no timeout.
    */
   readonly heldMs?: number;
-  /** Called when a node has queued the claim and is holding the request open until the claim is decided. */
+  /**
+   * Called when a node has queued the claim and is holding the request open until the claim is granted or
+   * denied.
+   */
   readonly queued?: (() => void) | undefined;
   /** Overrides the client's timeout. */
   readonly timeoutMs?: number;
   /**
-   * Timeout of one attempt. With `half`, each attempt may use half of the remaining time, so that a slow
-   * response still counts and a hung node leaves time to try others.
+   * Per-attempt timeout. With `half`, each attempt may use half of the remaining time. That is long enough to
+   * accept a slow response, and still leaves time to try other nodes if one hangs.
    */
   readonly attemptMs?: number | "half";
   readonly signal?: AbortSignal | undefined;
   /**
-   * Returns false if another node may have a better response. The response is then used only after all nodes
-   * have been tried.
+   * Returns false if another node may have a better response. In that case, this response is used only after
+   * all nodes have been tried.
    */
   readonly isEnough?: (response: ApiResponse) => boolean;
 }
@@ -61,9 +64,9 @@ export interface AttemptFailure {
   readonly retryAfterMs: number | undefined;
   /** The HTTP status of a response that did not come from a node. */
   readonly status?: number;
-  /** True if no node can have received the request. */
+  /** True if the request definitely did not reach any node. */
   readonly isUnsent?: boolean;
-  /** The node that redirected the request here. */
+  /** The node that redirected the request to this endpoint. */
   readonly via?: string;
   /**
    * True if the node has not joined the cluster yet, because it is waiting to be added or still loading its
@@ -73,8 +76,8 @@ export interface AttemptFailure {
 }
 
 /**
- * Transient statuses, which are unrelated to the request's content. 502 and 504 come from a proxy in front of
- * a node.
+ * HTTP status codes for transient errors that are unrelated to the request's content. 502 and 504 come from a
+ * proxy in front of a node.
  */
 export const transientStatuses: ReadonlySet<number> = new Set([408, 502, 503, 504]);
 
@@ -84,11 +87,11 @@ const leaderCheckEveryMs = 500;
 
 export interface AttemptLimits {
   readonly timeoutMs: number;
-  /** Called if a node queued the request but the attempt ended without a decision. */
+  /** Called if a node queued the request but the attempt ended before the claim was granted or denied. */
   readonly held: () => void;
   /**
-   * Polled while the node is silent. Resolves to true if the cluster has elected another leader, which ends
-   * the attempt.
+   * Polled while the node is not responding. Resolves to true if the cluster has elected another leader, in
+   * which case the attempt is abandoned.
    */
   readonly isPassed?: () => Promise<boolean>;
 }
@@ -183,8 +186,8 @@ function classify(origin: string, received: ClientHttpResponse): Attempt {
     };
     return { kind: "failure", failure };
   }
-  // Every node response has this header. Without the check, JSON from another service would be mistaken for
-  // data.
+  // Every response from a node has this header. Without this check, JSON from an unrelated service would be
+  // mistaken for a node's response.
   if (body === undefined || headers["holdfast-node"] === undefined) {
     const text = `${origin} responded with status ${status}, but is not a Holdfast node`;
     const failure: AttemptFailure = {
@@ -217,8 +220,8 @@ function failureFromError(origin: string, error: HttpFailure, isLate: boolean): 
   if (code === "ENOTFOUND" || code === "EAI_AGAIN") {
     return { kind: "refused", text: `cannot resolve ${new URL(origin).hostname}`, ...none };
   }
-  // The response does not start as HTTP, so this is not a node. Any other parse error may be a corrupted
-  // response from a node.
+  // The response does not begin with an HTTP status line, so the endpoint is not a node. Any other parse
+  // error may be caused by a corrupted response from a node.
   if (code === "HPE_INVALID_CONSTANT")
     return { kind: "foreign", text: `${origin} does not speak HTTP`, ...none, isUnsent: true };
   const kind = untrustedCodes.has(code) || code === "ERR_TLS_CERT_ALTNAME_INVALID" ? "untrusted" : "broken";

@@ -9,8 +9,8 @@ import { expectView } from "./errors.ts";
 import type { ClientHost } from "./host.ts";
 
 /**
- * Marks a gap: changes that no node retains any longer. They occurred after the previously delivered change,
- * and may affect any lock.
+ * Marks a gap in the stream: changes that are no longer retained by any node. They occurred after the
+ * previously delivered change, and may affect any lock.
  */
 export interface MissedChanges {
   readonly state: "missed";
@@ -31,7 +31,7 @@ export interface FollowOptions {
   readonly host?: ClientHost;
 }
 
-/** Long-poll duration, which is also the extra delay before a hung node is detected. */
+/** Long-poll duration. It also adds to the time needed to detect a hung node. */
 const pollMs = 10_000;
 /** Delay before retrying after a failure. */
 const retryMs = 500;

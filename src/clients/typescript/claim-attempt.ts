@@ -1,5 +1,5 @@
 /**
- * Sends one claim and follows it until it is granted or denied, or its session ends. `acquire.ts` decides
+ * Sends one claim and tracks it until it is granted or denied, or its session ends. `acquire.ts` decides
  * whether to retry.
  */
 import type { HeldClaimView, WaitingClaimView } from "../../api/types.ts";
@@ -20,8 +20,8 @@ export type AttemptResult =
   | { readonly kind: "session-over" };
 
 /**
- * A grant slower than this is fetched again. `maxHoldLeftMs` counts from the send time, so the client would
- * otherwise give up the hold too early.
+ * If the grant takes longer than this to arrive, the claim is fetched again. The client measures
+ * `maxHoldLeftMs` from when it sent the request, so it would otherwise give up the hold too early.
  */
 const freshMs = 100;
 /** Extra time allowed after a wait times out, to find out which claims blocked it. */
@@ -33,7 +33,7 @@ export class ClaimAttempt {
   readonly #request: AcquireRequest;
   readonly #waitOrigin: WaitOrigin;
   readonly #claimId: string;
-  /** Send time of the request whose response grants the claim. */
+  /** When the request that returned the grant was sent. */
   #sentAtMs: number;
   #isWaitReported = false;
 
@@ -54,7 +54,8 @@ export class ClaimAttempt {
   async run(waitMs: number): Promise<AttemptResult> {
     const response = await untilAborted(this.#decide(this.#fields(waitMs)), this.#request.signal).catch(
       (error: unknown) => {
-        // The claim may already be granted, or be granted later, and no caller would release it.
+        // The claim may already have been granted, or may be granted later. No caller would release it, so
+        // release it here.
         void this.#giveUp();
         throw error;
       },
@@ -75,8 +76,8 @@ export class ClaimAttempt {
       waitMs,
       ...wanted,
       ...omitUndefined({ maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside, metadata, owner }),
-      // Other clients renew a named holder's session, so the session does not expire if this process is
-      // killed.
+      // Other clients keep renewing a named holder's session, so the session does not expire if this process
+      // is killed. The claim must be cancelled on disconnect instead.
       ...(this.#session.isOfName && { onDisconnect: "cancel" }),
       ...(since !== undefined && { latestSince: since }),
     };
@@ -107,8 +108,8 @@ export class ClaimAttempt {
   }
 
   /**
-   * Fetches the waiting claim's blockers. The node holds the acquire request open until the decision, so no
-   * response reports them.
+   * Fetches the claims that block the waiting claim. A separate request is needed, because the node does not
+   * respond to the acquire request until the claim is granted or denied.
    */
   #queued(): void {
     void this.#session.claims.get(this.#claimId).then(
@@ -129,8 +130,8 @@ export class ClaimAttempt {
   }
 
   /**
-   * Resends the request of an ended wait, because its rejection lists the blocking claims. Returns undefined
-   * if there is no such rejection.
+   * Resends the acquire request after the wait has ended, because the resulting rejection lists the blocking
+   * claims. Returns undefined if there is no such rejection.
    */
   async #explanation(fields: ClaimFields): Promise<ClaimResponse | undefined> {
     const { queueing, clock } = this.#context;
@@ -168,7 +169,7 @@ export class ClaimAttempt {
       onEvent?.({ kind: "granted", name, fence: hold.fence, waitedMs: claim.waitedMs });
       return { kind: "hold", hold };
     }
-    // The hold ended before its grant arrived, so do not hand it to the caller.
+    // The hold ended before the grant response arrived, so do not return it to the caller.
     session.remove(hold);
     const released = this.#giveUp();
     if (session.isOver) return { kind: "session-over" };
@@ -177,7 +178,7 @@ export class ClaimAttempt {
   }
 
   async #giveUp(): Promise<void> {
-    // Another client of the named holder may already be working under this claim. If none is, the cluster
+    // Another client using the same named holder may already be working under this claim. If not, the cluster
     // cancels the undelivered grant.
     const { isForWork, isScoped } = this.#request;
     if (this.#session.isOfName && isForWork !== true && isScoped !== true) return;

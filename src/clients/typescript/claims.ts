@@ -25,13 +25,13 @@ export type ClaimFields = Readonly<Record<string, unknown>> & {
  */
 export interface Claims {
   /**
-   * Resolves when the claim is decided, or with 202 while it is waiting. By default the claim survives a
-   * disconnect. `queued` is called if the claim is queued while the request stays open.
+   * Resolves when the claim is granted or denied, or with status 202 if it is still waiting. By default the
+   * claim survives a disconnect. `queued` is called if the claim is queued while the request stays open.
    */
   acquire(fields: ClaimFields, queued?: () => void): Promise<ApiResponse>;
   /** Fetches the claim. If it is waiting, long-polls for up to `pollMs`. */
   get(claimId: string, pollMs?: number): Promise<ApiResponse>;
-  /** Releases a hold, or cancels a wait. */
+  /** Releases a held claim, or cancels a waiting one. */
   end(fields: ClaimFields): Promise<ApiResponse>;
   sign(fields: ClaimFields): Promise<ApiResponse>;
   write(note: NoteRequest): Promise<ApiResponse>;
@@ -85,8 +85,8 @@ export function createClaims(options: {
 const retryMs = 100;
 
 /**
- * Returns true if the response is definitive. An internal server error is not, nor is a success that
- * identifies no claim or lock.
+ * Returns true if the response is definitive. Internal server errors are not definitive, and neither are
+ * successful responses that identify no claim or lock.
  */
 function isDefinitive(response: ApiResponse): boolean {
   const view = viewOf<Partial<Pick<ClaimView, "claimId"> & Pick<LockView, "lock">>>(response);

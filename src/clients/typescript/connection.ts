@@ -1,7 +1,8 @@
 /**
- * Sends a client's requests to the leader as frames on one WebSocket (`GET /v1/connect`, docs/reference/http-api.md). To the
- * rest of the client this looks like HTTP, with the same requests, responses, redirects and failures. Falls
- * back to HTTP if no WebSocket can be opened, as behind some proxies or with an older node.
+ * Sends a client's requests to the leader as frames on one WebSocket (`GET /v1/connect`,
+ * docs/reference/http-api.md). To the rest of the client this looks like HTTP, with the same requests,
+ * responses, redirects and failures. Falls back to HTTP if no WebSocket can be opened, for example behind
+ * some proxies or with an older node.
  */
 import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
@@ -44,7 +45,7 @@ function shuffled<T>(items: readonly T[]): readonly T[] {
 
 /** If the handshake takes longer than this, a proxy is probably blocking WebSockets. */
 const handshakeMsMax = 3_000;
-/** Must exceed the time for which a node holds an HTTP request open. */
+/** Must be longer than the maximum time for which a node holds an HTTP request open. */
 const heldMsMax = 30_000;
 /** How long to use HTTP before trying a WebSocket again. */
 const httpOnlyMs = 60_000;
@@ -54,7 +55,7 @@ const frameCharactersMax = 16_384;
 
 class Connections {
   readonly #byOrigin = new Map<string, Connection>();
-  /** For each origin, the monotonic time until which its requests use HTTP. */
+  /** For each origin, the monotonic time until which requests to it use plain HTTP. */
   readonly #httpOnly = new Map<string, number>();
   /** In-flight HTTP requests. */
   readonly #plain = new Set<Ending>();
@@ -74,8 +75,8 @@ class Connections {
     const connection = this.#to(origin);
     const response = await connection.send(url.slice(origin.length), request);
     if (response.status !== 401 || !connection.hasOldToken()) return response;
-    // The node rejected the token from the handshake, so the request had no effect. Reconnect with the new
-    // token.
+    // The node rejected the token that was sent in the handshake, so the request had no effect. Reconnect
+    // with the new token.
     connection.end();
     return this.#isClosed ? response : this.#to(origin).send(url.slice(origin.length), request);
   }
@@ -86,7 +87,7 @@ class Connections {
     return this.#host.exchange(url, { ...request, ending }).finally(() => this.#plain.delete(ending));
   }
 
-  /** False while any node is being reached over HTTP. */
+  /** False while the client is using the HTTP fallback for any node. */
   get areUsed(): boolean {
     return ![...this.#httpOnly.values()].some((untilMs) => untilMs > performance.now());
   }
@@ -96,8 +97,8 @@ class Connections {
     if (known !== undefined) return known;
     const connection = new Connection(origin, this.#beatMs, this.#host, {
       sendOverHttp: (url, request) => this.#sendOverHttp(url, request),
-      // The client moves to another node only when the old one has failed or lost leadership. Close the old
-      // connections, so that their pending requests fail and are retried on the new one.
+      // The client switches to another node only when the previous node has failed or lost leadership. Close
+      // the old connections, so that their pending requests fail and are retried on the new connection.
       opened: () => {
         for (const other of this.#byOrigin.values()) if (other !== connection) other.end();
       },
@@ -257,7 +258,10 @@ class Connection {
     this.#webSocket?.ping();
   }
 
-  /** Defers the flush to the end of this event loop iteration, so that its requests share one frame. */
+  /**
+   * Defers the flush to the end of this event loop iteration, so that all requests made during the iteration
+   * share one frame.
+   */
   #flushSoon(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
@@ -304,8 +308,8 @@ class Connection {
   }
 
   /**
-   * Handles an HTTP response to the upgrade request: a redirect to the leader, a temporarily unavailable
-   * node, or anything else, which triggers the HTTP fallback.
+   * Handles a plain HTTP response to the upgrade request. It is either a redirect to the leader or a
+   * transient error from a node; any other response triggers the HTTP fallback.
    */
   async #handleUpgradeResponse(response: IncomingMessage): Promise<void> {
     // Get the socket first, because a finished response no longer references it.
@@ -324,8 +328,8 @@ class Connection {
   #overHttp(waiting: readonly PendingRequest[]): void {
     this.#events.unsupported();
     for (const { path, request, resolve, reject } of waiting) {
-      // The node may hold this request open for up to 25 s, and over HTTP it sends no "queued" notice. So
-      // disable the caller's timeout and apply `heldMsMax` instead.
+      // The node may hold this request open for up to 25 s, and over HTTP it does not send a "queued"
+      // notification. Disable the caller's timeout and apply `heldMsMax` instead.
       request.queued?.();
       const limit = setTimeout(() => request.ending?.end?.(), heldMsMax);
       this.#events
@@ -364,7 +368,7 @@ interface ResponseFrame {
   readonly body: Readonly<Record<string, unknown>>;
 }
 
-/** A frame response in the shape of an HTTP response. `text` is serialized lazily. */
+/** Adapts a response frame to the HTTP response interface. `text` is serialized lazily. */
 class FrameResponse implements ClientHttpResponse {
   readonly status: number;
   readonly headers: ClientHttpResponse["headers"];

@@ -1,7 +1,8 @@
 /**
  * Loads the CA certificate that a client uses to verify nodes (`ca.crt`), and the token that it sends to them
- * (docs/operations/security.md). Both come from the library's options or from the environment, for applications and the
- * CLI alike. Files are reloaded when they change, because a process may outlive its certificates and tokens.
+ * (docs/operations/security.md). Both come from the library's options or from the environment, for
+ * applications and the CLI alike. Files are reloaded when they change, because a process may outlive its
+ * certificates and tokens.
  */
 import { readFileSync, statSync } from "node:fs";
 
@@ -12,12 +13,13 @@ interface Content {
   readonly text: string;
 }
 
-/** The last valid contents of each file. */
+/** The last valid contents that were read from each file. */
 const files = new Map<string, Content>();
 
 /**
- * Reads a file and checks it with `validate`. Falls back to the last valid contents, because the file may be
- * empty or missing while it is being replaced. If there are none, throws an Error that names the file.
+ * Reads a file and checks it with `validate`. On failure, falls back to the last valid contents, because the
+ * file may be empty or missing while it is being replaced. If the file has never been valid, throws an Error
+ * that includes its path.
  */
 function contentOf(file: string, source: string, validate: (text: string) => string | undefined): string {
   const known = files.get(file);
@@ -39,8 +41,8 @@ function contentOf(file: string, source: string, validate: (text: string) => str
 }
 
 /**
- * Returns the PEM certificates. `given` is either the PEM data or a file path. Throws an Error with a remedy
- * if it is invalid.
+ * Returns the PEM certificates. `given` is either the PEM data or a file path. If it is invalid, throws an
+ * Error that suggests a fix.
  */
 function loadCa(given: string, source: string): string {
   if (given.includes(marker)) return given;

@@ -1,4 +1,7 @@
-/** The default session label, `user@host`. Waiters see it, so that their operators know whom to contact. */
+/**
+ * The default session label, `user@host`. It is shown to waiting clients, so that their operators know whom
+ * to contact.
+ */
 import { hostname, userInfo } from "node:os";
 
 export function defaultLabel(): string {

@@ -1,6 +1,6 @@
 /**
- * Classifies why a claim was not granted: the `Denial` that determines whether to retry, and the error for
- * the caller if there is no retry.
+ * Classifies why a claim was not granted. Produces the `Denial`, which determines whether to retry, and the
+ * error that the caller receives if the claim is not retried.
  */
 import type { HeldClaimView } from "../../api/types.ts";
 import type { AcquireRequest } from "./acquire-request.ts";
@@ -14,13 +14,16 @@ export type Denied = Exclude<ClaimResponse, { readonly kind: "held" }>;
 export type ClientDenial =
   /** The session has ended, or the semaphore does not exist. */
   | { readonly kind: "not-found" }
-  /** The retry came so late that the cluster no longer remembers the claim, which has ended. */
+  /** The claim has ended, and the retry arrived so late that the cluster no longer has a record of it. */
   | { readonly kind: "forgotten" }
-  /** The wait exceeds the limit in the cluster's settings. */
+  /** The requested wait time exceeds the limit in the cluster's settings. */
   | { readonly kind: "wait-too-long" }
-  /** Not all members are known to support a field of the request. */
+  /** The request has a field that some members are not yet known to support. */
   | { readonly kind: "unsupported" }
-  /** The cluster ended the wait, either at its deadline or because the client disconnected. */
+  /**
+   * The cluster removed the claim from the queue, either because the wait timed out or because the client
+   * disconnected.
+   */
   | { readonly kind: "wait-over" }
   | { readonly kind: "lost" }
   | { readonly kind: "already-held"; readonly claim: HeldClaimView }
@@ -78,12 +81,12 @@ export function errorOf({ wanted, waitMs }: AcquireRequest, response: Denied, ow
     });
   if (code !== "locked" && denialOf(response).kind !== "wait-over") return new RefusedError(body);
   return new NotAcquiredError(name, {
-    // If opening the session used up `waitMs`, the claim was sent without a wait and rejected as `locked`. To
-    // the caller it is still a timeout.
+    // If opening the session used up `waitMs`, the claim was sent as a try-lock and rejected as `locked`. To
+    // the caller, this is still a timeout.
     code: waitMs === 0 ? "locked" : "wait-timeout",
     ownRef,
-    // A rejection's `reason` says what blocked the claim. An ended claim's `reason` says why it ended, so it
-    // is omitted.
+    // In a rejection, `reason` describes what blocked the claim. In an ended claim, `reason` describes why
+    // the claim ended instead, so it is omitted.
     ...omitUndefined({ reason: problem.reason, blockedBy, availableInMs, delayedBy }),
   });
 }

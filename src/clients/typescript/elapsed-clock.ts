@@ -1,7 +1,7 @@
 /**
- * The clock that measures leases. It samples the monotonic and wall clocks on every check and twice per
- * second (Guarantees §1 rule 9: samples at most a second apart). `elapsed.ts` computes the elapsed time from
- * the samples.
+ * The clock that measures leases. It samples the monotonic and wall clocks whenever it is read, and also
+ * twice per second (Guarantees §1 rule 9 requires samples at most a second apart). `elapsed.ts` computes the
+ * elapsed time from the samples.
  */
 import { advanceElapsed, beginElapsed } from "./elapsed.ts";
 import { type ClientHost, machineHost } from "./host.ts";
@@ -12,9 +12,9 @@ export interface ElapsedClock {
   /** Returns the milliseconds since the clock was created. Never decreases. */
   now(): number;
   /**
-   * Calls `wake` shortly after a time jump, when more time has passed than the process's timers observed, for
-   * example after a suspend. A deadline may then have passed although no timer is due. Returns a function
-   * that unsubscribes.
+   * Calls `wake` shortly after a time jump, that is, when more time has passed than the process's timers
+   * observed, for example after a suspend. A deadline may then have passed even though no timer is due.
+   * Returns an unsubscribe function.
    */
   watch(wake: () => void): () => void;
   /** Stops sampling. Idempotent. */
@@ -50,14 +50,15 @@ export function createElapsedClock(host: ClientHost = machineHost): ElapsedClock
 }
 
 /**
- * The sampling callbacks per host, which share one timer. A process may have a thousand clients, each with
- * its own clock.
+ * The sampling callbacks for each host. They share one timer, because a process may have a thousand clients,
+ * each with its own clock.
  */
 const samplers = new WeakMap<ClientHost, Set<() => void>>();
 
 /** Calls `sample` immediately and then periodically, until the returned function is called. */
 function sampleRegularly(host: ClientHost, sample: () => void): () => void {
-  // All hosts for the real machine can share a timer, because they differ only in their credentials.
+  // All `ClientHost` objects backed by the real machine can share a timer, because they differ only in their
+  // credentials.
   const owner = host.after === machineHost.after ? machineHost : host;
   const known = samplers.get(owner);
   const samples = known ?? new Set();

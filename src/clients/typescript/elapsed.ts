@@ -1,7 +1,8 @@
 /**
- * Elapsed time as a lease holder must measure it. Each step adds the larger of the monotonic and wall clock
- * advances, and never less than 0, so a suspend or a wall clock change can only make a lease end earlier.
- * Pure; `elapsed-clock.ts` reads the clocks. Guarantees §1 rule 9.
+ * Measures elapsed time conservatively, as a lease holder must. Each step adds the advance of the monotonic
+ * clock or of the wall clock, whichever is larger, and never a negative amount. A suspend or a wall clock
+ * change can therefore only make a lease end earlier. Pure; `elapsed-clock.ts` reads the clocks. Guarantees
+ * §1 rule 9.
  */
 
 /** A simultaneous reading of both clocks, in milliseconds. Each clock has its own epoch. */
@@ -20,8 +21,8 @@ export interface Elapsed {
 }
 
 /**
- * The wall clock has millisecond resolution, so the difference between two readings may be too large by this
- * much.
+ * The wall clock has millisecond resolution, so the difference between two readings may overstate the elapsed
+ * time by up to this much.
  */
 const wallGrainMs = 1;
 
@@ -33,10 +34,10 @@ export function beginElapsed(sample: ClockSample): Elapsed {
 }
 
 /**
- * Adds a sample. Samples are at most a second apart. Within a step, each sample is measured from the step's
- * start, less the possible rounding error. Otherwise a clock read 10,000 times per second would accumulate
- * 10,000 rounding errors per second. The last sample of a step counts in full, so that no suspend is missed.
- * The total error is then at most 1%.
+ * Adds a sample. Samples are at most a second apart. Within a step, each sample is measured from the start of
+ * the step, minus the possible rounding error. Otherwise a clock read 10,000 times per second would
+ * accumulate 10,000 rounding errors per second. Nothing is subtracted from the last sample of a step, so that
+ * no suspend is missed. The total error is then at most 1%.
  */
 export function advanceElapsed(before: Elapsed, sample: ClockSample): Elapsed {
   const { base, baseElapsedMs } = before;

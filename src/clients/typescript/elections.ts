@@ -1,7 +1,7 @@
 /**
- * Leader election: one of many instances leads, and another takes over when it stops or crashes. The leader
- * is the holder of a lock, so lock semantics apply: a paused instance may still assume that it leads after
- * another has taken over. Fencing tokens distinguish their writes.
+ * Leader election: one of many instances is the leader, and another takes over when it stops or crashes. The
+ * leader is the holder of a lock, so lock semantics apply: a paused instance may still consider itself the
+ * leader after another has taken over. Fencing tokens distinguish the writes of the two.
  */
 import type { LockView } from "../../api/types.ts";
 import { deriveController, sleep } from "./abort.ts";
@@ -25,7 +25,7 @@ export interface ElectionContext {
   readonly getLock: (name: string, signal: AbortSignal | undefined) => Promise<LockView>;
   /**
    * Resolves with the revision to resume from, once the lock has changed after `since` or the poll has timed
-   * out. Resolves immediately if `since` is undefined, and with undefined if the cluster cannot report
+   * out. Resolves immediately if `since` is undefined. Resolves with undefined if the cluster cannot report
    * changes.
    */
   readonly change: (
@@ -35,12 +35,15 @@ export interface ElectionContext {
   ) => Promise<number | undefined>;
 }
 
-/** Delay after a loss or failure: long enough to cause little load, and short compared to a lease. */
+/**
+ * Retry delay after a lost lock or a failed request: long enough to keep the load low, but short compared to
+ * a lease.
+ */
 const retryMs = 500;
 
 /**
  * Runs `lead` when elected, and campaigns again after losing leadership. Resolves with the result of `lead`,
- * or with undefined if `signal` is aborted while another instance leads.
+ * or with undefined if `signal` is aborted while another instance is the leader.
  */
 export async function elect<T>(
   { host, withLock }: ElectionContext,
@@ -109,8 +112,8 @@ function isAbort(error: unknown): boolean {
 const observedMs = 1_000;
 
 /**
- * Yields the current leader and then each new one, or undefined while there is none. Ends when `signal` is
- * aborted.
+ * Yields the current leader and then each new leader. Yields undefined when there is no leader. Ends when
+ * `signal` is aborted.
  */
 export async function* observe(
   { host, getLock, change }: ElectionContext,
@@ -130,7 +133,8 @@ export async function* observe(
       }
     } catch (error) {
       if (isStopped()) return;
-      // Without a response no change is known, so the last reported leader still stands.
+      // Without a response, there is no evidence of a change, so the last reported leader is assumed to be
+      // current.
       if (!(error instanceof HoldfastError) || !error.retryable) throw error;
       warnRetrying("observe", error);
     }

@@ -1,6 +1,6 @@
 /**
  * The library's errors. An unavailable lock, an unreachable cluster and an unknown outcome each have their
- * own class. Match on `code`; `message` is for people and says what to do.
+ * own class. Code should match on `code`; `message` is meant for humans and suggests what to do.
  */
 import type { BlockerView, EndedHolderView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
@@ -21,12 +21,18 @@ export abstract class HoldfastError extends Error {
   }
 }
 
-/** Returns true if retrying the work may succeed, because its lock was lost or the error is retryable. */
+/**
+ * Returns true if retrying the work may succeed, either because the error is a lost lock or because it is
+ * marked retryable.
+ */
 export function isWorthRetrying(error: unknown): boolean {
   return error instanceof LockLostError || (error instanceof HoldfastError && error.retryable);
 }
 
-/** The lock or permits did not become available in time. The call holds nothing and has left the queue. */
+/**
+ * The lock or permits did not become available in time. Nothing was acquired, and the request is no longer
+ * queued.
+ */
 export class NotAcquiredError extends HoldfastError {
   override readonly name = "NotAcquiredError";
   /** `locked` if the call did not wait, or `wait-timeout` if `waitMs` elapsed in the queue. */
@@ -56,9 +62,15 @@ export class NotAcquiredError extends HoldfastError {
     name: string,
     details: Pick<NotAcquiredError, "code"> &
       Partial<Pick<NotAcquiredError, "reason" | "blockedBy" | "availableInMs" | "delayedBy">> & {
-        /** The `sessionRef` of the requesting session. Labels are not unique, so they cannot identify it. */
+        /**
+         * The `sessionRef` of the requesting session. Needed because labels are not unique and cannot
+         * identify a session.
+         */
         readonly ownRef?: string;
-        /** The cluster's explanation, used instead of describing the first blocker. */
+        /**
+         * The cluster's explanation. If set, it replaces the description of the first blocking claim in the
+         * message.
+         */
         readonly detail?: string;
       },
   ) {
@@ -102,7 +114,7 @@ function formatDelay(availableInMs: number | undefined, delayedBy: EndedHolderVi
 
 /**
  * The lock was held but can no longer be relied on. Another client may have acquired it while your work was
- * still running, so check the fencing token of anything written.
+ * still running, so check the fencing token on any writes.
  */
 export class LockLostError extends HoldfastError {
   override readonly name = "LockLostError";
@@ -111,8 +123,8 @@ export class LockLostError extends HoldfastError {
   /** The name of the lock or semaphore. */
   readonly lock: string;
   /**
-   * True if the hold has definitely ended. False if only the client's own deadline has passed, and the
-   * cluster may or may not have ended the hold.
+   * True if the hold has definitely ended. False if only the client-side deadline has passed, in which case
+   * the cluster may or may not have ended the hold.
    */
   readonly certain: boolean;
   /**
@@ -158,7 +170,7 @@ export class IndeterminateError extends HoldfastError {
   readonly retryable = true;
 }
 
-/** The enclosing callback already holds or is waiting for this lock, so the call would deadlock. */
+/** The enclosing callback already holds, or is waiting for, this lock, so the call would deadlock. */
 export class AlreadyHeldError extends HoldfastError {
   override readonly name = "AlreadyHeldError";
   readonly code = "already-held";

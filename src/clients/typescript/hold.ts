@@ -1,9 +1,9 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /**
- * A held lock or permits from the caller's point of view: the fencing token, the time for which the hold is
- * valid, and a signal for its loss. Validity is judged by the client's own clock, even right after the
- * process was suspended or blocked. The library never reacquires a lost hold automatically. Guarantees §1 rule
- * 9.
+ * The caller's view of a held lock or permits: the fencing token, how long the hold remains valid, and a
+ * signal that is aborted if it is lost. Validity is determined from the client's own clock, so it is correct
+ * even right after the process was suspended or blocked. The library never reacquires a lost hold
+ * automatically. Guarantees §1 rule 9.
  */
 import type { HeldClaimView } from "../../api/types.ts";
 import { trimName } from "../../base/trim-name.ts";
@@ -41,20 +41,20 @@ export interface Lock {
   /** The sequencer of each lock and semaphore, by name. */
   readonly sequencers: Readonly<Record<string, string>>;
   /**
-   * The slot numbers of the permits, if they were requested with `slots`, and otherwise empty. Each is at
-   * least 0 and less than the capacity, and no other holder has it.
+   * The slot numbers of the permits, or an empty array unless they were requested with `slots`. Each number
+   * is at least 0, less than the capacity, and unique among current holders.
    */
   readonly slots: readonly number[];
   /**
-   * Returns the sequencer signed by the cluster, for a resource that cannot trust its clients.
+   * Returns the sequencer signed by the cluster, for use with a resource that cannot trust its clients.
    * `createFenceGuard({ keys })` verifies the signature without contacting the cluster. Rejects with
    * RefusedError if the cluster has no certificates. For a multi-lock acquisition, `name` selects the lock
    * (default: the first).
    */
   signedSequencer(name?: string): Promise<string>;
   /**
-   * The lock's note: the value left by the previous holder, or the last one that this hold wrote. Empty if
-   * there is none. For a multi-lock acquisition, the note of the first lock.
+   * The lock's note: the last value written through this hold, or else the value left by the previous holder.
+   * Empty if there is none. For a multi-lock acquisition, this is the first lock's note.
    */
   readonly note: string;
   /** The note of each lock, by name. */
@@ -105,7 +105,7 @@ export interface HoldOptions {
   /** The names of all locks and semaphores in the hold. */
   readonly names: readonly string[];
   readonly claim: HeldClaimView;
-  /** Send time, on the session's clock, of the request that returned `claim`. */
+  /** When the request that returned `claim` was sent, on the session's clock. */
   readonly sentAtMs: number;
   readonly lost?: ((error: LockLostError) => void) | undefined;
   /** See `AcquireRequest.isForWork`. */
@@ -155,7 +155,10 @@ export class Hold implements Lock, Dependent {
       this.#cancelTimer = session.clock.host.after(Math.max(0, leftMs), () => this.checkLoss());
   }
 
-  /** Returns the loss, if the hold is lost. On first detecting it, aborts the signal and calls `lost`. */
+  /**
+   * Returns a LockLostError if the hold is lost. When the loss is first detected, aborts the signal and calls
+   * `lost`.
+   */
   checkLoss(): LockLostError | undefined {
     if (this.#loss !== undefined || this.#releasing !== undefined) return this.#loss;
     this.#loss = this.#lossNow();
@@ -169,7 +172,7 @@ export class Hold implements Lock, Dependent {
 
   #lossNow(): LockLostError | undefined {
     const { session } = this.#options;
-    // Reading the signal checks the guard's deadline.
+    // Reading `signal` has the side effect of checking the guard lock's deadline.
     const guard = this.#guard?.signal;
     if (guard?.aborted === true) return guard.reason as LockLostError;
     const status = session.statusOf(this.claimId);
@@ -218,8 +221,8 @@ export class Hold implements Lock, Dependent {
       // The lease uses a separate clock if a worker thread renews the session.
       const ownMs = Math.min(untilMs - session.lease().nowMs, this.untilMs - session.clock.now());
       const leftMs = Math.min(ownMs, this.#guard?.remainingMs() ?? Infinity);
-      // The deadline may have passed since the check above. Returning 0 means that the hold is lost, so loop
-      // and let `checkLoss` decide.
+      // The deadline may have passed since the check above. A result of 0 would mean that the hold is lost,
+      // so loop again and let `checkLoss` detect and report the loss.
       if (leftMs > 0) return leftMs;
     }
     return 0;
@@ -280,7 +283,10 @@ export class Hold implements Lock, Dependent {
     return this.#inOrder(name, (hold) => this.#options.session.claims.write({ ...hold, note: text }));
   }
 
-  /** Checks a job against the first lock's note. Rejects like `write`. */
+  /**
+   * Checks the first lock's note to see whether a job has already been done. Rejects with the same errors as
+   * `write`.
+   */
   async checkJob(job: Job): Promise<Exclude<JobCheck, { kind: "rejected" }>> {
     const check = await this.#options.session.claims.checkJob(this.#noteHold(this.names[0] ?? ""), job);
     if (check.kind === "rejected") throw await this.#failureIn(check.response);
@@ -291,7 +297,7 @@ export class Hold implements Lock, Dependent {
     return this.#inOrder(this.names[0] ?? "", (hold) => this.#options.session.claims.recordJob(hold, job));
   }
 
-  /** Makes this hold count as lost whenever `guard` is lost. */
+  /** Links this hold to `guard`, so that it counts as lost if `guard` is lost. */
   dependOn(guard: Lock): void {
     this.#guard = guard;
     guard.signal.addEventListener("abort", () => this.checkLoss(), { once: true });
@@ -330,7 +336,7 @@ export class Hold implements Lock, Dependent {
   async #failureIn(response: ApiResponse): Promise<Error> {
     const problem = problemOf(response);
     if (problem.code !== "claim-lost" && response.status !== 410) return new RefusedError(problem);
-    // Renew, so that everything else that depends on the hold learns of the loss too.
+    // Renew the session, so that all other code that depends on the hold also detects the loss.
     await this.#options.session.verify();
     return this.#lossIn(problem);
   }
@@ -344,7 +350,7 @@ export class Hold implements Lock, Dependent {
     const { session, isForWork } = this.#options;
     this.#cancelTimer?.();
     if (loss === undefined && this.#writing !== undefined) await this.#writing;
-    // The caller has stopped using this hold, so the session may acknowledge its end.
+    // The caller has stopped using this hold, so the session may acknowledge that it has ended.
     session.remove(this);
     if (!session.isOwn) {
       if (loss !== undefined) {
@@ -355,8 +361,9 @@ export class Hold implements Lock, Dependent {
       if (isForWork !== true) return;
     }
     if (loss !== undefined) {
-      // The cluster may still consider the lock held, or block other clients until the end is acknowledged.
-      // The hold is no longer in use, so release it and acknowledge.
+      // The cluster may still consider the lock held, or may be blocking other clients until this client
+      // acknowledges that the hold ended. The hold is no longer in use, so release it and send the
+      // acknowledgment.
       const released = loss.certain ? Promise.resolve() : session.releaseInTheEnd(this.claimId);
       void released.then(() => session.acknowledgeSoon());
       throw loss;
@@ -366,7 +373,7 @@ export class Hold implements Lock, Dependent {
       if (response.status === 200) return;
       const problem = problemOf(response);
       if (!isClaimOver(response)) throw new RefusedError(problem);
-      // Only a renewal returns the operator's reason for killing the session.
+      // The operator's reason for killing the session is available only in a renewal response.
       if (reasonIn(problem).startsWith("session-")) await session.verify();
       throw this.#lossIn(problem);
     } catch (error) {
@@ -379,7 +386,10 @@ export class Hold implements Lock, Dependent {
     }
   }
 
-  /** Builds the error for a loss reported by a response, preferring the session's details if it has them. */
+  /**
+   * Builds the error for a loss that a response reported. Prefers the session's own details about the loss,
+   * if available.
+   */
   #lossIn(problem: ProblemBody): LockLostError {
     const known = this.#lossNow();
     return known?.certain === true ? known : this.#lossOf(reasonIn(problem), true);

@@ -1,8 +1,9 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /**
- * The client library for Holdfast's locks and semaphores. A client has one session, which it opens for its
- * first lock and keeps renewing. If the session is lost, all its locks are lost and each is notified; the
- * next call opens a new session. The library never reacquires a lost lock automatically.
+ * The client library for Holdfast's locks and semaphores. A client has one session, which it opens when it
+ * acquires its first lock and then keeps renewing. If the session is lost, all of its locks are lost and
+ * their signals are aborted; the next call opens a new session. The library never reacquires a lost lock
+ * automatically.
  */
 
 import { setMaxListeners } from "node:events";
@@ -81,7 +82,10 @@ export interface Semaphore {
   acquire(options?: PermitOptions): Promise<Lock>;
   /** Acquires the permits without waiting. Resolves with undefined if they are not available. */
   tryAcquire(options?: Omit<PermitOptions, "waitMs">): Promise<Lock | undefined>;
-  /** Acquires the permits, runs `work`, and releases them. Rejects like `Holdfast.withLock`. */
+  /**
+   * Acquires the permits, runs `work`, and releases the permits. Rejects with the same errors as
+   * `Holdfast.withLock`.
+   */
   withPermits<T>(work: Work<T>): Promise<T>;
   withPermits<T>(options: PermitOptions & WorkOptions, work: Work<T>): Promise<T>;
 }
@@ -110,17 +114,18 @@ export interface Holdfast {
     work: Work<T>,
   ): Promise<T>;
   /**
-   * Acquires the lock and runs `work`, unless it has already succeeded with this key on any machine. A lock
-   * remembers its last 400 keys. With `{ newer: n }`, runs `work` only if no equal or higher number has
-   * succeeded. If `work` throws or the process crashes, nothing is recorded and the next caller runs it.
+   * Acquires the lock and runs `work`, unless `work` has already succeeded with this key on any machine. A
+   * lock remembers its last 400 keys. With `{ newer: n }`, runs `work` only if no job with an equal or higher
+   * number has succeeded. If `work` throws or the process crashes, nothing is recorded and the next caller
+   * runs the job.
    *
-   * Rejects like `withLock`, and with RefusedError before `work` starts if there is no space to record the
-   * result.
+   * Rejects with the same errors as `withLock`. Also rejects with RefusedError, before `work` starts, if
+   * there is no space to record the result.
    */
   once<T>(name: string, key: OnceKey, work: Work<T>): Promise<OnceResult<T>>;
   once<T>(name: string, key: OnceKey, options: OnceOptions, work: Work<T>): Promise<OnceResult<T>>;
   /**
-   * Returns a handle to a semaphore. `options` are the defaults for its calls, as in
+   * Returns a handle to a semaphore. `options` are the defaults for calls on the handle, as in
    * `semaphore("jobs", { capacity: 3 })`.
    */
   semaphore(name: string, options?: PermitOptions): Semaphore;
@@ -131,22 +136,23 @@ export interface Holdfast {
   elect<T>(name: string, lead: (term: Term) => Promise<T> | T): Promise<T | undefined>;
   elect<T>(name: string, options: ElectOptions, lead: (term: Term) => Promise<T> | T): Promise<T | undefined>;
   /**
-   * Yields the current leader and then each new one, or undefined while there is none: `for await (const
-   * leader of holdfast.observe("mailer")) …`
+   * Yields the current leader and then each new leader, or undefined when there is no leader: `for await
+   * (const leader of holdfast.observe("mailer")) …`
    */
   observe(name: string, options?: ObserveOptions): AsyncIterable<Leader | undefined>;
   /**
-   * Yields each wait, grant and end for the locks and semaphores under a prefix, as it happens: `for await
-   * (const change of holdfast.changes("deploy/")) …`
+   * Yields a change whenever a claim on a lock or semaphore under the prefix starts waiting, is granted or
+   * ends: `for await (const change of holdfast.changes("deploy/")) …`
    *
-   * Each change is delivered exactly once and in order, even across node failures. If the cluster no longer
-   * retains some changes, because the client was disconnected for too long, `{ state: "missed" }` is yielded
-   * in their place.
+   * Each change is delivered exactly once and in order, even across node failures. If the client was
+   * disconnected for so long that the cluster no longer retains some changes, `{ state: "missed" }` is
+   * yielded in their place.
    */
   changes(prefix?: string, options?: ChangesOptions): AsyncIterable<ChangeView | MissedChanges>;
   /**
-   * Releases everything held by the named holder (the `as` option), regardless of which process acquired it.
-   * Rejects with LockLostError if any of it had already been lost, and with TypeError if `as` is not set.
+   * Releases all locks and permits held by the named holder (the `as` option), regardless of which process
+   * acquired them. Rejects with LockLostError if any of them had already been lost, and with TypeError if
+   * `as` is not set.
    */
   releaseAll(): Promise<void>;
   /**
@@ -177,8 +183,8 @@ export interface Health {
 /** Creates a client. It does not contact the cluster until its first call. */
 export function createHoldfast(options: HoldfastOptions = {}): Holdfast {
   const { ca, token } = options;
-  // Fail fast on an invalid `ca` or `token`. At the first lock, the error would look like an unreachable
-  // cluster.
+  // Fail fast on an invalid `ca` or `token`. If the error surfaced only at the first acquire, it would look
+  // like an unreachable cluster.
   caFor(ca);
   tokenFor(token);
   return createHoldfastOn(createConnectedHost(undefined, { ca, token }), options);
@@ -335,8 +341,8 @@ class Client implements Holdfast {
     if (as !== undefined) {
       const ofWork = isForWork && isOnlyPermits(wanted);
       if (owner !== undefined) owner.hasPermits ||= ofWork;
-      // Waits inside this callback use the same owner, so that the cluster knows that the waiter holds these
-      // permits.
+      // Claims made inside this callback use the same owner, so that the cluster knows that the waiting
+      // caller holds these permits.
       const around = owner?.hasPermits === true ? owner.id : ownerOf(as);
       const named = { ...request, isOneOfMany: true, isForWork: ofWork, undoing: () => undefined };
       return acquire(this.#context(), {
@@ -389,8 +395,8 @@ class Client implements Holdfast {
       result = await this.#owners.run(owner, async () => work(hold));
     } catch (error) {
       const loss = await lossUntilRelease(hold);
-      // Report an abort caused by the loss as the loss itself. Any other error is more informative than the
-      // loss.
+      // If `work` was aborted because the lock was lost, throw the LockLostError instead. Any other error
+      // from `work` is more informative than the loss, so rethrow it.
       throw loss !== undefined && isAbort(error, loss) ? loss : error;
     } finally {
       if (around === undefined) owner.isOver = true;
@@ -498,7 +504,7 @@ class Client implements Holdfast {
     const [options, lead] = workIn("elect", rest);
     if (this.#options.as !== undefined)
       throw new TypeError(
-        "elect: all processes of a named holder would be leader at the same time: use a client without `as`",
+        "elect: all processes that share a named holder would be the leader at the same time: use a client without `as`",
       );
     checkOptions("elect", options, electOptions);
     return elect(this.#elections(), normalizeName(name), options, lead);
@@ -540,7 +546,8 @@ class Client implements Holdfast {
   }
 
   async health(): Promise<Health> {
-    // Ignore an ended session: its locks have been notified, and the next lock opens a new one.
+    // Ignore a session that has ended: its locks have already been reported as lost, and the next acquire
+    // opens a new session.
     const session = this.#lastSession?.isOver === false ? this.#lastSession.phase : "none";
     try {
       const { leader } = expectView<ClusterView>(await this.#get("/v1/cluster", { timeoutMs: healthMs }));
@@ -563,7 +570,7 @@ class Client implements Holdfast {
       this.#ended.abort(new ClosedError("the client is closed"));
       if (this.#ownsHost) this.#host.close?.();
     };
-    // A session that is still being opened holds nothing, so opening it can be aborted without notifying the
+    // A session that is still being opened holds nothing, so the request can be aborted without notifying the
     // cluster.
     const cancelTimer = this.#host.after(closeGraceMs, end);
     const session = await this.#session?.catch(() => undefined);
@@ -579,8 +586,8 @@ class Client implements Holdfast {
 }
 
 /**
- * Returns the configured timeout. NaN, as from `Number(undefined)` for a missing setting, counts as unset,
- * because no call would ever time out.
+ * Returns the configured timeout. NaN (for example, `Number(undefined)` for a missing setting) is treated as
+ * unset, because otherwise no call would ever time out.
  */
 function timeoutIn({ timeoutMs }: HoldfastOptions): number | undefined {
   const given = Number(timeoutMs ?? Number.NaN);
@@ -612,8 +619,8 @@ function originsOf(given: string | readonly string[]): readonly string[] {
 }
 
 /**
- * Releases the lock, and returns the loss if it had been lost. A failed release is not a loss, because it is
- * retried in the background.
+ * Releases the lock, and returns a LockLostError if it had already been lost. A failed release request does
+ * not count as a loss, because it is retried in the background.
  */
 function lossUntilRelease(hold: Lock): Promise<LockLostError | undefined> {
   return hold.release().then(
@@ -623,8 +630,8 @@ function lossUntilRelease(hold: Lock): Promise<LockLostError | undefined> {
 }
 
 /**
- * Converts the error for a named holder's session that ended with lost holds. Such a session cannot be
- * reopened until the loss is acknowledged.
+ * If the error reports that a named holder's session ended with lost holds, converts it to a LockLostError.
+ * Such a session cannot be reopened until the loss is acknowledged.
  */
 function namedHolderLoss(name: string | undefined, error: Error): Error {
   const { ended } = parseProblem(error instanceof RefusedError ? error.problem : undefined);

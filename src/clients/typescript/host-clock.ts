@@ -8,8 +8,8 @@ export function readHostClocks(): ClockSample {
 }
 
 /**
- * Returns the time between two readings according to the clock that advanced more, and never less than 0.
- * Allows for 1 ms of rounding error in the wall clock.
+ * Returns the time between two readings, using whichever clock advanced more. Never negative. Allows for 1 ms
+ * of rounding error in the wall clock.
  */
 export function passedMs(from: ClockSample, to: ClockSample): number {
   return Math.max(to.monotonicMs - from.monotonicMs, to.wallMs - from.wallMs - 1, 0);

@@ -59,7 +59,9 @@ export function jitter(host: ClientHost): number {
   return 0.5 + (host.random?.() ?? Math.random()) / 2;
 }
 
-/** The maximum delay of the platform's timers. A longer delay would fire immediately. */
+/**
+ * The maximum delay that the platform's timers support. A timer with a longer delay would fire immediately.
+ */
 const timerMsMax = 2 ** 31 - 1;
 
 export const machineHost: ClientHost = {
@@ -83,7 +85,7 @@ export const machineHost: ClientHost = {
   exchange,
 };
 
-/** Returns the real machine's host, configured with a CA and a token. */
+/** Returns a `ClientHost` backed by the real machine, configured with a CA and a token. */
 export function hostTrusting({ ca, token }: Pick<ClientHost, "ca" | "token">): ClientHost {
   if (ca === undefined && token === undefined) return machineHost;
   return { ...machineHost, ca, token, exchange: (url, request) => exchange(url, { ...request, ca, token }) };

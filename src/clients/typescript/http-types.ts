@@ -1,6 +1,6 @@
 /**
  * Types for one HTTP request and its response. They are separate from `http.ts` because applications compile
- * against them and may not have the Node.js types.
+ * against them and may not have the Node.js type definitions installed.
  */
 
 export interface ClientHttpRequest {
@@ -11,13 +11,16 @@ export interface ClientHttpRequest {
   /** The transport sets `ending.end` to a function that aborts the request. */
   readonly ending?: Ending;
   /**
-   * Called when a node holds the request open because its claim is queued. From then on the request has no
+   * Called when a node keeps the request open because the claim is queued. From then on the request has no
    * timeout, because pings detect dead connections.
    */
   readonly queued?: () => void;
 }
 
-/** A lightweight substitute for an AbortSignal, which would cost more than the rest of the request. */
+/**
+ * A lightweight substitute for an AbortSignal. Creating a real one would cost more than the rest of the
+ * request.
+ */
 export interface Ending {
   end?: () => void;
 }
@@ -35,6 +38,6 @@ export interface ClientHttpResponse {
 export interface HttpFailure extends Error {
   /** The system error code, such as ECONNREFUSED. */
   readonly code?: string;
-  /** False if no connection had been established, so no node received the request. */
+  /** False if no connection had been established, which means that no node received the request. */
   readonly isSent?: boolean;
 }

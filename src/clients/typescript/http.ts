@@ -1,7 +1,7 @@
 /**
  * HTTP transport for the client and the CLI. It avoids `fetch`, whose first use in a process costs 0.28 s of
- * CPU time on Node.js 20, compared with 0.03 s for this module. A CLI command makes few requests, so the
- * first one dominates.
+ * CPU time on Node.js 20, compared with 0.03 s for this module. A CLI command makes few requests, so this
+ * one-time cost dominates.
  */
 import { Agent, type IncomingMessage, request } from "node:http";
 import { caFor, tokenFor } from "./credentials.ts";
@@ -62,7 +62,7 @@ export async function open(
   const protocol = isSecure ? await securedBy(caFor(ca)) : plain;
   signal?.throwIfAborted();
   const token = tokenFor(given);
-  // Without this header, Node.js sends a DELETE body with no length.
+  // Without this header, Node.js would send the body of a DELETE request without a Content-Length.
   const length = body === undefined ? {} : { "content-length": Buffer.byteLength(body) };
   return new Promise((resolve, reject) => {
     const outgoing = protocol.request(url, {
@@ -75,7 +75,7 @@ export async function open(
       if (socket.connecting) socket.once(isSecure ? "secureConnect" : "connect", () => (isSent = true));
       else isSent = true;
     });
-    // If connecting to multiple addresses failed, the error has a code but no message.
+    // If the client tried several addresses and all of them failed, the error has a code but no message.
     const fail = ({ message, code = "" }: NodeJS.ErrnoException): void =>
       reject(Object.assign(new Error(message || code), { code, isSent }) satisfies HttpFailure);
     const abort = (): void => {
@@ -90,7 +90,7 @@ export async function open(
     });
     outgoing.once("close", () => {
       signal?.removeEventListener("abort", abort);
-      // For some responses, such as 101, Node.js emits no other event.
+      // For some responses, such as status 101, this is the only event that Node.js emits.
       if (!hasResponse) fail(new Error("the connection closed before a response arrived"));
     });
     outgoing.on("error", fail);

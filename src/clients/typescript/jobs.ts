@@ -1,7 +1,7 @@
 /**
  * Run-once jobs: `holdfast run --once` and `--newer`, and the library's `once`. A lock's note records that a
- * job has succeeded, so a job that fails or crashes is left for the next caller. From the check until the
- * record, the caller must be the only one working under its hold. Guarantees §4.
+ * job has succeeded, so a job that fails or crashes is left for the next caller. Between checking the note
+ * and recording success, the caller must be the only one working under its hold. Guarantees §4.
  */
 import { encodeLockName } from "../../api/names.ts";
 import type { LockView, NoteReservationView } from "../../api/types.ts";
@@ -12,7 +12,9 @@ import { problemOf, viewOf } from "./responses.ts";
 export interface Job {
   /** The note that records the job's success. */
   readonly note: string;
-  /** The job's number, if a higher-numbered job supersedes it. If undefined, the note is a key. */
+  /**
+   * The job's number, for jobs that are superseded by a higher-numbered job. If undefined, the note is a key.
+   */
   readonly number: number | undefined;
 }
 
@@ -23,14 +25,15 @@ export interface JobHold extends Pick<NoteRequest, "sessionId" | "claimId" | "se
 
 /** `note` is the lock's current note. */
 export type JobCheck =
-  /** The job may run, and space has been reserved for its record. */
+  /** The job may run, and space has been reserved to record its success. */
   | { readonly kind: "due" }
   | { readonly kind: "done" | "superseded" | "not-a-number"; readonly note: string }
   | { readonly kind: "rejected"; readonly response: ApiResponse };
 
 export async function checkJob(send: SendRequest, hold: JobHold, job: Job): Promise<JobCheck> {
   const { claimId, sessionId, lock } = hold;
-  // Read first, so that a job that need not run is skipped even if no note space is left.
+  // Read the note first, so that a job that does not need to run is skipped even if there is no space left
+  // for notes.
   const note = await currentNote(send, lock);
   if (typeof note !== "string") return { kind: "rejected", response: note };
   const check = compare(job, note);
@@ -40,8 +43,8 @@ export async function checkJob(send: SendRequest, hold: JobHold, job: Job): Prom
   const reservation = viewOf<NoteReservationView>(response);
   if (reservation !== undefined)
     return reservation.done ? { kind: "done", note: reservation.note } : compare(job, reservation.note);
-  // An older cluster cannot reserve space. Rewriting the same note at least checks that this hold may write
-  // notes.
+  // An older cluster cannot reserve space. Rewriting the current note at least verifies that this hold is
+  // allowed to write notes.
   const last = isUnsupported(response) ? await writeNote(send, { ...hold, note }) : response;
   return last.status === 200 ? check : { kind: "rejected", response: last };
 }

@@ -6,7 +6,7 @@ import type { KeepAliveReply, KeepAliveRequest } from "./lease-keeper.ts";
 import type { Requests } from "./requests.ts";
 import { problemOf, viewOf } from "./responses.ts";
 
-/** Returns the function with which `createLeaseKeeper` renews this session. */
+/** Returns the function that `createLeaseKeeper` uses to renew this session. */
 export function renewalOver(
   requests: Pick<Requests, "request">,
   sessionId: string,
@@ -23,7 +23,7 @@ export function renewalOver(
         attemptMs: "half",
       });
       if (response.status === 404 || response.status === 410) return { kind: "gone", ...endIn(response) };
-      // Any other rejection counts as no response, and the lease's deadline decides.
+      // Any other error response is treated as no response, so the lease stays valid until its deadline.
       const grant = response.status === 200 ? grantIn(response) : undefined;
       return grant === undefined
         ? {
@@ -47,7 +47,10 @@ function endIn(response: ApiResponse): LeaseEnd {
   return { detail, reason: ended?.reason, note: ended?.note };
 }
 
-/** Returns the lease granted by a create or keepalive response, or undefined if it grants none. */
+/**
+ * Returns the lease granted by a create-session or keepalive response, or undefined if the response grants no
+ * lease.
+ */
 export function grantIn(response: ApiResponse): LeaseGrant | undefined {
   const view = viewOf<Partial<KeepAliveView>>(response) ?? {};
   const { leaseMs, ttlMs, renewAfterMs, revision = 0, ended = [], revokes = [] } = view;

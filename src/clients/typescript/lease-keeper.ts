@@ -1,6 +1,6 @@
 /**
- * Drives the state machine in `lease.ts` with timers and requests. Renews the session, and checks its
- * deadline when it is due (even during a request) and after every clock jump. The caller supplies the
+ * Drives the state machine in `lease.ts` with timers and requests. Renews the session, and checks the lease
+ * both at its deadline (even if a request is in flight) and after every clock jump. The caller supplies the
  * function that sends a keepalive. All lease decisions are made in `lease.ts`.
  */
 import { deriveController, sleep, untilAborted, WakeableSleep } from "./abort.ts";
@@ -20,7 +20,7 @@ import {
 
 export type KeepAliveReply =
   | { readonly kind: "granted"; readonly grant: LeaseGrant }
-  /** The session has ended, or the cluster does not know it. */
+  /** The session has ended, or is unknown to the cluster. */
   | ({ readonly kind: "gone" } & LeaseEnd)
   /** There was no response, or an inconclusive one. */
   | { readonly kind: "no-response"; readonly why?: string };
@@ -53,8 +53,8 @@ export interface LeaseKeeperOptions {
   readonly clock: ElapsedClock;
   readonly grant: LeaseGrant;
   /**
-   * Send time, on `clock`, of the request that returned `grant`. If the request was retried, the time of the
-   * first send.
+   * When the request that returned `grant` was sent, on `clock`. If the request was retried, this is the time
+   * of the first attempt.
    */
   readonly sentAtMs: number;
   /** Sends one keepalive. Rejects only if the signal is aborted. */
@@ -100,8 +100,9 @@ class Keeper implements LeaseKeeper {
   }
 
   /**
-   * Sends a keepalive, one at a time. Otherwise a late response to an old request could be timed from a newer
-   * one, and the client would rely on the lease for longer than the cluster honors it.
+   * Sends a keepalive. Only one may be in flight at a time. Otherwise the lease in a late response to an old
+   * request could be measured from the send time of a newer request, and the client would rely on the lease
+   * for longer than the cluster honors it.
    */
   async #request(seen: number | undefined, signal: AbortSignal | undefined): Promise<Lease> {
     while (this.#inFlight !== undefined) await untilAborted(this.#inFlight, signal);

@@ -17,7 +17,7 @@ import { unreachable } from "../../base/assert.ts";
  */
 export type LeasePhase = "healthy" | "jeopardy" | "unknown" | "lost";
 
-/** The lease granted by a create or keepalive response. */
+/** The lease granted by a create-session or keepalive response. */
 export interface LeaseGrant {
   /** The TTL minus the safety margin, measured from when the request was sent. */
   readonly leaseMs: number;
@@ -26,10 +26,11 @@ export interface LeaseGrant {
   /** The response's revision, which can be sent back as `seen`. 0 if the response had none. */
   readonly revision: number;
   /**
-   * Holds that the cluster has ended and the client has not acknowledged yet. Every response repeats them.
+   * Holds that the cluster has ended and the client has not acknowledged yet. They are repeated in every
+   * response.
    */
   readonly ended: readonly EndedHold[];
-  /** Holds with a pending revocation. Every response repeats them. Older clusters omit this field. */
+  /** Holds with a pending revocation. They are repeated in every response. Older clusters omit this field. */
   readonly revokes?: readonly RevokeView[];
 }
 
@@ -42,7 +43,7 @@ export interface Revoke {
   readonly note: string;
 }
 
-/** A claim that ended other than at its own session's request. */
+/** A claim that ended without being released or cancelled by its own session. */
 interface ClaimEnd {
   readonly claimId: string;
   readonly reason: string;
@@ -52,13 +53,14 @@ interface ClaimEnd {
    */
   readonly revision: number;
   /**
-   * The lease's deadline before the first response that reported this end. Hand-back blocks other clients
-   * until then (Guarantees §4). That response renews the session, but does not extend this time.
+   * The lease deadline as it was just before the client learned that the claim had ended. The hand-back
+   * period blocks other clients until this time (Guarantees §4). The response that reports the ended claim
+   * also renews the session, but does not extend this time.
    */
   readonly knownUntilMs: number;
   /** The operator's reason, if any. */
   readonly note?: string;
-  /** When the first response that reported this end arrived. */
+  /** When the client first received a response reporting that the claim had ended. */
   readonly reportedAtMs: number;
 }
 
@@ -76,7 +78,7 @@ export interface Lease {
    */
   readonly ttlUntilMs: number;
   readonly leaseMs: number;
-  /** When the last successful renewal was first sent. */
+  /** When the first attempt of the last successful renewal was sent. */
   readonly renewedAtMs: number;
   /** The earliest time to send the next renewal. */
   readonly renewAtMs: number;
@@ -87,19 +89,23 @@ export interface Lease {
   readonly attemptSinceMs: number | undefined;
   /** True while a renewal request is in flight. */
   readonly isRenewing: boolean;
-  /** The latest time of any input. An input with an earlier time is treated as having this one. */
+  /**
+   * The latest timestamp of any input so far. An input with an earlier timestamp is clamped to this value.
+   */
   readonly nowMs: number;
   readonly revision: number;
-  /** Ends that the cluster still reports, plus those first reported within the last `endRememberedMs`. */
+  /**
+   * Ended claims that the cluster still reports, plus those first reported within the last `endRememberedMs`.
+   */
   readonly ended: readonly ClaimEnd[];
   readonly revokes: readonly Revoke[];
-  /** In the `lost` phase, the cluster's explanation. Before that, why the latest renewal failed. */
+  /** In the `lost` phase, the cluster's explanation. In earlier phases, why the latest renewal failed. */
   readonly detail: string | undefined;
   /** The reason and the operator's note, if the cluster gave them. */
   readonly end: Omit<LeaseEnd, "detail">;
 }
 
-/** The end of a session, as the cluster reports it. */
+/** How and why a session ended, as reported by the cluster. */
 export interface LeaseEnd {
   /** A human-readable explanation. */
   readonly detail: string;
@@ -113,14 +119,14 @@ export type LeaseInput =
   /** Time has passed. */
   | { readonly kind: "checked"; readonly nowMs: number }
   /**
-   * A keepalive was sent. Only one may be in flight, because the next response's lease is measured from its
-   * send time.
+   * A keepalive was sent. Only one may be in flight, because the lease in the next response is measured from
+   * this keepalive's send time.
    */
   | { readonly kind: "asked"; readonly nowMs: number }
   | { readonly kind: "responded"; readonly nowMs: number; readonly grant: LeaseGrant }
   /** The request got no response, or an inconclusive one. */
   | { readonly kind: "no-response"; readonly nowMs: number; readonly why?: string | undefined }
-  /** 404 or 410: the session has ended, or the cluster does not know it. */
+  /** 404 or 410: the session has ended, or is unknown to the cluster. */
   | ({ readonly kind: "gone"; readonly nowMs: number } & LeaseEnd);
 
 /** Why a claim can no longer be relied on. */
@@ -136,8 +142,8 @@ export type LeaseOver =
       /** The operator's reason, if any. */
       readonly note?: string | undefined;
       /**
-       * True if the end was inferred from the client's own clock. The cluster ends the claim at about the
-       * same time.
+       * True if the client inferred from its own clock that the claim has ended. The cluster ends the claim
+       * at about the same time.
        */
       readonly isForeseen?: true;
     };
@@ -145,24 +151,24 @@ export type LeaseOver =
 /** The state of one claim of the session. */
 export type ClaimStatus =
   | { readonly kind: "held"; readonly phase: "healthy" | "jeopardy"; readonly untilMs: number }
-  /** `knownUntilMs` is the deadline that the client had before it learned of the end. */
+  /** `knownUntilMs` is the client's lease deadline from before it learned that the claim had ended. */
   | { readonly kind: "over"; readonly over: LeaseOver; readonly knownUntilMs: number };
 
 /** Delay between retries of a renewal. */
 export const retryEveryMs = 200;
 
 /**
- * How long an acknowledged end is remembered. A stale response that shows the claim as held may still arrive
- * on another connection, and must be ignored. No request stays pending this long.
+ * How long the client remembers an ended claim after acknowledging it. A stale response that shows the claim
+ * as held may still arrive on another connection, and must be ignored. No request stays pending this long.
  */
 const endRememberedMs = 300_000;
 
-/** The lease enters jeopardy once a renewal has been pending for this fraction of its duration. */
+/** The lease enters jeopardy once a renewal has been pending for this fraction of the lease duration. */
 const jeopardyShare = 1 / 6;
 
 /**
- * Returns the initial lease from a create (or first keepalive) that was sent at `sentAtMs` and completed at
- * `nowMs`.
+ * Returns the initial lease from a create-session request (or first keepalive) that was sent at `sentAtMs`
+ * and completed at `nowMs`.
  */
 export function beginLease(start: {
   readonly grant: LeaseGrant;
@@ -205,8 +211,8 @@ function endOf(
 }
 
 /**
- * Converts revocations to deadlines, measured from the send time like a lease. A deadline that was already
- * reported is never extended.
+ * Converts revocations to deadlines. As with a lease, each deadline is measured from when the request was
+ * sent. A deadline that was already reported is never extended.
  */
 function revokesIn(
   { revokes = [] }: LeaseGrant,
@@ -256,8 +262,8 @@ export function isDue(lease: Lease): boolean {
 }
 
 /**
- * Returns the next time at which a hold expires without a further response: the lease's deadline, or that of
- * a revoked hold.
+ * Returns the next time at which a hold will expire if no further response arrives: either the lease deadline
+ * or the deadline of a revoked hold.
  */
 export function nextEndMs({ validUntilMs, revokes, nowMs }: Lease): number {
   const ends = revokes.map(({ untilMs }) => untilMs).filter((untilMs) => untilMs > nowMs);
@@ -313,8 +319,8 @@ export function claimStatusOf(lease: Lease, claimId: string | undefined): ClaimS
 }
 
 /**
- * Advances the time, which never moves backwards. A passed deadline ends the lease, and an overdue renewal
- * puts it in jeopardy.
+ * Advances the time, which never moves backwards. The lease ends if its deadline has passed, and enters
+ * jeopardy if a renewal is overdue.
  */
 function advanceTo(lease: Lease, atMs: number): Lease {
   const nowMs = Math.max(lease.nowMs, atMs);
@@ -331,7 +337,8 @@ function jeopardyFrom({ leaseMs }: Lease, attemptSinceMs: number): number {
 
 function renewed(lease: Lease, grant: LeaseGrant): Lease {
   const { attemptSinceMs, nowMs } = lease;
-  // Without a request there is no send time to measure the lease from, so the response renews nothing.
+  // If no request is pending, there is no send time to measure the lease from, so the response does not renew
+  // it.
   if (attemptSinceMs === undefined) return lease;
   const repeated = new Set(grant.ended.map(({ claimId }) => claimId));
   const remembered = lease.ended.filter(

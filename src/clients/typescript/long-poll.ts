@@ -1,7 +1,7 @@
 /**
- * The CLI's way of waiting for a claim. It keeps one request in flight during the wait, so if the process is
- * killed, the cluster sees the connection close and dequeues the claim immediately. Each response also lists
- * the blocking claims.
+ * Long-polls for a claim on behalf of the CLI. One request is always in flight while the claim is waiting, so
+ * if the process is killed, the cluster sees the connection close and dequeues the claim immediately. Each
+ * response also lists the blocking claims.
  */
 import { encodeLockName } from "../../api/names.ts";
 import type { WaitingClaimView } from "../../api/types.ts";
@@ -11,8 +11,8 @@ import type { Queueing } from "./queueing.ts";
 import { parseClaim, problemOf } from "./responses.ts";
 
 /**
- * Duration of the first poll, capped at half of the wait, so that the command soon learns which claims block
- * it.
+ * Duration of the first poll, capped at half of the total wait time. It is short so that the command quickly
+ * learns which claims block it.
  */
 const firstPollMs = 500;
 /** Shorter than the idle timeouts of load balancers and proxies. */
@@ -21,7 +21,7 @@ const defaultPollMs = 5_000;
 export function longPollQueueing(options: {
   readonly send: SendRequest;
   readonly signal: AbortSignal;
-  /** Called before a claim with this id is requested. */
+  /** Called before a claim with this ID is requested. */
   readonly beforeRequest: ((claimId: string) => void) | undefined;
   /** Called for every response that shows the claim as waiting. */
   readonly waiting: (claim: WaitingClaimView) => void;
@@ -78,8 +78,8 @@ function nameIn(field: unknown): string {
 }
 
 /**
- * Adds the blocking claims from `rejection` to `before`, if it lists any. `before` reports that the claim has
- * ended, and `rejection` is the response to a retry of the same request.
+ * Copies the blocking claims, if any, from `rejection` into `before`. `before` is the response reporting that
+ * the claim has ended, and `rejection` is the response to a retry of the same request.
  */
 function withBlockers(before: ApiResponse, rejection: ApiResponse): ApiResponse {
   if (rejection.status !== 423 && problemOf(rejection).code !== "superseded") return before;
@@ -96,7 +96,10 @@ export function getClaim(
   return send({ method: "GET", path: `/v1/claims/${claimId}?pollMs=0`, ...limits });
 }
 
-/** Releases a hold or cancels a wait with one request. Returns the response regardless of its status. */
+/**
+ * Releases a held claim, or cancels a waiting one, with one request. Returns the response regardless of its
+ * status.
+ */
 export function endClaim(
   send: SendRequest,
   sessionId: string,

@@ -1,6 +1,7 @@
 /**
- * Resolves node host names. Each unreachable DNS server adds 5 s, which exceeds the timeout of one attempt.
- * So a lookup continues after its request is aborted, and the next request to that host uses the result.
+ * Resolves node host names. Each unreachable DNS server adds 5 s to a lookup, which exceeds the per-attempt
+ * timeout. A lookup therefore continues after its request is aborted, and the next request to that host uses
+ * the result.
  */
 import dns from "node:dns";
 import type { LookupFunction } from "node:net";
@@ -9,7 +10,7 @@ import { performance } from "node:perf_hooks";
 type LookupResult = Parameters<Parameters<LookupFunction>[2]>;
 
 const slowMs = 1_000;
-/** Slow results are cached long enough for the retry loop to return to this node. */
+/** The results of slow lookups are cached long enough for the retry loop to come back to the same node. */
 const cacheMs = 30_000;
 
 const lookups = new Map<string, Promise<LookupResult>>();

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 
-/** Longer names are truncated and end in a hash. */
+/** Names longer than this are truncated and given a hash suffix. */
 const lengthMax = 200;
 const hashLength = 32;
 

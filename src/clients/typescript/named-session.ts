@@ -13,8 +13,8 @@ export function namedSessionId(name: string): string {
 const lengthMax = 128;
 
 /**
- * Returns the `owner` that a named holder's processes send. Before lock machine version 7, this is how the
- * cluster recognizes them as one holder.
+ * Returns the `owner` value that all processes of a named holder send. Before lock machine version 7, the
+ * cluster relies on this value to recognize them as one holder.
  */
 export function ownerOf(name: string): string {
   return name.length <= lengthMax ? name : namedSessionId(name);
@@ -27,9 +27,9 @@ export function labelOf(name: string): string {
 }
 
 export interface ClosedName {
-  /** Status 200, 404 if the named holder has no session, or a rejection. */
+  /** The response: 200 on success, 404 if the named holder has no session, or any other error. */
   readonly response: ApiResponse;
-  /** What the named holder had already lost, and why. Closing the session acknowledges the loss. */
+  /** The locks that the named holder had already lost, and why. Closing the session acknowledges the loss. */
   readonly lost: { readonly what: string; readonly reason: string } | undefined;
 }
 

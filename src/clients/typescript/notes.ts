@@ -19,9 +19,9 @@ export interface NoteRequest {
 }
 
 /**
- * Writes a note, and returns a response with the updated claim or the reason why nothing was written. `seen`
- * prevents a delayed duplicate from overwriting a later write. If the claim has changed for another reason,
- * retries with its new revision.
+ * Writes a note. The response contains either the updated claim or the reason why nothing was written. `seen`
+ * prevents a delayed duplicate request from overwriting a later write. If the claim has changed for another
+ * reason, retries with the claim's new revision.
  */
 export async function writeNote(
   request: (apiRequest: ApiRequest) => Promise<ApiResponse>,
@@ -43,8 +43,8 @@ export async function writeNote(
 }
 
 /**
- * Returns true if the leader or another member runs a release that does not support this note request's verb
- * or fields.
+ * Returns true if the leader or another member is running a release that does not support the verb or fields
+ * of this note request.
  */
 export function isUnsupported(response: ApiResponse): boolean {
   const problem = problemOf(response);

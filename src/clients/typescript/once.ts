@@ -1,5 +1,6 @@
 /**
- * The library's `once`: runs work under a lock unless it has already succeeded. The protocol is in `jobs.ts`.
+ * The library's `once`: runs work under a lock unless the same job has already succeeded. The protocol is in
+ * `jobs.ts`.
  */
 import { guardNameOf } from "../../api/names.ts";
 import type { ElapsedClock } from "./elapsed-clock.ts";
@@ -16,7 +17,10 @@ export type OnceOptions = Omit<LockOptions, "mode"> & WorkOptions;
 
 export type OnceResult<T> =
   | { readonly ran: true; readonly result: T }
-  /** `note` is the lock's note: the last key, or the highest number, that succeeded. */
+  /**
+   * `note` is the lock's note: the key of the last successful job, or the highest number of any successful
+   * job.
+   */
   | { readonly ran: false; readonly note: string };
 
 type WithLock<L> = <T>(name: string, options: OnceOptions, work: (lock: L) => Promise<T>) => Promise<T>;
@@ -25,8 +29,8 @@ export interface OnceContext {
   readonly clock: ElapsedClock;
   readonly withLock: WithLock<Hold>;
   /**
-   * Set for a named holder, whose clients share their holds. Acquires a lock in a session private to this
-   * client.
+   * Acquires a guard lock in a session that is private to this client. Set only for a named holder, because
+   * its clients share their holds.
    */
   readonly withGuard: WithLock<Lock> | undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * The library's option types, and runtime checks of its arguments. Without the checks, untyped code would
- * silently get the default for a misspelled option.
+ * The library's option types, and runtime checks of its arguments. Without the checks, a misspelled option in
+ * untyped code would silently fall back to its default.
  */
 import type { BlockerView } from "../../api/types.ts";
 import type { LockLostError } from "./errors.ts";
@@ -10,8 +10,9 @@ import type { LeasePhase } from "./lease.ts";
 export interface HoldfastOptions {
   /**
    * The nodes' client addresses, such as `http://10.0.3.7:7400`, as an array or a comma-separated string. One
-   * address is enough, because the client discovers the others. Default: the HOLDFAST_ENDPOINTS environment
-   * variable, as for the CLI, or else local ports 7400 to 7402, which `npm start` uses.
+   * address is enough, because the client discovers the others. Defaults to the HOLDFAST_ENDPOINTS
+   * environment variable, like the CLI. If that is unset, defaults to local ports 7400 to 7402, which
+   * `npm start` uses.
    */
   readonly endpoints?: string | readonly string[] | undefined;
   /**
@@ -36,8 +37,8 @@ export interface HoldfastOptions {
    */
   readonly ttlMs?: number | undefined;
   /**
-   * The lock-delay: how long a lock stays unavailable after its holder is lost. Default: the cluster's
-   * setting, normally 5 s.
+   * The lock-delay: how long a lock stays unavailable after its holder crashes or otherwise loses it.
+   * Default: the cluster's setting, normally 5 s.
    */
   readonly lockDelayMs?: number | undefined;
   /**
@@ -48,19 +49,23 @@ export interface HoldfastOptions {
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   /**
    * How long a call keeps trying to reach the cluster, excluding time spent waiting for a lock. Default: 10
-   * s, or about 2 s if no node is listening. An explicit value is always used in full, so an application can
-   * start before its cluster.
+   * s, or about 2 s if no node is listening. If set explicitly, the full timeout applies even if no node is
+   * listening, so an application can start before its cluster.
    */
   readonly timeoutMs?: number | undefined;
   /**
    * How long a worker thread keeps renewing the locks while the event loop is blocked, for example by a long
    * computation or a breakpoint. After that the locks are lost, because a hung process must not keep them. 0
-   * disables the thread, so that any stall longer than the lease loses the locks. Default: 60 s.
+   * disables the thread, in which case the locks are lost on any stall that outlasts the lease. Default: 60
+   * s.
    */
   readonly maxStallMs?: number | undefined;
   /** Called when the session's lease changes phase. Useful for warnings and metrics. */
   readonly onState?: ((state: LeasePhase) => void) | undefined;
-  /** Called when this client starts waiting for, acquires or loses a lock or permits. Useful for metrics. */
+  /**
+   * Called when this client starts waiting for a lock or permits, acquires them, or loses them. Useful for
+   * metrics.
+   */
   readonly onLock?: ((event: LockEvent) => void) | undefined;
 }
 
@@ -89,20 +94,21 @@ export interface LockOptions {
   readonly lockDelayMs?: number | undefined;
   /**
    * A key for coalescing waiters. Of all calls that wait for the same resource with the same key, in any
-   * process, only the newest keeps waiting. It takes the queue position of the previous one, which rejects
-   * with a NotAcquiredError whose reason is `superseded`. Useful for deploys, where only the newest version
-   * matters.
+   * process, only the newest keeps waiting. It takes over the queue position of the previous call, and that
+   * call rejects with a NotAcquiredError whose reason is `superseded`. Useful for deploys, where only the
+   * newest version matters.
    */
   readonly latest?: string | undefined;
   /**
-   * Orders calls with the same `latest` key, for example by build number. The higher number keeps waiting,
-   * regardless of arrival order.
+   * Orders calls with the same `latest` key, for example by build number. The call with the highest number
+   * keeps waiting, regardless of arrival order.
    */
   readonly latestNumber?: number | undefined;
   /**
-   * A lock that this client already holds. Locks that the client already holds in shared mode are then
+   * A lock that this client already holds. If set, any lock that the client already holds in shared mode is
    * granted immediately, bypassing the queue. Use it when holding one item in a hierarchy and acquiring
-   * another: waiters for the whole parent are waiting for this client, so queuing behind them would deadlock.
+   * another. Clients that want the whole parent are waiting for this client, so queuing behind them would
+   * deadlock.
    */
   readonly beside?: Pick<Lock, "claimId"> | undefined;
   /** Key-value pairs shown to clients that wait for this lock. */
@@ -152,8 +158,7 @@ export interface Term extends Pick<Lock, "name" | "fence" | "sequencer" | "note"
 export interface ObserveOptions {
   readonly signal?: AbortSignal | undefined;
   /**
-   * Minimum interval between queries for the leader, which are triggered by changes to the lock. Default: 1
-   * s.
+   * Minimum interval between leader lookups. A lookup is triggered whenever the lock changes. Default: 1 s.
    */
   readonly everyMs?: number | undefined;
 }

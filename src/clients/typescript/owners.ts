@@ -1,7 +1,7 @@
 /**
- * Tracks owners within one client. The callback of `withLock` or `withPermits`, including everything that it
- * calls, is one owner; any other call is its own owner. An owner's requests run sequentially, so the client
- * can detect a request that would wait for a lock that the same owner holds. Guarantees §3 (`owner`).
+ * Tracks owners within one client. A `withLock` or `withPermits` callback, together with all code that it
+ * calls, counts as one owner; any other call is its own owner. An owner's requests run sequentially, so the
+ * client can detect a request that would wait for a lock that the same owner holds. Guarantees §3 (`owner`).
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { untilAborted } from "./abort.ts";
@@ -10,24 +10,24 @@ import type { Hold } from "./hold.ts";
 export interface ClientOwner {
   readonly id: string;
   /**
-   * Settles once all requests so far have been decided, and the aborted ones have been cancelled in the
-   * cluster.
+   * Settles once all of the owner's requests so far have been granted or denied, and any aborted requests
+   * have been cancelled in the cluster.
    */
   tail: Promise<unknown>;
   /** All holds granted to this owner, some of which may have ended. */
   readonly holds: Set<Pick<Hold, "names" | "state">>;
-  /** True if the owner has acquired permits for itself, although the client is a named holder (`as`). */
+  /** True if this owner has acquired its own permits, even though the client is a named holder (`as`). */
   hasPermits: boolean;
   /**
-   * True once the owner's callback has ended. Code that the callback left running no longer belongs to this
-   * owner.
+   * True once the owner's callback has finished. Async work that the callback left running no longer belongs
+   * to this owner.
    */
   isOver: boolean;
 }
 
 /**
- * The current owner for each client. All clients share one AsyncLocalStorage, because before Node.js 24 every
- * instance ever used slows down every promise in the process.
+ * The current owner for each client. All clients share one AsyncLocalStorage, because before Node.js 24, each
+ * instance that has ever been used slows down every promise in the process.
  */
 const storage = new AsyncLocalStorage<ReadonlyMap<Owners, ClientOwner>>();
 
@@ -49,16 +49,17 @@ export class Owners {
   }
 
   run<T>(owner: ClientOwner, work: () => Promise<T>): Promise<T> {
-    // Drop finished owners, or a chain of callbacks that each create a new client would keep all earlier
-    // clients alive.
+    // Drop finished owners. Otherwise, a chain of callbacks that each create a new client would keep all
+    // earlier clients alive.
     const outer = [...(storage.getStore() ?? [])].filter(([, other]) => !other.isOver);
     return storage.run(new Map(outer).set(this, owner), work);
   }
 }
 
 /**
- * Returns the first of these names that the owner holds in any mode. The cluster would let an owner with a
- * shared hold wait for an exclusive one, which is a self-deadlock.
+ * Returns the first of these names that the owner holds in any mode. The mode is ignored because the cluster
+ * would let an owner with a shared hold wait for an exclusive hold on the same lock, which is a
+ * self-deadlock.
  */
 export function heldAlready({ holds }: ClientOwner, names: readonly string[]): string | undefined {
   for (const hold of holds) {
@@ -76,8 +77,8 @@ export function heldAlready({ holds }: ClientOwner, names: readonly string[]): s
 export type Undoing = (work: Promise<unknown>) => void;
 
 /**
- * Runs `send` after all earlier requests of this owner have been decided. Skips it if the signal is aborted
- * first.
+ * Runs `send` after all of this owner's earlier requests have been granted or denied. `send` is skipped if
+ * the signal is aborted first.
  */
 export function runInOrder<T>(
   owner: ClientOwner | undefined,
@@ -89,8 +90,8 @@ export function runInOrder<T>(
   if (owner === undefined) return send(undoing);
   const before = owner.tail;
   const result = untilAborted(before, signal).then(() => send(undoing));
-  // Later requests must still wait for earlier ones if this one is aborted. Drop the result, so that the
-  // chain retains no memory.
+  // Even if this request is aborted, later requests must still wait for the earlier ones. Discard the result,
+  // so that the promise chain does not retain memory.
   owner.tail = Promise.allSettled([before, result])
     .then(() => Promise.allSettled(undone))
     .then(() => undefined);

@@ -1,4 +1,4 @@
-/** How the library waits for a queued claim. The CLI's variant is in `long-poll.ts`. */
+/** The library's strategy for waiting on a queued claim. The CLI's strategy is in `long-poll.ts`. */
 import type { WaitingClaimView } from "../../api/types.ts";
 import { sleep } from "./abort.ts";
 import { type ClaimFields, wasHeld } from "./claims.ts";
@@ -7,22 +7,22 @@ import type { RawResponse } from "./responses.ts";
 import type { ClientSession } from "./session.ts";
 
 /**
- * A strategy for sending a claim and waiting for its decision. Both methods resolve with undefined if the
- * session ends first.
+ * A strategy for sending a claim and waiting until it is granted or denied. Both methods resolve with
+ * undefined if the session ends first.
  */
 export interface Queueing {
   /**
-   * Sends the claim and returns the first response; 202 means that it is waiting. `queued` is called if the
-   * claim is queued and the response is deferred until the wait ends.
+   * Sends the claim and returns the first response. Status 202 means that the claim is waiting. `queued` is
+   * called if the claim is queued and the node defers its response until the claim leaves the queue.
    */
   submit(session: ClientSession, fields: ClaimFields, queued?: () => void): Promise<RawResponse | undefined>;
-  /** Waits for the response that ends the claim's wait. `first` is the claim from the first response. */
+  /** Waits for the response that grants or denies the claim. `first` is the claim from the first response. */
   decided(session: ClientSession, claimId: string, first: WaitingClaimView): Promise<RawResponse | undefined>;
 }
 
 /**
- * Keeps the claim queued for as long as its session lives, even across disconnects. If a queued claim gets no
- * response, retries until the lease ends.
+ * Keeps the claim queued for as long as its session is live, even across disconnects. If a request for a
+ * queued claim gets no response, it is retried until the lease ends.
  */
 export const persistentQueueing: Queueing = {
   async submit(session, fields, queued) {

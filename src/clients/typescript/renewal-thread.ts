@@ -60,8 +60,8 @@ function renew(task: RenewalTask): void {
   });
 
   /**
-   * Reads the clocks before the lease. The main thread extrapolates from this reading, so its time never lags
-   * behind this thread's and it never ends a lease too late.
+   * Reads the clocks before reading the lease. The main thread extrapolates from this clock reading, so its
+   * time never lags behind this thread's time, and it never considers a lease valid for too long.
    */
   const report = (): void => {
     const at = readHostClocks();

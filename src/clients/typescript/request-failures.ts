@@ -1,6 +1,6 @@
 /**
- * Tracks the failed attempts of one request: whether another attempt can help, and which failure best
- * explains why none succeeded.
+ * Tracks the failed attempts of one request, to decide whether another attempt could succeed and which
+ * failure to report if none does.
  */
 import type { AttemptFailure } from "./attempt.ts";
 
@@ -10,9 +10,9 @@ export class NoResponse extends Error {
   readonly failure: AttemptFailure;
   /** The origins of the nodes that were tried, sorted. */
   readonly tried: readonly string[];
-  /** True if a node may have executed the request. Otherwise it had no effect and never will. */
+  /** True if a node may have executed the request. If false, the request had no effect and never will. */
   readonly isInDoubt: boolean;
-  /** True if a node had queued the request before failing, and no other node responded afterwards. */
+  /** True if a node queued the request and then failed, and no other node responded afterwards. */
   readonly wasHeld: boolean;
 
   constructor(
@@ -28,7 +28,7 @@ export class NoResponse extends Error {
   }
 }
 
-/** Formats the reason for the failure as the start of a user-facing message. */
+/** Formats the reason for the failure as the first part of a user-facing message. */
 export function formatNoResponse({ failure, tried }: NoResponse): string {
   const { kind, text, code, via } = failure;
   if (kind === "foreign" || code === "tls-required") return text;
@@ -51,7 +51,7 @@ export class RequestFailures {
   count = 0;
   /** True once a node has responded or accepted a connection, which shows that the cluster is running. */
   isAnyReached = false;
-  /** True if a node had queued the request before failing. */
+  /** True if a node queued the request and then failed. */
   wasHeld = false;
   #isInDoubt = false;
   /** Origins that would fail the same way on every retry. */
@@ -61,8 +61,8 @@ export class RequestFailures {
     {};
 
   /**
-   * Records a failure. `isCutShort` is true if the attempt had less time than usual, and `hasResponded` if
-   * any node has ever responded to this client.
+   * Records a failure. `isCutShort` is true if the attempt had a shorter timeout than usual. `hasResponded`
+   * is true if any node has ever responded to this client.
    */
   add(
     origin: string,
@@ -74,13 +74,14 @@ export class RequestFailures {
     this.count++;
     this.#isInDoubt ||= mayHaveHappened(failure);
     if (failure.via !== undefined) last.unreachedLeader = failure;
-    // A node that is waiting to join knows nothing about the cluster, so its response does not replace a
-    // member's.
+    // A node that is waiting to join knows nothing about the cluster, so its response must not replace a
+    // response from a member.
     if (kind === "responded" && (last.response?.isOutside !== false || failure.isOutside !== true))
       last.response = failure;
-    // An attempt that the deadline cut short is less informative than the previous one.
+    // An attempt that was cut short by the request deadline is less informative than the previous attempt.
     if (kind !== "late" || !isCutShort) last.complete = failure;
-    // Before the first response, a TLS error probably means a wrong CA. Later it may be a rotation.
+    // Before the first response, a TLS error probably means that the CA is wrong. After that, it may be
+    // caused by certificate rotation.
     if (kind === "foreign" || (kind === "untrusted" && !hasResponded) || failure.code === "tls-required") {
       this.#hopeless.add(origin);
       last.hopeless = failure;

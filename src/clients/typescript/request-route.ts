@@ -1,18 +1,18 @@
 /**
- * Chooses the node for a request's next attempt: the leader named by a redirect, or the next endpoint in
- * rotation.
+ * Chooses the node for a request's next attempt: either the leader that a redirect points to, or the next
+ * endpoint in round-robin order.
  */
 import type { Attempt, AttemptFailure } from "./attempt.ts";
 
 const redirectsMax = 5;
 
 export class RequestRoute {
-  /** The node of the current attempt. */
+  /** The node that the current attempt is sent to. */
   origin: string;
   readonly tried = new Set<string>();
-  /** The last node chosen by rotation rather than by a redirect. */
+  /** The last node that was chosen by round-robin rather than by a redirect. */
   #turn: string;
-  /** The nodes that have redirected the request since the last rotation, in order. */
+  /** The nodes that have redirected the request since the last call to `rotate`, in order. */
   #redirectedBy: string[] = [];
 
   constructor(origin: string) {
@@ -20,7 +20,10 @@ export class RequestRoute {
     this.#turn = origin;
   }
 
-  /** Follows a redirect and returns undefined, or returns the reason why the attempt failed. */
+  /**
+   * If the result is a redirect that can be followed, follows it and returns undefined. Otherwise returns why
+   * the attempt failed.
+   */
   follow(result: Exclude<Attempt, { readonly kind: "response" }>): AttemptFailure | undefined {
     const { origin } = this;
     const via = this.#redirectedBy.at(-1);
@@ -41,8 +44,8 @@ export class RequestRoute {
   }
 
   /**
-   * Moves to the next endpoint, so that a request tries all of them. Skips the one just tried, if there are
-   * others.
+   * Moves to the next endpoint, so that a request eventually tries all of them. Skips the endpoint that was
+   * just tried, unless it is the only one.
    */
   rotate(endpoints: readonly string[]): void {
     const first = endpoints.indexOf(this.#turn) + 1;

@@ -1,7 +1,7 @@
 /**
  * Sends requests to a cluster, for the library and the CLI. Finds the leader, fails over to the next node,
  * and retries. Retries are idempotent, because every request carries its own IDs. Returns any definitive
- * response, and throws only if no node gave one in time.
+ * response, and throws only if no such response arrives in time.
  */
 import { nodeUrl } from "../../api/endpoints.ts";
 import type { ClusterView } from "../../api/types.ts";
@@ -44,8 +44,8 @@ export interface RequestsOptions {
   /** Node origins. Must not be empty. */
   readonly endpoints: readonly string[];
   /**
-   * Timeout for one request, including all attempts. The time for which the server may hold the request open
-   * is added to it.
+   * Timeout for one request, including all attempts. It is extended by the time for which the server may hold
+   * the request open.
    */
   readonly timeoutMs: number;
   /**
@@ -58,11 +58,11 @@ export interface RequestsOptions {
    * about two seconds.
    */
   readonly refusedRounds?: number;
-  /** Timeout of one attempt. Default: 5,000. */
+  /** Per-attempt timeout. Default: 5,000. */
   readonly attemptMs?: number;
   /**
-   * Minimum interval between member discoveries, the first of which follows the first response. By default
-   * the interval is one minute, and discovery starts only after `learnMembers` is called.
+   * Minimum interval between refreshes of the member list. If set, the first refresh follows the first
+   * response. By default, the interval is one minute and refreshes start only after `learnMembers` is called.
    */
   readonly learnEveryMs?: number;
   /** Aborting this signal rejects all in-flight requests with its reason. */
@@ -96,13 +96,13 @@ class RotatingRequests implements Requests {
   #hasResponded = false;
   #check: Promise<void> | undefined;
   /**
-   * The latest term in which a node reported a leader. NaN until the first report, so that no term compares
-   * as greater.
+   * The latest term in which a node reported a leader. NaN until the first report, so that comparing any term
+   * against it yields false.
    */
   #term = Number.NaN;
   #termQueries = 0;
   #termQuery: Promise<void> | undefined;
-  /** The node that gave the last response, which is usually the leader. */
+  /** The node that sent the last response, which is usually the leader. */
   #origin: string;
 
   constructor(options: RequestsOptions) {
@@ -129,7 +129,7 @@ class RotatingRequests implements Requests {
     const time = new RequestTime(request, this.#options);
     const route = new RequestRoute(this.#origin);
     const failures = new RequestFailures();
-    /** A response that failed `isEnough`, kept in case no other node has a better one. */
+    /** A response that `isEnough` rejected, kept in case no other node returns a better one. */
     let fallback: ApiResponse | undefined;
     for (;;) {
       signal?.throwIfAborted();
@@ -139,7 +139,8 @@ class RotatingRequests implements Requests {
       const sentMs = this.#nowMs();
       const limits = this.#limitsOf(origin, limitMs);
       const result = await attempt(this.#host, origin, request, limits);
-      // An attempt overruns its timeout only if this process was busy, and that time is not counted.
+      // An attempt exceeds its timeout only if this process was busy, so the excess does not count against
+      // the request's time budget.
       time.spend(Math.min(this.#nowMs() - sentMs, limitMs));
       if (limits.wasHeld) {
         failures.wasHeld = true;
@@ -195,8 +196,8 @@ class RotatingRequests implements Requests {
   }
 
   /**
-   * Returns the delay before the next attempt: none within a round of all nodes, and exponential backoff with
-   * jitter between rounds.
+   * Returns the delay before the next attempt. There is no delay until every node has been tried. Between
+   * such rounds, uses exponential backoff with jitter.
    */
   #pauseMs(failures: number, failure: AttemptFailure): number {
     if (failure.retryAfterMs !== undefined) return Math.min(failure.retryAfterMs, 2 * pauseMsMax);
@@ -206,9 +207,9 @@ class RotatingRequests implements Requests {
   }
 
   /**
-   * Checks with another node whether there has been an election since the request was sent, in which case the
-   * old leader may be hung. This abandons a merely slow response at most once. One query serves all in-flight
-   * requests.
+   * Queries another node to see whether there has been an election since the request was sent, in which case
+   * the old leader may be hung. A request that is merely slow is abandoned at most once. All in-flight
+   * requests share one query.
    */
   async #hasNewLeader(origin: string, sentInTerm: number): Promise<boolean> {
     this.#termQuery ??= this.#queryTerm(origin).finally(() => {
@@ -241,7 +242,7 @@ class RotatingRequests implements Requests {
       const learned = members.flatMap(({ http }) => (typeof http === "string" ? [originOf(http)] : []));
       this.adopt(learned);
     } catch {
-      // Keep the known endpoints.
+      // On failure, keep the endpoints that are already known.
     }
   }
 
@@ -290,7 +291,10 @@ class RequestTime {
     this.leftMs -= ms;
   }
 
-  /** Resets the budget after a node has held the request in a queue, so that there is time to fail over. */
+  /**
+   * Resets the time budget after the request has waited in a node's queue, so that there is time to fail
+   * over.
+   */
   restart(): void {
     this.leftMs = this.#totalMs;
   }

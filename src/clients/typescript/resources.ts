@@ -21,11 +21,11 @@ export interface PermitsResource {
 /** One resource of an atomic multi-lock acquisition. A string is a lock name. */
 export type Resource = string | LockResource | PermitsResource;
 
-/** The name of `Resource` before 0.3.0. */
+/** Alias for `Resource`, which had this name before 0.3.0. */
 export type Thing = Resource;
-/** The name of `LockResource` before 0.3.0. */
+/** Alias for `LockResource`, which had this name before 0.3.0. */
 export type LockThing = LockResource;
-/** The name of `PermitsResource` before 0.3.0. */
+/** Alias for `PermitsResource`, which had this name before 0.3.0. */
 export type PermitsThing = PermitsResource;
 
 /** The fields of an acquire request that specify the resources. */
@@ -49,7 +49,8 @@ export function requestedResources(
 }
 
 /**
- * Removes locks that are listed twice in the same mode. The cluster rejects other duplicates as ambiguous.
+ * Deduplicates locks that are listed twice in the same mode. The cluster rejects other duplicates as
+ * ambiguous.
  */
 export function withoutRepeats(
   requested: readonly (LockResource | PermitsResource)[],
@@ -76,8 +77,8 @@ export function namesIn(wanted: RequestedResources): readonly string[] {
 }
 
 /**
- * Returns the requested lock names, without semaphores. An owner's second request for one of these would wait
- * for its first.
+ * Returns the requested lock names, excluding semaphores. If an owner requested one of these locks twice, the
+ * second request would wait for the first.
  */
 export function locksIn(wanted: RequestedResources): readonly string[] {
   return resourcesIn(wanted).flatMap((resource) => ("lock" in resource ? [resource.lock] : []));

@@ -1,7 +1,7 @@
 /**
- * The only place where response JSON is given a type. Fields are not validated here: `attempt.ts` has checked
- * that the response came from a node, and the server's tests check every response against these types'
- * schemas.
+ * The only place where response JSON is cast to a type. Fields are not validated here: `attempt.ts` has
+ * checked that the response came from a node, and the server's tests check every response against the schemas
+ * for these types.
  */
 import type {
   ClaimView,
@@ -19,7 +19,8 @@ export interface RawResponse {
 }
 
 /**
- * An error response. Any field may be missing, because it may come from a proxy or a node of another release.
+ * An error response. Any field may be missing, because the response may come from a proxy or from a node
+ * running a different version.
  */
 export type ProblemBody = Partial<ProblemView>;
 
@@ -33,8 +34,8 @@ export type ClaimResponse =
 const noProblem: ProblemBody = {};
 
 /**
- * Returns the body of a successful response as its route's documented type, or undefined for any other
- * status.
+ * Returns the body of a successful response, typed as documented for its route. Returns undefined for any
+ * other status.
  */
 export function viewOf<View extends object>({ status, body }: RawResponse): View | undefined {
   return isSuccess(status) ? (body as View) : undefined;
@@ -46,8 +47,8 @@ export function problemOf({ status, body }: RawResponse): ProblemBody {
 }
 
 /**
- * Parses the problem stored in an error as a JSON string or an object. Returns an empty object if there is
- * none.
+ * Parses the problem document stored in an error, which may be a JSON string or an object. Returns an empty
+ * object if there is none.
  */
 export function parseProblem(kept: string | object | undefined): ProblemBody {
   return (typeof kept === "string" ? parseObject(kept) : kept) ?? noProblem;
@@ -77,12 +78,15 @@ export function parseObject(text: string): object | undefined {
   }
 }
 
-/** Returns the field-level validation errors of a problem. */
+/** Returns the field-level validation errors in a problem document. */
 export function fieldErrorsOf({ errors }: ProblemBody): readonly FieldError[] {
   return Array.isArray(errors) ? errors : [];
 }
 
-/** Returns true if the problem has a validation error at `path`, a JSON pointer into the request body. */
+/**
+ * Returns true if the problem document has a validation error at `path`, a JSON pointer into the request
+ * body.
+ */
 export function isInvalidField(problem: ProblemBody, path: string): boolean {
   return fieldErrorsOf(problem).some((error) => error.path === path);
 }

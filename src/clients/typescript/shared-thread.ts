@@ -1,4 +1,7 @@
-/** The process's single renewal thread, which starts with the first session and stops after the last. */
+/**
+ * The process's single renewal thread. It starts when the first session opens and stops after the last
+ * session ends.
+ */
 import { SHARE_ENV, type TransferListItem, Worker } from "node:worker_threads";
 
 export interface SharedThread {
@@ -23,8 +26,8 @@ interface Running {
 let running: Running | undefined;
 
 /**
- * Joins the thread, starting it if necessary. Throws if the process may not start threads. `ended` is called
- * if the thread exits unexpectedly.
+ * Registers a user of the shared thread, starting the thread if necessary. Throws if the process is not
+ * allowed to start threads. `ended` is called if the thread exits unexpectedly.
  */
 export function joinThread(file: URL, ended: () => void): SharedThread {
   const joined = (running ??= start(file));
@@ -39,8 +42,8 @@ export function joinThread(file: URL, ended: () => void): SharedThread {
 }
 
 function start(file: URL): Running {
-  // Do not inherit the process's flags, because some (`--input-type`) would make the thread exit immediately.
-  // Share the environment, because the application may update the token there.
+  // Do not inherit the process's flags, because some (such as `--input-type`) would make the thread exit
+  // immediately. Share the environment, because the application may update the token in it.
   const worker = new Worker(file, { execArgv: [], env: SHARE_ENV });
   const heartbeat = setInterval(() => worker.postMessage(alive), aliveEveryMs).unref();
   // Only a session with holds keeps the process alive.

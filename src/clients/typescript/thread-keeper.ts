@@ -1,8 +1,8 @@
 /**
- * A lease renewed by a worker thread, so that it survives a main thread that is blocked for a minute. The
- * worker tracks the lease. The main thread first drains the messages that arrived while it was blocked, and
- * then derives the lease's state from the latest one and the time since. If no worker can be started, the
- * main thread renews instead.
+ * Renews a lease from a worker thread, so that the lease survives even if the main thread is blocked for a
+ * minute. The worker tracks the lease. The main thread first drains the messages that arrived while it was
+ * blocked, and then derives the lease's state from the latest message and the time elapsed since. If no
+ * worker can be started, the main thread renews the lease itself.
  */
 import { existsSync } from "node:fs";
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
@@ -21,23 +21,26 @@ export interface RenewalTask {
   readonly endpoints: readonly string[];
   readonly sessionId: string;
   readonly grant: LeaseGrant;
-  /** Send time of the request that returned `grant`. */
+  /** When the request that returned `grant` was sent. */
   readonly sentAt: ClockSample;
   readonly maxStallMs: number;
   readonly trust: Pick<ClientHost, "ca" | "token">;
 }
 
-/** The worker's report of the lease. `lease.nowMs` is the time at which `at` was read, or slightly later. */
+/**
+ * The lease state as reported by the worker. `lease.nowMs` is the time at which `at` was read, or slightly
+ * later.
+ */
 export interface LeaseReport {
   readonly at: ClockSample;
   readonly lease: Lease;
-  /** The number of the latest `Renewal` that the worker has completed. */
+  /** The sequence number of the latest `Renewal` that the worker has completed. */
   readonly renewals: number;
-  /** The endpoints known to the worker, which are current because it sends requests continuously. */
+  /** The endpoints known to the worker. They are up to date, because the worker sends requests regularly. */
   readonly endpoints: readonly string[];
 }
 
-/** Tells the worker to renew immediately. */
+/** A message that instructs the worker to renew immediately. */
 export interface Renewal {
   readonly renewal: number;
   readonly seen: number | undefined;
@@ -46,15 +49,18 @@ export interface Renewal {
 export interface ThreadKeeperOptions extends Omit<RenewalTask, "port"> {
   /** The main thread's clock. */
   readonly clock: ElapsedClock;
-  /** Sends a keepalive from the main thread, if the worker has exited. */
+  /** Sends a keepalive from the main thread. Used if the worker has exited. */
   readonly ask: LeaseKeeperOptions["ask"];
-  /** Called when the worker discovers new endpoints. The main thread may not have sent a request for days. */
+  /**
+   * Called when the worker discovers new endpoints. The main thread's own list may be stale, because it may
+   * not have sent a request for days.
+   */
   readonly learned: (endpoints: readonly string[]) => void;
 }
 
 /**
- * Returns undefined if the worker's file does not exist, as in a bundle, or if the process may not start
- * threads.
+ * Returns undefined if the worker's script does not exist (for example, in a bundle) or if the process is not
+ * allowed to start threads.
  */
 export function createThreadKeeper(options: ThreadKeeperOptions): LeaseKeeper | undefined {
   try {
@@ -78,7 +84,7 @@ class ThreadKeeper implements LeaseKeeper {
   #report: LeaseReport;
   /** Offset from the main thread's clock to the worker's. */
   #offsetMs: number;
-  /** The final lease. Later messages from the worker do not change it. */
+  /** The lease's final state, once it has ended. Later messages from the worker do not change it. */
   #over: Lease | undefined;
   #renewals = 0;
   /** Renews from the main thread. Set if the worker has exited unexpectedly. */

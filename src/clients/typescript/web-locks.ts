@@ -41,7 +41,7 @@ export interface WebLocks {
   request<T>(name: string, options: LockRequestOptions, callback: LockCallback<T>): Promise<T>;
   /**
    * Lists holders and waiters across the cluster. Limited to the first 1,000 names that start with `prefix`,
-   * and to the first 100 holders and 100 waiters of each.
+   * and to the first 100 holders and 100 waiters per name.
    */
   query(options?: { readonly prefix?: string | undefined }): Promise<LockSnapshot>;
 }

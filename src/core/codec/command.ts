@@ -50,7 +50,9 @@ const resources: Shape<readonly ResourceRequest[]> = {
 };
 
 const keyChangeKinds = ["same", "freed", "changed", "new"] as const satisfies readonly KeyChange["fate"][];
-/** Encodes a `leaseMs` of `kept`. A real lease is at least 1 ms. */
+/**
+ * The encoded value for a `leaseMs` of `kept`. It cannot collide with a real lease, which is at least 1 ms.
+ */
 const leaseKept = 0;
 
 /** Only a `changed` or `new` key carries a lease and a value. */
@@ -193,8 +195,8 @@ export function decodeCommand(bytes: Uint8Array): Command {
  * and for undecodable bytes.
  */
 export function versionRaisedBy(bytes: Uint8Array): number | undefined {
-  // Fast path: startup calls this for up to 100,000 commands. As this build encodes them, the array header,
-  // format and kind are nearly always one byte each.
+  // Fast path, because this is called for up to 100,000 commands at startup. In commands encoded by this
+  // build, the array header, format and kind are nearly always one byte each.
   const isCompact =
     (bytes[0] as number) >>> 4 === 9 && bytes[1] === commandFormat && (bytes[2] as number) < 0x80;
   if (isCompact && bytes[2] !== raiseVersion) return undefined;

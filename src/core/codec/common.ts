@@ -66,8 +66,8 @@ export const terms = {
   cancelOnDisconnect: flag,
 };
 /**
- * Terms added in later versions. They are encoded at the end of the record, because older builds do not know
- * them.
+ * Claim terms added in later versions. They are encoded at the end of the record, because older builds do not
+ * recognize them.
  */
 export const laterTerms = {
   minHoldMs: added(atLeastOne),

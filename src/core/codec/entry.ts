@@ -29,9 +29,9 @@ export class DecodeError extends Error {
 }
 
 /**
- * The checksum is valid, but a newer release of Holdfast wrote the bytes. This is not corruption, so no data
- * may be discarded because of it. If a peer sends such bytes, they are rejected like any other undecodable
- * input.
+ * Thrown if the checksum is valid but the bytes were written by a newer release of Holdfast. This is not
+ * corruption, so it must never cause data to be discarded. If a peer sends such bytes, they are rejected like
+ * any other undecodable input.
  */
 export class NewerFormatError extends DecodeError {}
 

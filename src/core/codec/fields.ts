@@ -1,8 +1,8 @@
 /**
- * Sequential reader for positional msgpack arrays. Each field is read with its expected type and bound;
- * anything else is a DecodeError. Only requested values are allocated, because startup reads up to a million
- * snapshot records this way. Every count is checked against the remaining bytes. `shape.ts` defines the
- * fields.
+ * Sequential reader for positional msgpack arrays. Each field is checked against its expected type and size
+ * limit; a mismatch is a DecodeError. Only requested values are allocated, because up to a million snapshot
+ * records are read this way at startup. Every count is checked against the remaining bytes. `shape.ts`
+ * defines the fields.
  */
 import { assert } from "../../base/assert.ts";
 import { DecodeError, safeInteger } from "./entry.ts";
@@ -17,7 +17,8 @@ export class Source {
   #end: number;
 
   constructor(bytes: Uint8Array) {
-    // `bytes` may be a Buffer, whose `subarray` is slow, and every string read calls it.
+    // Wrap `bytes` in a plain Uint8Array. It may be a Buffer, whose `subarray` method is slow and is called
+    // for every string.
     this.#bytes = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#end = bytes.length;
@@ -49,14 +50,17 @@ export class Source {
     return this.#bytes[this.#skip(1)] as number;
   }
 
-  /** Consumes the next value and returns true if it is null. */
+  /** If the next value is null, consumes it and returns true. */
   skipNull(): boolean {
     const isNull = this.#offset < this.#end && this.#bytes[this.#offset] === 0xc0;
     if (isNull) this.#offset++;
     return isNull;
   }
 
-  /** Returns, without advancing, how many nulls come next and whether an array follows them. */
+  /**
+   * Peeks ahead without advancing. Returns the number of consecutive nulls that come next, and whether an
+   * array follows them.
+   */
   peekPastNulls(): { readonly nulls: number; readonly isArray: boolean } {
     let at = this.#offset;
     while (at < this.#end && this.#bytes[at] === 0xc0) at++;
@@ -64,7 +68,7 @@ export class Source {
     return { nulls: at - this.#offset, isArray: (tag >= 0x90 && tag < 0xa0) || tag === 0xdc || tag === 0xdd };
   }
 
-  /** Reads a number. Returns undefined if the next value has another type, as do the readers below. */
+  /** Reads a number. Like the readers below, returns undefined if the next value has a different type. */
   number(): number | undefined {
     const tag = this.#tag();
     if (tag < 0x80) return tag;
@@ -133,7 +137,7 @@ export class Source {
 
   /**
    * Reads an array header and returns the element count. The count is checked against the remaining bytes,
-   * because each element takes at least one.
+   * because each element takes at least one byte.
    */
   items(): number | undefined {
     const tag = this.#tag();
@@ -151,7 +155,7 @@ export class Source {
   }
 }
 
-/** Decodes a UTF-8 string as the packer writes it. Throws DecodeError for anything else. */
+/** Decodes a UTF-8 string in the form that the packer writes. Throws DecodeError for any other input. */
 function decodeString(bytes: Uint8Array): string {
   try {
     return utf8.decode(bytes);
@@ -193,7 +197,8 @@ export class Fields {
   }
 
   /**
-   * Starts reading the array at the source's position. Finish with `endAll` if nothing may follow the array.
+   * Starts reading the array at the source's position. Finish with `endAll` if no data is allowed after the
+   * array.
    */
   static of(source: Source, what: string): Fields {
     return new Fields(source, source.items() ?? throwTypeMismatch(what, "an array"));
@@ -243,7 +248,7 @@ export class Fields {
     return this.#next(what).bytes() ?? throwTypeMismatch(what, "bytes");
   }
 
-  /** Consumes the next field and returns true if it is null. */
+  /** If the next field is null, consumes it and returns true. */
   skipNull(what: string): boolean {
     if (this.#remaining === 0) throw new DecodeError(`${what} is missing`);
     const isNull = this.#source.skipNull();
@@ -259,8 +264,8 @@ function throwTypeMismatch(what: string, expected: string): never {
 const emptyList: readonly never[] = [];
 
 /**
- * Reads all remaining items of `list`. Most lists have at most one item and a million may be retained, so
- * this avoids pushing to an empty array, for which V8 would allocate 17 slots.
+ * Reads all remaining items of `list`. Avoids pushing to an empty array, for which V8 would allocate 17
+ * slots. That matters because most lists have at most one item, and a million lists may be kept in memory.
  */
 export function allOf<T>(list: Fields, read: (list: Fields) => T): readonly T[] {
   if (list.isAtEnd()) return emptyList;

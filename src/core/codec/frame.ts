@@ -12,11 +12,11 @@ import { DecodeError } from "./entry.ts";
 
 export const frameHeaderBytes = 8;
 /**
- * Default payload cap between authenticated members, many times the largest entry (`commandBytesMax`). Early
- * releases could write entries of 40 MB, and a log may still contain one.
+ * Default payload size limit between authenticated members. It is many times the size of the largest entry
+ * (`commandBytesMax`), because early releases could write 40 MB entries and a log may still contain one.
  */
 export const framePayloadBytesMax = 64 * 1024 * 1024;
-/** Payload cap until the handshake completes. */
+/** Payload size limit until the handshake completes. */
 export const handshakePayloadBytesMax = 16 * 1024;
 
 /** A CRC-32 (IEEE) function. Callers can inject a faster implementation than the one in `base/hash.ts`. */
@@ -29,7 +29,7 @@ export interface FrameDecoder {
    * is then unusable, because it cannot find the next frame boundary.
    */
   push(chunk: Uint8Array): Uint8Array[];
-  /** Sets the payload cap, effective from the next header. */
+  /** Sets the payload size limit, starting with the next frame header. */
   allow(payloadBytesMax: number): void;
 }
 
@@ -59,8 +59,8 @@ class StreamDecoder implements FrameDecoder {
   readonly #headerView = new DataView(this.#header.buffer);
   #headerFilled = 0;
   /**
-   * Allocated once the header is complete. Filled in place, so many small chunks cost no more than one large
-   * one.
+   * Allocated once the header is complete. It is filled in place, so receiving many small chunks costs no
+   * more than receiving one large chunk.
    */
   #payload: Uint8Array | undefined;
   #payloadFilled = 0;

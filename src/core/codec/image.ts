@@ -119,8 +119,8 @@ const firstTerms = record(
   Object.fromEntries(Object.keys(laterTerms).map((key) => [key, undefined])),
 );
 /**
- * Listed explicitly rather than taken from `laterTerms`: these fields are in the middle of a claim record,
- * where no field may be added.
+ * Listed explicitly rather than taken from `laterTerms`, because these fields are in the middle of a claim
+ * record, where new fields cannot be added.
  */
 const middleTerms = record<Pick<ClaimTerms, "minHoldMs" | "beside" | "latest" | "latestSince">>({
   minHoldMs: laterTerms.minHoldMs,
@@ -168,7 +168,7 @@ const oldSecret: Shape<Token["oldSecret"]> = {
 /** A negative budget is encoded as 0. */
 const budget: Shape<number> = { ...count, write: (left, row) => void row.push(Math.max(0, left)) };
 
-/** In snapshot formats 1 and 2, the claim record ends before the marks. */
+/** In snapshot formats 1 and 2, a claim record ends before the `marks` fields. */
 const marksOrNone: typeof marks = {
   ...marks,
   read: (fields, what) => (fields.isAtEnd() ? undefined : marks.read(fields, what)),
@@ -274,8 +274,8 @@ const lastFields = record<Pick<ClaimImage, "slots" | "turn" | "revocation">>({
 });
 
 /**
- * Encodes an image record. `version` is the lock machine version, which determines what the oldest member can
- * read. The result may share the packer's buffer, so copy it to keep it.
+ * Encodes an image record. `version` is the lock machine version, which determines what the member with the
+ * oldest release can read. The result may share the packer's buffer, so callers that retain it must copy it.
  */
 export function encodeImageRecord(image: ImageRecord, version = notesVersion): Uint8Array {
   const row: Row = [];

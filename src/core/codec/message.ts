@@ -15,8 +15,8 @@ import { array, flag, list, maybe, packRow, record, type Shape, type Shapes, tex
 export type PeerMessage = Message | SnapshotTransfer | Tally;
 
 /**
- * Messages with which a follower fetches an offered snapshot file. `index` is the snapshot's last included
- * index.
+ * Messages that a follower uses to fetch a snapshot file that it was offered. `index` is the snapshot's last
+ * included index.
  */
 type SnapshotTransfer = SnapshotRequest | SnapshotPart;
 
@@ -79,7 +79,7 @@ function message<Kind extends PeerMessage["kind"]>(
   return record(shapes as unknown as Shapes<PeerMessage>, { kind });
 }
 
-/** An append response has two type codes, one per result kind. */
+/** An append response has two type codes, one for each kind of result. */
 function response<Result extends Matched | Mismatch>(
   kind: Result["kind"],
   result: Shapes<Omit<Result, "kind">>,
@@ -124,7 +124,7 @@ const shapes = {
 const names = Object.keys(shapes) as (keyof typeof shapes)[];
 const codes = new Map(names.map((name, index) => [name, index + 1]));
 
-/** Encodes a message. The result may share the packer's buffer, so copy it to keep it. */
+/** Encodes a message. The result may share the packer's buffer, so callers that retain it must copy it. */
 export function encodeMessage(message: PeerMessage): Uint8Array {
   const name = message.kind === "append-response" ? message.result.kind : message.kind;
   const row = [codes.get(name)];
@@ -169,7 +169,7 @@ function checkTerm(term: number, what: string, messageTerm: number): void {
 
 /**
  * Checks that entries are contiguous from prevLogIndex + 1, that terms and times never decrease, and that no
- * term exceeds the sender's.
+ * entry's term exceeds the sender's term.
  */
 function checkEntries({ term, prevLogIndex, prevLogTerm, entries }: MessageOf<"append">): void {
   let previous = { index: prevLogIndex, term: prevLogTerm, time: 0 };

@@ -13,10 +13,7 @@ type PackedValue = null | boolean | number | string | Uint8Array | readonly Pack
 
 const packr = new Packr({ useRecords: false });
 
-/**
- * A row of values to encode. `undefined` marks a trailing field that is omitted because no later field is
- * set.
- */
+/** A row of values to encode. `undefined` marks an unset field, which is omitted if no later field is set. */
 export type Row = (PackedValue | undefined)[];
 
 export interface Shape<T> {
@@ -25,7 +22,7 @@ export interface Shape<T> {
   readonly read: (fields: Fields, what: string) => T;
 }
 
-/** Packs a row. The result may share the packer's buffer, so copy it to keep it. */
+/** Packs a row. The result may share the packer's buffer, so callers that retain it must copy it. */
 export function packRow(row: Row): Uint8Array {
   return packr.pack(trimRow(row));
 }
@@ -84,8 +81,8 @@ export function maybe<T>({ write, read }: Shape<T>): Shape<T | undefined> {
 }
 
 /**
- * An optional field that a later release appended to a record. Older builds reject unknown fields, so it is
- * written only if it or a later field is set.
+ * An optional field that a later release appended to a record. Older builds reject unknown fields, so this
+ * field is written only if it or a later field is set.
  */
 export function added<T>(shape: Shape<T>): Shape<T | undefined> {
   const { read } = maybe(shape);
@@ -142,7 +139,8 @@ export function record<T extends object>(
 ): Shape<T> {
   const keys = Object.keys(shapes);
   const all = Object.values<Shape<unknown>>(shapes as Record<string, Shape<unknown>>);
-  // Copies of this template have all their fields from the start, which V8 allocates and reads faster.
+  // Objects copied from this template have all their fields from the start, so V8 allocates and reads them
+  // faster.
   const blank = { ...constants, ...Object.fromEntries(keys.map((key) => [key, undefined])) };
   return {
     write(value, row) {

@@ -1,6 +1,6 @@
 /**
- * Slab allocator that carves small byte arrays out of large ones. A log has hundreds of thousands of them,
- * and each would otherwise be a separate off-heap allocation.
+ * Slab allocator that carves small byte arrays out of large ones. A log has hundreds of thousands of small
+ * arrays, and each would otherwise be a separate off-heap allocation.
  */
 
 /**

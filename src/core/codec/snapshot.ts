@@ -28,7 +28,7 @@ import { packRow, type Row, text } from "./shape.ts";
 
 /**
  * Format 1 stored a voter list instead of the configuration, and formats 1 and 2 stored a record for every
- * lock. Both are still readable.
+ * lock. Both formats can still be read.
  */
 const snapshotFormat = 3;
 
@@ -90,7 +90,7 @@ export class SnapshotEncoder {
     return this.#chunk("header", packRow(row));
   }
 
-  /** Adds a record. Returns a chunk to write once one is full. */
+  /** Adds a record. If that fills the current chunk, returns the chunk for the caller to write. */
   add(record: ImageRecord): Uint8Array | undefined {
     // Copy, because the packer reuses its buffer for the next record.
     const bytes = encodeImageRecord(record, this.#version).slice();
@@ -139,8 +139,8 @@ export class SnapshotEncoder {
 
 export interface SnapshotSink {
   /**
-   * Called before any record. Throws if the lock machine version is unknown, because its records may have a
-   * different layout.
+   * Called before any record. Throws if the lock machine version is unknown, because the records of that
+   * version may have a different layout.
    */
   header(header: SnapshotHeader, version: number): void;
   /** Receives the records in order. The sink checks that they form a valid state. */
@@ -323,8 +323,8 @@ function readMembers(fields: Fields): ConfigurationAt {
 }
 
 /**
- * Reads the voter list of format 1. These are the initial members, because membership changes did not exist
- * yet.
+ * Reads the voter list in a format 1 snapshot. These voters are the initial members, because that format
+ * predates membership changes.
  */
 function readInitialMembers(fields: Fields): ConfigurationAt {
   const voters = allOf(fields, (all) => shortText.read(all, "voter"));

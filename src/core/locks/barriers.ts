@@ -1,7 +1,8 @@
 /**
- * Barriers: a hold that ends uncleanly leaves a lock-delay (Chubby §2.4), and in some cases also a hand-back.
- * Until both have elapsed, the hold's resources are not granted again, because the old holder may still act
- * on them (I8). The barrier of a shared hold blocks only exclusive claims. Guarantees §4, §5.
+ * Barriers: a hold that ends uncleanly is followed by a lock-delay (Chubby §2.4), and in some cases also by a
+ * hand-back period. Until both have elapsed, the hold's resources are not granted again, because the old
+ * holder may still act on them (I8). A barrier left by a shared hold blocks only exclusive claims. Guarantees
+ * §4, §5.
  */
 import { assert, present } from "../../base/assert.ts";
 import { extraResourcesLength } from "./memory-usage.ts";
@@ -22,7 +23,7 @@ import type {
 import { freeSlots } from "./slots.ts";
 import { barrierClaimsVersion } from "./versions.ts";
 
-/** Returns the cluster time at which both the barrier's lock-delay and its hand-back have elapsed. */
+/** Returns the cluster time at which both the barrier's lock-delay and its hand-back period have elapsed. */
 export function barrierEnd({ delayUntil, handBackUntil }: Barrier): number {
   return Math.max(delayUntil, handBackUntil);
 }
@@ -31,10 +32,10 @@ export function barrierEnd({ delayUntil, handBackUntil }: Barrier): number {
 export const noBarriers: Barriers = new Set();
 
 /**
- * Raises a barrier after an unclean end, or after a hold that ended before its min-hold elapsed. Returns
+ * Raises a barrier after a hold ends uncleanly, or ends before its minimum hold time has elapsed. Returns
  * false if the barrier would already have expired. `delayUntil` is the cluster time at which both the
- * lock-delay and the min-hold have elapsed. `handBackUntil` is the time until which the client may still
- * consider the hold valid, or 0 if there is no hand-back.
+ * lock-delay and the minimum hold time have elapsed. `handBackUntil` is the time until which the client may
+ * still consider the hold valid, or 0 if there is no hand-back period.
  */
 export function raiseBarrier(
   state: LockState,
@@ -75,8 +76,8 @@ export function addBarrier(state: LockState, barrier: Barrier): void {
 }
 
 /**
- * Returns the resource's barrier set for modification, first replacing the shared empty set with a private
- * one.
+ * Returns a mutable barrier set for the resource. If the resource uses the shared empty set, it first gets a
+ * set of its own.
  */
 function mutableBarriers(resource: Resource): Set<Barrier> {
   if (resource.barriers === noBarriers) resource.barriers = new Set();
@@ -104,7 +105,10 @@ export function lowerBarrier(state: LockState, barrier: Barrier, touched: Touche
   }
 }
 
-/** Ends a hold's hand-back once its session has acknowledged the end. The lock-delay remains. */
+/**
+ * Ends a hold's hand-back period once its session has acknowledged that the hold ended. The lock-delay still
+ * applies.
+ */
 export function acknowledgeEnd(state: LockState, { grant }: Claim, touched: Touched): void {
   const { fence } = present(grant, "grant of a held claim");
   const barrier = state.barriers.get(fence);
@@ -116,9 +120,10 @@ export function acknowledgeEnd(state: LockState, { grant }: Claim, touched: Touc
 }
 
 /**
- * Returns the mode of the ended holds that left barriers on this lock, or undefined if there are none. They
- * all have the same mode: nothing is granted during an exclusive hold's barrier, so no other hold can end,
- * and an exclusive claim is granted only when there is no barrier.
+ * Returns the mode of the ended holds that left barriers on this lock, or undefined if there are none. All
+ * such holds have the same mode, for two reasons. Nothing is granted while an exclusive hold's barrier
+ * exists, so no other hold can end during that time. And an exclusive claim is granted only when there is no
+ * barrier.
  */
 export function barrierMode(lock: Lock): Lock["mode"] {
   for (const { resources } of lock.barriers) {
@@ -153,7 +158,7 @@ export function barrierBlock(
 }
 
 /**
- * Returns the ended hold whose barrier blocks this resource the longest. Returns undefined if there is no
+ * Returns the ended hold whose barrier on this resource expires last. Returns undefined if there is no
  * barrier or the claim has been forgotten.
  */
 export function lastHoldOf({ claims, remembered }: ReadableState, { barriers }: Resource): Claim | undefined {
@@ -167,7 +172,8 @@ export function lastHoldOf({ claims, remembered }: ReadableState, { barriers }: 
     // A later claim may have reused the ID.
     return claim?.grant?.fence === fence ? claim : undefined;
   }
-  // Until its session acknowledges the end, a claim is still in the busy set rather than the remembered set.
+  // Until its session acknowledges that it ended, a claim is still in the busy set rather than the remembered
+  // set.
   for (const claim of claims.busy()) if (claim.grant?.fence === fence) return claim;
   return remembered.withFence(fence);
 }

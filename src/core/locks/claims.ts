@@ -61,17 +61,17 @@ export function acquire(state: LockState, command: AcquireCommand, touched: Touc
 
 /**
  * Returns an unacknowledged lost hold on any of the wanted resources. Another process of the same named
- * holder may have lost it, and the next one to request it must be notified and acknowledge the loss
- * (Guarantees §9).
+ * holder may have lost the hold. The next process that requests the resource must be notified of the loss and
+ * acknowledge it (Guarantees §9).
  */
 function unacknowledgedLoss({ unseenEnds }: Session, wanted: readonly ResourceRequest[]): Claim | undefined {
   return unseenEnds.find(({ asked }) => asked.some(({ name }) => wanted.some((one) => one.name === name)));
 }
 
 /**
- * Rejects two kinds of unknown claim IDs of the form `<ref>_<n>`. With the session's own ref, any n up to the
- * highest forgotten one counts as already used. An ID with another session's ref is reserved for that
- * session.
+ * Checks an unknown claim ID of the form `<ref>_<n>`, and rejects it in two cases. If the ref is the
+ * session's own, any n up to the highest forgotten n counts as already used. If the ref belongs to another
+ * session, the ID is reserved for that session.
  */
 function claimIdConflict(state: LockState, session: Session, claimId: string): Outcome | undefined {
   const ordinal = ordinalOf(session.ref, claimId);
@@ -84,8 +84,8 @@ function claimIdConflict(state: LockState, session: Session, claimId: string): O
 }
 
 /**
- * Handles an acquire with a known claim ID: a retry gets the same outcome, and any other request is a
- * conflict.
+ * Handles an acquire command with a known claim ID. A retry gets the same outcome as the original request;
+ * any other request is a conflict.
  */
 function handleRetry(state: LockState, claim: Claim, command: AcquireCommand): Outcome {
   if (claim.session.id !== command.sessionId || !isSameRequest(claim, command))
@@ -111,7 +111,8 @@ function wasRejected({ end }: Claim): boolean {
 }
 
 /**
- * A claim that was canceled before its acquire arrived has no recorded request, so it matches any acquire.
+ * A claim that was canceled before its acquire command arrived has no recorded request, so it matches any
+ * acquire command.
  */
 function isSameRequest(claim: Claim, command: AcquireCommand): boolean {
   if (claim.asked.length === 0) return true;
@@ -137,8 +138,8 @@ function isSameResource(first: ResourceRequest, second: ResourceRequest | undefi
 }
 
 /**
- * Checks the claim quotas. Barriers and unacknowledged ends count as claims, because they use the same memory
- * as a hold.
+ * Checks the claim quotas. Barriers and unacknowledged ended claims count toward the quota, because they use
+ * as much memory as a hold.
  */
 function quotaFor(state: LockState, session: Session): Outcome | undefined {
   const { claimsPerSession } = present(state.settings, "settings");
@@ -154,7 +155,8 @@ function acquireNew(state: LockState, session: Session, command: AcquireCommand,
     const claimed = resolveRequest(state, request);
     if ("kind" in claimed) return deny(state, session, command, claimed);
     resources.push(claimed);
-    // Ensures that a resource record created for this claim is dropped if the claim neither holds nor waits.
+    // Ensures that a resource record created for this claim is dropped if the claim is neither granted nor
+    // queued.
     touched.add(claimed.resource);
   }
   const terms = termsOf(isBesideHold(state, session, command) ? command : { ...command, beside: undefined });
@@ -189,8 +191,8 @@ function acquireNew(state: LockState, session: Session, command: AcquireCommand,
 }
 
 /**
- * Returns the waiting claim with the same resources and the same `latest` key. Only the newer of the two may
- * keep waiting.
+ * Returns the waiting claim, if any, that has the same resources and the same `latest` key as this one. Only
+ * the newer of the two may keep waiting.
  */
 function rivalOf({ resources, terms }: Claim): Claim | undefined {
   const [first] = resources;
@@ -226,8 +228,8 @@ function isSamePart(claimed: ClaimedResource, other: ClaimedResource | undefined
 }
 
 /**
- * Ends the older claim and gives its queue position to the newer one. Returns, for each of the newer claim's
- * queues, the claim behind that position.
+ * Ends the older claim and gives its queue position to the newer one. For each queue of the newer claim,
+ * returns the claim that comes right after that position.
  */
 function supersede(
   state: LockState,
@@ -254,8 +256,8 @@ function isBesideHold(state: LockState, session: Session, { beside }: AcquireCom
 }
 
 /**
- * Resolves a request to its resource and the part that the claim would hold, or returns a denial. Creates the
- * resource if it does not exist.
+ * Resolves a request to its resource and to the share of that resource that the claim would hold, or returns
+ * a denial. Creates the resource if it does not exist.
  */
 function resolveRequest(state: LockState, request: ResourceRequest): ClaimedResource | ResourceDenial {
   const { name } = request;
@@ -282,9 +284,9 @@ function lostOutcome(claim: Claim): Outcome {
 }
 
 /**
- * Ends the caller's own claim, held or waiting. The command identifies a claim rather than a lock, so a
- * delayed retry cannot release a newer hold (etcd #22082). An unknown ID is remembered as canceled, so that
- * an in-flight acquire cannot be granted.
+ * Ends the caller's own claim, whether held or waiting. The command identifies a claim rather than a lock, so
+ * a delayed retry cannot release a newer hold (etcd #22082). An unknown ID is remembered as canceled, so that
+ * an in-flight acquire request with that ID cannot be granted.
  */
 export function release(state: LockState, command: ReleaseCommand, touched: Touched): Outcome {
   const session = findSession(state, command.sessionId);
@@ -341,7 +343,7 @@ export function shrink(state: LockState, command: ShrinkCommand, touched: Touche
 }
 
 /**
- * Denies an acquire and remembers the claim, so that a delayed duplicate cannot be granted later
+ * Denies an acquire command and remembers the claim, so that a delayed duplicate cannot be granted later
  * (Guarantees §3).
  */
 function deny(state: LockState, session: Session, command: AcquireCommand, denial: Denial): Outcome {
@@ -350,7 +352,8 @@ function deny(state: LockState, session: Session, command: AcquireCommand, denia
 }
 
 /**
- * Converts a denial to an outcome. Returns undefined if the claim that it refers to no longer holds or waits.
+ * Converts a denial to an outcome. Returns undefined if the denial refers to a claim that is no longer held
+ * or waiting.
  */
 function denialOutcome(state: LockState, denial: Denial): Outcome | undefined {
   if (denial.kind !== "already-held" && denial.kind !== "already-waiting") return denial;
@@ -360,8 +363,8 @@ function denialOutcome(state: LockState, denial: Denial): Outcome | undefined {
 }
 
 /**
- * Remembers a claim that never waited or held, because it was denied or was canceled before its acquire
- * arrived.
+ * Remembers a claim that was never queued or granted, either because it was denied or because it was canceled
+ * before its acquire command arrived.
  */
 function recordEnded(
   state: LockState,
@@ -383,7 +386,8 @@ function recordEnded(
 }
 
 /**
- * Creates a claim at the current revision. Its state is `waiting`, or `ended` if `fields` includes an end.
+ * Creates a claim at the current revision. Its state is `ended` if `fields` includes `end`, and `waiting`
+ * otherwise.
  */
 export function newClaim(
   { revision, now }: LockState,
@@ -412,7 +416,7 @@ export function newClaim(
 
 /**
  * Cancels a claim whose client has disconnected. Proposed by the leader. Does nothing if the claim has
- * changed since.
+ * changed since the command was proposed.
  */
 export function cancel(state: LockState, command: CancelCommand, touched: Touched): Outcome {
   const claim = state.table.claim(command.claimId);

@@ -1,6 +1,6 @@
 /**
- * Commands of the lock machine. They are plain data built by the proposer, with all defaults, random IDs and
- * wall-clock times resolved, so that applying one is deterministic (Guarantees rules 7, 8).
+ * Commands for the lock machine. They are plain data built by the proposer, with all defaults, random IDs and
+ * wall-clock times already resolved, so that applying a command is deterministic (Guarantees rules 7, 8).
  */
 import type { SettingName, Settings } from "./settings.ts";
 
@@ -30,13 +30,16 @@ export interface SemaphoreRequest {
   readonly name: string;
   /** At least 1. Permits are granted all at once or not at all. */
   readonly permits: number;
-  /** Capacity with which to create the semaphore. An existing semaphore must have the same capacity. */
+  /**
+   * The capacity to use if the semaphore has to be created. An existing semaphore must have the same
+   * capacity.
+   */
   readonly capacity: number | undefined;
   /** True if the claim requests slot numbers for its permits. Undefined before `slotsVersion`. */
   readonly isNumbered?: true | undefined;
 }
 
-/** A command before its proposer adds the wall-clock time. */
+/** A command to which the proposer has not yet added the wall-clock time. */
 export type UnstampedCommand =
   | BootstrapCommand
   | AdvanceTimeCommand
@@ -108,8 +111,8 @@ interface KeepAliveCommand {
 export interface KeepAliveItem {
   readonly sessionId: string;
   /**
-   * Revision of the latest keepalive or open response whose `ended` list the client has handled, or 0 if
-   * none.
+   * Revision of the latest keepalive or open-session response whose `ended` list the client has processed, or
+   * 0 if there is none.
    */
   readonly seen: number;
 }
@@ -118,7 +121,7 @@ export interface CloseSessionCommand {
   readonly kind: "close-session";
   readonly sessionId: string;
   /**
-   * For a named holder, whose session ID can be reused: the session's creation time, so that a delayed
+   * The session's creation time. Used for a named holder, whose session ID can be reused, so that a delayed
    * duplicate of this command cannot close a later session.
    */
   readonly createdWallMs?: number | undefined;
@@ -126,8 +129,8 @@ export interface CloseSessionCommand {
 
 /**
  * An operator ends another client's session, identified by its ref. With `kill-gone-session`, the operator
- * also asserts that the client has stopped, so its locks do not wait for the lease to expire. It may follow a
- * `kill-session` for the same session.
+ * also asserts that the client has stopped, so its locks are freed without waiting for the lease to expire. A
+ * `kill-gone-session` may follow a `kill-session` for the same session.
  */
 export type KillCommand = KillCommandOf<"kill-session"> | KillCommandOf<"kill-gone-session">;
 
@@ -164,13 +167,13 @@ export interface ClaimTerms {
    */
   readonly minHoldMs: number | undefined;
   /**
-   * ID of a claim that the session holds. Locks that the session already holds in shared mode are then joined
-   * without queuing (`isJoined`). Undefined before `severalVersion`.
+   * ID of a claim that the session holds. If set, the new claim skips the queue for locks that the session
+   * already holds in shared mode (`isJoined`). Undefined before `severalVersion`.
    */
   readonly beside?: string | undefined;
   /**
    * Coalescing key. Among claims for the same resources with the same key, only the newest keeps waiting, and
-   * it inherits the queue position. Undefined before `latestVersion`.
+   * it inherits the queue position of the claim it replaces. Undefined before `latestVersion`.
    */
   readonly latest?: string | undefined;
   /**
@@ -179,8 +182,8 @@ export interface ClaimTerms {
    */
   readonly latestSince?: number | undefined;
   /**
-   * Ranks claims with the same `latest` key, for example by build number. The highest keeps waiting,
-   * regardless of arrival order. Undefined before `notesVersion`.
+   * Ranks claims with the same `latest` key, for example by build number. The claim with the highest number
+   * keeps waiting, regardless of arrival order. Undefined before `notesVersion`.
    */
   readonly latestNumber?: number | undefined;
   /** The requesting thread or task. Without an owner, each claim counts as its own thread. */
@@ -190,7 +193,7 @@ export interface ClaimTerms {
   readonly cancelOnDisconnect: boolean;
 }
 
-/** Returns a complete set of terms, with omitted ones unset. */
+/** Returns a complete set of terms, in which any omitted terms are unset. */
 export function termsOf(given: Partial<ClaimTerms>): ClaimTerms {
   const { lockDelayMs, maxHoldMs, minHoldMs, beside, latest, latestSince, latestNumber, owner } = given;
   const { metadata = [], cancelOnDisconnect = false } = given;
@@ -264,8 +267,8 @@ export interface WriteNoteCommand {
 }
 
 /**
- * Precedes a run-once job: checks whether the job is already done, and otherwise reserves space for its note
- * until the hold ends.
+ * Sent before a run-once job starts. Checks whether the job is already done; if not, reserves space for its
+ * note until the hold ends.
  */
 export interface ReserveNoteCommand extends Pick<WriteNoteCommand, "sessionId" | "claimId" | "name"> {
   readonly kind: "reserve-note";
@@ -282,13 +285,14 @@ export interface ReserveNoteCommand extends Pick<WriteNoteCommand, "sessionId" |
 /** An operator removes notes and their keys, even if their locks are held. */
 export interface RemoveNotesCommand {
   readonly kind: "remove-notes";
-  /** `wallMs` is the note's write time as the leader read it. */
+  /** `wallMs` is the note's write time, as last read by the leader. */
   readonly notes: readonly { readonly name: string; readonly wallMs: number }[];
 }
 
 /**
- * Proposed by the leader when a claim's client has disconnected. Without `fence`, it ends only a waiting
- * claim. With `fence`, it ends the hold of that grant, which was never reported to a client.
+ * Proposed by the leader when a claim's client has disconnected. Without `fence`, the command ends only a
+ * waiting claim. With `fence`, it ends the hold with that fencing token, whose grant was never reported to a
+ * client.
  */
 export interface CancelCommand {
   readonly kind: "cancel";
@@ -318,7 +322,7 @@ export interface SetSettingsCommand {
 export interface SetTokenCommand {
   readonly kind: "set-token";
   readonly name: string;
-  /** Hex SHA-256 of the secret to assign if the token is new. */
+  /** Hex SHA-256 of the secret. Assigned to the token if the token is new. */
   readonly hash: string;
   /** Whether an existing token's secret is also replaced with the new one. */
   readonly isNewSecret: boolean;
@@ -328,14 +332,14 @@ export interface SetTokenCommand {
    */
   readonly expiresWallMs: number | undefined;
   /**
-   * Limits on the token's live sessions and claims. Undefined for the default (`limitsOf`) and before
-   * `sharesVersion`.
+   * Limits on the token's live sessions and claims. Undefined means the default (`limitsOf`). Always
+   * undefined before `sharesVersion`.
    */
   readonly sessionsMax?: number | undefined;
   readonly claimsMax?: number | undefined;
   /**
    * The previous secret stays valid until this time on each node's wall clock. Undefined if it is invalidated
-   * immediately, and before `sharesVersion`.
+   * immediately. Always undefined before `sharesVersion`.
    */
   readonly oldSecretUntilWallMs?: number | undefined;
 }
@@ -351,7 +355,7 @@ interface DeleteTokenCommand {
  */
 export interface ChangeKeysCommand {
   readonly kind: "change-keys";
-  /** Names are distinct. */
+  /** Each key has a distinct name. */
   readonly keys: readonly KeyChange[];
 }
 
@@ -368,8 +372,8 @@ export interface KeyChange {
   /** Empty when `fate` is `same` or `freed`. */
   readonly value: Metadata;
   /**
-   * Lease duration from the entry's time, or undefined for no lease. `kept` leaves a changed hold's lease as
-   * is.
+   * Lease duration, measured from the entry's time, or undefined for no lease. `kept` leaves the lease of a
+   * `changed` hold as it is.
    */
   readonly leaseMs: number | "kept" | undefined;
 }

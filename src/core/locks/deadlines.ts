@@ -1,13 +1,14 @@
 /**
  * A binary heap of deadline marks, ordered by time, kind and ID, so that deadlines fire in the same order on
- * every replica (Guarantees rule 4). A mark is only a hint: the deadline in the record may have moved since,
- * so renewing a session does not touch the heap. Marks are never part of the state hash. Invariant: every
- * deadline has a mark at or before it, so no deadline is due while the first mark is not.
+ * every replica (Guarantees rule 4). A mark is only a hint: the actual deadline, stored in the record, may
+ * have moved since the mark was added. Renewing a session therefore does not touch the heap. Marks are never
+ * part of the state hash. Invariant: every deadline has a mark at or before it, so no deadline can be due
+ * unless the first mark is due.
  */
 import { compareStrings } from "../../base/order.ts";
 import { Heap } from "./heap.ts";
 
-/** Deadlines with the same time are processed in this order of kinds. */
+/** Deadlines that are due at the same time are processed by kind, in the order listed here. */
 type DeadlineKind = "session" | "max-hold" | "barrier" | "wait";
 
 const rank: Readonly<Record<DeadlineKind, number>> = { session: 0, "max-hold": 1, barrier: 2, wait: 3 };
@@ -25,8 +26,8 @@ export class DeadlineQueue extends Heap<DeadlineMark> {
   }
 
   /**
-   * Returns true if due deadlines may still be unprocessed, because a sweep is in progress or ran out of work
-   * budget.
+   * Returns true if some due deadlines may not have been processed yet, because a sweep is in progress or has
+   * exhausted its work budget.
    */
   isBehind(now: number): boolean {
     const first = this.first();

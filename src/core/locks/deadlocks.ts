@@ -1,11 +1,11 @@
 /**
- * Deadlock detection. An owner releases nothing while it waits (`owners.ts`), so a wait is rejected if it
- * could never end even after every non-waiting owner released its holds. Only new waits are checked, and no
- * hold is ever revoked. Guarantees §3 (`owner`).
+ * Deadlock detection. An owner releases nothing while it is waiting (`owners.ts`), so a new claim is rejected
+ * if it could never be granted even after every non-waiting owner released its holds. Only newly queued
+ * claims are checked, and no hold is ever revoked. Guarantees §3 (`owner`).
  *
- * The search visits only waiting claims and the holders and queues of the resources they wait for. Their
- * owners' other holds may be packed on one member and not on another, so visiting those could make members
- * diverge.
+ * The search visits only waiting claims, and the holders and queues of the resources that those claims wait
+ * for. It skips the owners' other holds, which may be stored in packed form on one member but not on another,
+ * so visiting them could make members diverge.
  */
 import { isWaitOf, ownerOf, servedBy, serves } from "./owners.ts";
 import {
@@ -23,17 +23,17 @@ import { blockerOf, claimedPartOf, isExclusive, isJoined } from "./resources.ts"
 /** The search gives up after visiting this many claims. The claim then waits until its deadline as usual. */
 const visitsMax = 20_000;
 /**
- * Lower limit for a named holder, whose processes may wait for thousands of resources, which makes each visit
- * slower.
+ * A lower limit applies to a named holder. Its processes may be waiting for thousands of resources, which
+ * makes each visit slower.
  */
 const namedHolderVisitsMax = 5_000;
 /** A rejection lists at most this many claims of a wait-for cycle. */
 const cycleMax = 16;
 
 /**
- * Returns the rejection for a new claim whose wait would complete a wait-for cycle. `rival` is the waiting
- * claim that it would supersede. `blockedBy` lists the cycle: each claim holds what the previous one waits
- * for, and the last is a hold of the new claim's own owner.
+ * Returns the rejection for a new claim if queuing it would create a wait-for cycle. `rival` is the waiting
+ * claim that the new claim would supersede. `blockedBy` lists the cycle: each claim holds what the previous
+ * one is waiting for, and the last claim is held by the new claim's owner.
  */
 export function deadlockOf(state: LockState, claim: Claim, rival?: Claim): ClaimRejection | undefined {
   if (!isOwnerWaitedFor(claim)) return undefined;
@@ -51,11 +51,12 @@ export function deadlockOf(state: LockState, claim: Claim, rival?: Claim): Claim
 }
 
 /**
- * Returns true if any claim, including the new one, wants a resource that this claim's owner holds. Otherwise
- * there can be no cycle.
+ * Returns true if any claim, including the new one, is waiting for a resource that this claim's owner holds.
+ * If not, there can be no cycle.
  */
 function isOwnerWaitedFor(claim: Claim): boolean {
-  // The named holder may be granted what it is waiting for, and then keep it because of this claim.
+  // The named holder may be granted a resource that it is waiting for, and would then keep that resource for
+  // as long as this claim waits.
   if (claim.session.isOneHolder) return claim.session.owners.size > 0;
   for (const hold of ownerOf(claim)?.holds ?? [])
     for (const { resource } of hold.resources)
@@ -86,13 +87,15 @@ class DeadlockSearch {
   /** Waiting claims not yet shown to be grantable. */
   readonly #stuck = new Set<Claim>();
   /**
-   * Grantable claims of named holders. Once granted, they stay held for as long as the named holder's other
-   * processes wait.
+   * Grantable claims that belong to named holders. Once granted, such a claim stays held for as long as the
+   * named holder's other processes are waiting.
    */
   readonly #grantedToNamed = new Map<Resource, Claim[]>();
   /** The waiting claims of each owner visited so far. */
   readonly #waits = new Map<Owner, readonly Claim[]>();
-  /** For each owner's list of waits, the length of the prefix known not to be stuck. */
+  /**
+   * For each owner's list of waiting claims, the number of leading entries that are known not to be stuck.
+   */
   readonly #free = new Map<readonly Claim[], number>();
   /** If false, the search assumes that the new claim's owner releases all its holds. */
   #isOwnKept = true;
@@ -106,8 +109,8 @@ class DeadlockSearch {
   }
 
   /**
-   * Returns all resources that the claim would wait for, directly or transitively. Returns undefined if its
-   * own owner holds none of them, in which case there is no cycle.
+   * Returns all resources that the claim would wait for, directly or transitively. Returns undefined if the
+   * claim's owner holds none of them, in which case there is no cycle.
    */
   reach(): ReadonlySet<Resource> | undefined {
     const reached = new Set(this.#claim.resources.map(({ resource }) => resource));
@@ -136,14 +139,15 @@ class DeadlockSearch {
       for (const waiting of resource.queue) {
         if (--this.#visitsLeft < 0) return undefined;
         addAllOf(waiting);
-        // A named holder keeps what this claim is granted for as long as any of its other claims waits.
+        // If this claim is granted, its named holder keeps the resources for as long as any of the holder's
+        // other claims is waiting.
         if (waiting.session.isOneHolder) follow(waiting);
       }
     }
     return known.has(this.#claim) ? reached : undefined;
   }
 
-  /** Returns the waiting claims that must be granted before this claim's owner releases it. */
+  /** Returns the waiting claims that must be granted before this claim's owner will release this claim. */
   #waitsOf(claim: Claim): readonly Claim[] {
     const isOwn = isWaitOf(this.#claim, claim);
     if (isOwn && !this.#isOwnKept) return noClaims;
@@ -157,12 +161,12 @@ class DeadlockSearch {
     return waits;
   }
 
-  /** Returns true if this claim's owner has a wait that is stuck. */
+  /** Returns true if this claim's owner has a waiting claim that is stuck. */
   #isOwnerStuck(claim: Claim): boolean {
     const waits = this.#waitsOf(claim);
     let free = this.#free.get(waits) ?? 0;
     while (free < waits.length && !this.#stuck.has(waits[free] as Claim)) free++;
-    // A claim that is unstuck never becomes stuck again.
+    // Once a claim is no longer stuck, it never becomes stuck again.
     if (waits.length > 1) this.#free.set(waits, free);
     return free < waits.length;
   }
@@ -172,8 +176,9 @@ class DeadlockSearch {
   }
 
   /**
-   * Reduces the wait-for graph: repeatedly removes claims that can be granted once others have been, until
-   * none can be removed. Returns true if the new claim remains.
+   * Reduces the wait-for graph by repeatedly removing claims that can be granted once the previously removed
+   * claims have been granted. Returns true if the new claim is still in the graph when no more claims can be
+   * removed.
    */
   isStuck(resources: ReadonlySet<Resource>, isOwnKept: boolean): boolean {
     this.#isOwnKept = isOwnKept;
@@ -184,7 +189,7 @@ class DeadlockSearch {
       for (const waiting of this.#queueOf(resource)) if (!this.#isDue(waiting)) this.#stuck.add(waiting);
     for (let before = Infinity; this.#stuck.size < before; ) {
       before = this.#stuck.size;
-      /** For each claim, the number of its queues in which it is grantable. */
+      /** For each claim, the number of queues in which it is grantable. */
       const grantableCounts = new Map<Claim, number>();
       for (const resource of resources) this.#removeGrantable(resource, grantableCounts);
       if (!this.#stuck.has(this.#claim) || this.#visitsLeft < 0) return false;
@@ -308,7 +313,8 @@ class DeadlockSearch {
 }
 
 /**
- * Returns true if a waiting claim's part could be granted once everything except `kept` has been released.
+ * Returns true if a waiting claim's share of a resource could be granted once everything except `kept` has
+ * been released.
  */
 function fits(claimed: ClaimedResource, kept: StuckHolds): boolean {
   if (claimed.mode === "permits") return claimed.resource.capacity - kept.permits >= claimed.permits;

@@ -1,7 +1,8 @@
 /**
- * Ends sessions and claims, and remembers ended claims. Every end passes through this file exactly once. It
- * grants nothing: freed resources are collected in a set, and the caller grants them after everything that
- * ends in this step has ended. Guarantees §1 rules 4 and 6, §3 (no ghost grants), §4 (lock-delay, hand-back).
+ * Ends sessions and claims, and remembers ended claims. Every session and claim is ended by this module,
+ * exactly once. The module never grants anything: freed resources are collected in a set, and the caller
+ * grants them after everything due to end in this step has ended. Guarantees §1 rules 4 and 6, §3 (no ghost
+ * grants), §4 (lock-delay, hand-back).
  */
 import { assert, present } from "../../base/assert.ts";
 import { raiseBarrier } from "./barriers.ts";
@@ -30,14 +31,14 @@ import { namesVersion } from "./versions.ts";
 const noResources: readonly ClaimedResource[] = [];
 
 /**
- * Maximum number of old claims that the session and the cluster each forget per resource of a newly
- * remembered claim. A lowered limit is therefore reached gradually.
+ * When a claim is remembered, the session and the cluster each forget at most this many old claims per
+ * resource in that claim. If a limit is lowered, the count therefore drops to it gradually.
  */
 const forgetBatchMax = 8;
 
 /**
- * The barrier that each end reason leaves. `delay`: a lock-delay. `hand-back`: a lock-delay, plus a wait
- * until the holder acknowledges the end or its lease expires.
+ * The kind of barrier raised for each end reason. `delay`: a lock-delay. `hand-back`: a lock-delay, and the
+ * resource also stays unavailable until the holder acknowledges that the hold ended or its lease expires.
  */
 const barrierAfter: Readonly<Record<ClaimEndReason, "nothing" | "delay" | "hand-back">> = {
   refused: "nothing",
@@ -51,14 +52,14 @@ const barrierAfter: Readonly<Record<ClaimEndReason, "nothing" | "delay" | "hand-
   "session-expired": "delay",
   "session-killed": "hand-back",
   "max-hold": "hand-back",
-  // A Redis client counts its lease from when it sent the request, so it stops before the cluster ends the
-  // hold.
+  // A Redis client measures its lease from when it sent the request, so it stops using the lock before the
+  // cluster ends the hold.
   "lease-over": "nothing",
 };
 
 // ---- due deadlines ----------------------------------------------------------------------------------------
 
-/** Returns the cluster time at which the claim's min-hold ends, or 0 if it has none. */
+/** Returns the cluster time at which the claim's minimum hold time ends, or 0 if it has none. */
 function minHoldEnd({ grant, terms: { minHoldMs } }: Claim): number {
   return grant === undefined || minHoldMs === undefined ? 0 : grant.at + minHoldMs;
 }
@@ -67,7 +68,7 @@ function lockDelayOf({ settings }: LockState, { session, terms }: Claim): number
   return terms.lockDelayMs ?? session.lockDelayMs ?? present(settings, "settings").lockDelayMs;
 }
 
-/** Ends a claim if its own deadline or its session's is due, using the earlier of the two. */
+/** Ends a claim if its own deadline or its session's deadline has passed, using whichever is earlier. */
 export function endClaimIfDue(state: LockState, claim: Claim, touched: Touched): void {
   const { session } = claim;
   const deadline = ownDeadline(claim);
@@ -84,7 +85,7 @@ function endByOwnDeadline(state: LockState, claim: Claim, at: number, touched: T
 }
 
 /**
- * Ends the claims of a live session whose own deadline is at or before `until`, which must not be in the
+ * For a live session, ends each claim whose own deadline is at or before `until`. `until` must not be in the
  * future.
  */
 export function endDueClaimsOf(state: LockState, session: Session, until: number, touched: Touched): void {
@@ -96,10 +97,11 @@ export function endDueClaimsOf(state: LockState, session: Session, until: number
 }
 
 /**
- * Expires a due session, unless failover grace extends it. Grace counts from the start of the term and is
- * limited by the session's budget, so an election does not expire the session and repeated elections do not
- * keep it alive forever (Guarantees rules 4 and 6). The expiry is dated at the deadline, however late this
- * runs. Claims that were due before the session end first, so that their hand-back covers only the old lease.
+ * Expires a session whose deadline has passed, unless the failover grace period extends it. The grace period
+ * starts with the leader's term and is limited by a per-session budget, so an election does not expire the
+ * session and repeated elections do not keep it alive forever (Guarantees rules 4 and 6). The expiry is
+ * recorded at the deadline, no matter how late this runs. Claims that were due before the session are ended
+ * first, so that their hand-back period covers only the old lease.
  */
 export function endSessionIfDue(state: LockState, session: Session, touched: Touched): void {
   if (session.expiresAt > state.now) return;
@@ -130,8 +132,8 @@ export function isNamedHolderSession({ version }: LockState, sessionId: string):
 // ---- ending sessions and claims ---------------------------------------------------------------------------
 
 /**
- * Ends a live session and its claims, oldest first. `at` is the cluster time of the end. Claims that were due
- * earlier end at their own deadline.
+ * Ends a live session and its claims, oldest first. `at` is the cluster time at which the session ends.
+ * Claims that were due earlier end at their own deadline.
  */
 export function endSession(
   state: LockState,
@@ -142,7 +144,7 @@ export function endSession(
   const { reason, at, note } = details;
   session.end = { reason, at, wallMs: state.wallMs, revision: state.revision, note };
   let isLost = session.unseenEnds.length > 0;
-  // An ended session is no longer notified of its claims' earlier ends.
+  // Once a session has ended, it is no longer notified about claims that ended earlier.
   for (const claim of session.unseenEnds) rememberEnded(state, claim);
   session.unseenEnds = [];
   state.sessions.delete(session.id);
@@ -172,8 +174,8 @@ export function countTtl({ ttlCounts }: LockState, ttlMs: number, delta: number)
 }
 
 /**
- * Ends a live claim and adds its resources to `touched`. `at` is the cluster time of the end, which is the
- * deadline if one caused it.
+ * Ends a live claim and adds its resources to `touched`. `at` is the cluster time at which the claim ends. If
+ * a deadline ended the claim, `at` is that deadline.
  */
 export function endClaim(
   state: LockState,
@@ -186,8 +188,8 @@ export function endClaim(
     /** Refers to the existing hold that the waiter should use instead. */
     readonly denial?: Denial | undefined;
     /**
-     * True if the grant was never reported to the client. The session is notified of the end, although no
-     * barrier is raised.
+     * True if the grant was never reported to the client. The session is still notified that the claim ended,
+     * but no barrier is raised.
      */
     readonly isUnheard?: boolean;
   },
@@ -220,7 +222,8 @@ export function endClaim(
   state.budgetLeft--;
   state.changes.push({ claim, state: "ended" });
   const { resources } = claim;
-  // The resources keep changing, so an ended claim retains only its original request.
+  // Resource records keep changing, so an ended claim drops its references to them and retains only its
+  // original request.
   claim.resources = noResources;
   if (wasHeld) endReservations(state, resources);
   if (claim.revocation !== undefined) dropRevoked(state, claim);
@@ -239,8 +242,8 @@ export function endClaim(
   if (!hasBarrier) for (const claimed of resources) freeSlots(claimed);
   // A Redis request has no claim ID and cannot be retried, so the claim need not be remembered.
   if (isKey(claim)) return state.table.drop(claim);
-  // A live session is notified of the end until it acknowledges it. An ended session is notified only of its
-  // own end.
+  // A live session is notified about the ended claim until it sends an acknowledgment. An ended session is
+  // notified only that the session itself has ended.
   const mustNotify = isHandedBack || isHolderGone || details.isUnheard === true;
   if (mustNotify && session.end === undefined) session.unseenEnds.push(claim);
   else rememberEnded(state, claim);
@@ -248,7 +251,7 @@ export function endClaim(
 
 // ---- remembered claims ------------------------------------------------------------------------------------
 
-/** Remembers an ended claim by its ID, and forgets the oldest ones beyond the limits. */
+/** Remembers an ended claim by its ID, and forgets the oldest ended claims if a limit is exceeded. */
 export function rememberEnded(state: LockState, claim: Claim): void {
   const { rememberedClaims, rememberedClaimsPerSession } = present(state.settings, "settings");
   const { session } = claim;
@@ -261,8 +264,8 @@ export function rememberEnded(state: LockState, claim: Claim): void {
 }
 
 /**
- * Forgets up to `count` of the oldest ended claims, of one session or of all sessions, while more than `max`
- * remain. For IDs of the form `<ref>_<n>`, records the highest n so that no ID is reused.
+ * Forgets up to `count` of the oldest ended claims, stopping once only `max` remain. Applies either to one
+ * session or to all sessions. For IDs of the form `<ref>_<n>`, records the highest n so that no ID is reused.
  */
 export function forgetBeyond(state: LockState, max: number, count: number, onlySession?: Session): void {
   for (let i = 0; i < count; i++) {
@@ -283,8 +286,8 @@ export function ordinalOf(ref: string, claimId: string): number | undefined {
 }
 
 /**
- * Returns true for a hold that its client did not end itself. The client may have worked unprotected and must
- * be notified.
+ * Returns true if a hold ended without being released by its client. The client may have worked unprotected
+ * and must be notified.
  */
 export function isLost({ grant, end }: Claim): boolean {
   return grant !== undefined && end !== undefined && barrierAfter[end.reason] !== "nothing";

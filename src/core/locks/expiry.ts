@@ -40,14 +40,14 @@ function endMarked(state: LockState, { kind, id }: DeadlineMark, touched: Touche
 
 /** Processes all due deadlines, ignoring the work budget. */
 export function sweepAll(state: LockState): void {
-  // The budget is part of snapshots, so every member must set it, even one with no due mark.
+  // The budget is stored in snapshots, so every member must set it, even a member that has no due marks.
   state.budgetLeft = Number.MAX_SAFE_INTEGER;
   sweep(state);
 }
 
 /**
- * Runs a quota check. If it fails, expires everything due and checks again, so that due objects do not count
- * toward the limit.
+ * Runs a quota check. If it fails, expires everything that is due and checks again, so that objects past
+ * their deadline do not count toward the limit.
  */
 export function quotaAfterSweep(state: LockState, quota: () => Outcome | undefined): Outcome | undefined {
   if (quota() === undefined) return undefined;
@@ -86,7 +86,9 @@ export function endDueBefore(state: LockState, command: Command, touched: Touche
   }
 }
 
-/** Ends the session if it is due, or otherwise its due claims. */
+/**
+ * Ends the session if its deadline has passed. Otherwise, ends any of its claims whose deadlines have passed.
+ */
 export function endDueOf(state: LockState, sessionId: string, touched: Touched): void {
   const session = state.sessions.get(sessionId);
   if (session === undefined) return;
@@ -111,12 +113,13 @@ export function endDueAround(state: LockState, sessionId: string | undefined, to
 export function endDueIn(state: LockState, resource: Resource | undefined): void {
   if (resource === undefined || !state.deadlines.isBehind(state.now)) return;
   const touched = new Set([resource]);
-  // Also visit the other resources of multi-resource waiters: expiry there could have removed the waiter from
-  // this queue.
+  // Also visit the other resources of waiting multi-resource claims. Processing the deadlines on those
+  // resources could remove such a claim from this queue.
   const related = new Set([resource]);
   const { settled } = state;
   for (const current of related) {
-    // Time does not advance within an entry, so nothing becomes due again.
+    // Time does not advance within an entry, so a resource that was already processed cannot become due
+    // again.
     if (settled.has(current)) continue;
     settled.add(current);
     for (const barrier of current.barriers)
@@ -136,7 +139,7 @@ export function endDueIn(state: LockState, resource: Resource | undefined): void
 
 /**
  * Returns the current deadline of the session, claim or barrier that a mark refers to, or undefined if that
- * no longer exists.
+ * object no longer exists.
  */
 function deadlineOf(state: LockState, { kind, id }: DeadlineMark): number | undefined {
   if (kind === "session") return state.sessions.get(id)?.expiresAt;
@@ -149,8 +152,8 @@ function deadlineOf(state: LockState, { kind, id }: DeadlineMark): number | unde
 }
 
 /**
- * Returns true if the first mark still matches its deadline. Otherwise removes the mark, or for a session
- * moves it to the new deadline.
+ * Returns true if the first mark still matches its deadline. Otherwise removes the mark or, if it is a
+ * session's mark, moves it to the new deadline.
  */
 function validateFirstMark(state: LockState, first: DeadlineMark): boolean {
   const at = deadlineOf(state, first);
@@ -170,7 +173,7 @@ export function dropStaleMarks(state: LockState): void {
   const seen = new Set<string>();
   state.deadlines.keepOnly((mark) => {
     const at = deadlineOf(state, mark);
-    // An extended session may have two marks. The earlier one is enough.
+    // A session whose deadline was extended may have two marks. Only the earlier one is needed.
     return mark.kind === "session" ? at !== undefined && seen.size < seen.add(mark.id).size : at === mark.at;
   });
 }
