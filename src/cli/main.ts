@@ -1,10 +1,9 @@
-/** Runs a command line and returns its exit code. Thrown failures are printed only here. */
+/** Runs a command line and returns its exit code. This is the only place where thrown errors are printed. */
 import { CommanderError } from "commander";
 import { asFailure, type CliFailure, exitCodes } from "./exit-codes.ts";
 import { outputFormatOf } from "./options.ts";
 import { createOutput } from "./output.ts";
 import { createProgram } from "./program.ts";
-import { asLogLine } from "./server-log.ts";
 import { guardStreams } from "./streams.ts";
 import { version } from "./version.ts";
 
@@ -23,9 +22,11 @@ export async function main(argv: readonly string[]): Promise<number> {
     { argv, output: commanderOutput, ended: (exitCode) => (code = exitCode) },
     version(),
   );
-  const report = (failure: CliFailure): void => {
+  const report = async (failure: CliFailure): Promise<void> => {
     const command = program.commands.find((one) => one.name() === program.args[0]);
-    output.failure(command?.name() === "server" ? asLogLine(failure, command.getOptionValue("id")) : failure);
+    if (command?.name() !== "server") return output.failure(failure);
+    const { asLogLine } = await import("./server-log.ts");
+    output.failure(asLogLine(failure, command.getOptionValue("id")));
   };
   try {
     await program.parseAsync([...argv], { from: "user" });
@@ -33,7 +34,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   } catch (error) {
     if (!(error instanceof CommanderError)) {
       const failure = asFailure(error);
-      report(failure);
+      await report(failure);
       return failure.exitCode;
     }
     if (error.exitCode === 0) return exitCodes.ok;
@@ -41,13 +42,13 @@ export async function main(argv: readonly string[]): Promise<number> {
       const text = messages.join("").trim();
       const detail =
         error.code === "commander.help" ? formatMissingCommand(text) : text.replace(/^error: /, "");
-      report({ exitCode: exitCodes.usage, code: "usage", detail });
+      await report({ exitCode: exitCodes.usage, code: "usage", detail });
     }
     return exitCodes.usage;
   }
 }
 
-/** Formats the error for a missing subcommand. `help` is the help text of its group. */
+/** Formats the error for a missing subcommand. `help` is the help text of the parent command. */
 function formatMissingCommand(help: string): string {
   const [, group = "holdfast"] = /^Usage: (holdfast(?: [a-z]+)*)/.exec(help) ?? [];
   return `missing command after ${group}\nSee: ${group} --help`;
