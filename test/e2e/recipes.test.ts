@@ -215,7 +215,7 @@ test("rolling deploy recipe: hosts deploy one at a time, in request order", asyn
     hosts.push(host);
     await (i === 0
       ? until(() => linesOf(join(path, "log")).length === 1)
-      : host.waitForOutput("stderr", /waiting for deploy\/web at place/));
+      : host.waitForOutput("stderr", /waiting for deploy\/web at position/));
   }
   writeFileSync(join(path, "go"), "");
   const results = await Promise.all(hosts.map(({ ended }) => ended));

@@ -387,7 +387,7 @@ describe("opening a data directory rejects", () => {
 
     await expectRejection("newer-format", {
       exitCode: 78,
-      text: /an entry has format 2, but this release supports format 1/,
+      text: /unknown entry format 2, expected 1/,
     });
 
     expect(existsSync(join(path, rejectionFileName))).toBe(false);

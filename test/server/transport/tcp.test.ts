@@ -823,7 +823,7 @@ describe("a HELLO response", () => {
     await until(() => dials > 3);
 
     expect(n1.notices).toHaveLength(1);
-    expect(n1.notices[0]).toContain("expected n2, but reached n9");
+    expect(n1.notices[0]).toMatch(/expected n2@\w+, but reached n9/);
     expect(isConnected(n1, "n2")).toBe(false);
     expect(n1.transport.peers()).toMatchObject([{ name: "n2", connected: false, lastContactMs: undefined }]);
     server.close();
