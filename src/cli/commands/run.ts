@@ -84,7 +84,8 @@ async function runUnder(
     const exitCode = exitCodeBeforeStart(failure, plan?.refusalCodes);
     // Always warn on `superseded`: a skipped deploy must not look like a completed one.
     const log = failure.code === "superseded" ? report.warn : report.hint;
-    if (exitCode === exitCodes.ok) log("skipped", `skipped: ${failure.detail.replace(/\n\s*/g, ", ")}`);
+    if (exitCode === exitCodes.ok)
+      log("skipped", `skipped: ${failure.detail.replace(/\n\s*(?=[A-Z])/g, ". ").replace(/\n\s*/g, ", ")}`);
     else report.failure({ ...failure, exitCode });
     return exitCode;
   }

@@ -184,7 +184,9 @@ function formatBusySlowdown(crowds: readonly CrowdResult[]): string {
 const method = `## Method
 
 **Compare figures only within one run.** Absolute figures drift by about 25% between runs on the same machine, so Holdfast and the other
-systems are measured in alternating, back-to-back windows. Each figure is the median over its windows.
+systems are measured in alternating, back-to-back windows. Each figure is the median over its windows, and each ratio the median
+over pairs of adjacent windows, so it can differ from the quotient of two cells. The library row is a single window. The drivers for the
+other systems are not in the repository, so only Holdfast's own figures can be reproduced from it.
 
 Every change is synced to disk on a quorum before the response is sent. The clients validate every response: two concurrent holders, or a
 fencing token that does not increase, fail the benchmark.
