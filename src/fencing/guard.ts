@@ -6,7 +6,7 @@
 import { parseSequencer } from "../api/sequencer.ts";
 import { createVerifier } from "./signature.ts";
 
-/** The highest fencing token seen for a name in each mode, or 0 if there was none. */
+/** The highest fencing token seen for a lock name in each mode, or 0 if none has been seen. */
 export interface FenceMarks {
   readonly exclusive: number;
   readonly shared: number;
@@ -23,8 +23,8 @@ export interface FenceStore {
 }
 
 /**
- * The proof that a holder presents: its lock's sequencer, or its fencing token and mode. Undefined if the
- * holder presented nothing.
+ * The proof that a holder presents: either the lock's sequencer, or a fencing token and mode. Undefined if
+ * the holder presented no proof.
  */
 export type Presented =
   | string

@@ -14,9 +14,9 @@ export type Next = () => unknown;
  * Creates middleware that rejects stale holders. `name` is the lock protecting the data that the request
  * modifies.
  *
- * Requests for the same name are serialized: each waits until the previous response has ended and the promise
- * returned by `next`, if any, has settled. Return your handler's promise from `next`, because the handler may
- * keep running after its client disconnects.
+ * Requests for the same name are serialized: each request waits until the previous response has ended and any
+ * promise returned by the previous `next` call has settled. Return your handler's promise from `next`,
+ * because the handler may keep running after its client disconnects.
  */
 export function fenced<Request extends IncomingMessage>(
   guard: FenceGuard,

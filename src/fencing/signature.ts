@@ -44,7 +44,7 @@ export function signSequencer(sequencer: string, key: string): string {
 
 /**
  * Creates a function that verifies signed sequencers. `keys` contains one or more PEM public keys, such as
- * the contents of `sequencer.pub`. Throws if it contains none.
+ * the contents of `sequencer.pub`. Throws if `keys` contains no public key.
  */
 export function createVerifier(keys: string): (sequencer: string) => boolean {
   const blocks = keys.match(publicKeyBlock) ?? [];

@@ -21,8 +21,8 @@ export function diskFailure(error: Error): ServerFailure {
 }
 
 /**
- * Returns the fatal error for a data directory problem that was detected after the directory had been opened
- * at startup.
+ * Returns the fatal error for a data directory problem detected at runtime, after the directory was opened
+ * successfully.
  */
 export function directoryFailure(path: string, error: unknown): ServerFailure {
   const { exitCode, message } = asDirectoryError(path, error);

@@ -1,13 +1,13 @@
 /**
  * Expires sessions, claims and barriers whose deadline has passed. All expiry is driven from here, so command
- * handlers need not check the time. Guarantees rule 4.
+ * handlers need not check the time (Guarantees rule 4).
  *
- *   entry ──▶ sweep            everything due, in order, within the entry's work budget
- *         ──▶ endDueBefore     anything still due that the command refers to
- *         ──▶ the command
+ *    entry ──▶ sweep            everything due, in order, within the entry's work budget
+ *          ──▶ endDueBefore     anything still due that the command refers to
+ *          ──▶ the command
  *
- * The budget can therefore delay the notification of an end, but does not change any decision. One exception:
- * a claim may time out while it waits for a hold that is due but that the sweep has not reached yet.
+ * The budget can therefore delay an expiry notification, but does not change any decision. One exception: a
+ * claim may time out while waiting for a hold that has expired but that the sweep has not reached yet.
  */
 import { present } from "../../base/assert.ts";
 import { barrierEnd, lowerBarrier } from "./barriers.ts";
@@ -18,7 +18,7 @@ import { grantAvailable } from "./grants.ts";
 import type { Outcome } from "./outcomes.ts";
 import { keysSessionId, type LockState, ownDeadline, type Resource, type Touched } from "./records.ts";
 
-/** Processes due deadlines in order until the work budget is spent. */
+/** Handles expired deadlines in order until the work budget is spent. */
 export function sweep(state: LockState): void {
   for (;;) {
     const mark = state.deadlines.first();
@@ -38,9 +38,10 @@ function endMarked(state: LockState, { kind, id }: DeadlineMark, touched: Touche
   else endClaimIfDue(state, present(state.table.claim(id), "due claim"), touched);
 }
 
-/** Processes all due deadlines, ignoring the work budget. */
+/** Handles all expired deadlines, ignoring the work budget. */
 export function sweepAll(state: LockState): void {
-  // The budget is stored in snapshots, so every member must set it, even a member that has no due marks.
+  // The budget is stored in snapshots, so every member must set it, even if that member has no expired
+  // deadline marks.
   state.budgetLeft = Number.MAX_SAFE_INTEGER;
   sweep(state);
 }
@@ -58,7 +59,7 @@ export function quotaAfterSweep(state: LockState, quota: () => Outcome | undefin
 // ---- expiry of what a command refers to -------------------------------------------------------------------
 
 /**
- * Processes the due deadlines of the session, claim or resource that the command refers to. `acquire` and
+ * Handles the expired deadlines of the session, claim or resource that the command refers to. `acquire` and
  * `change-keys` may be rejected before they read their resources, so they call `endDueIn` themselves.
  */
 export function endDueBefore(state: LockState, command: Command, touched: Touched): void {
@@ -97,8 +98,8 @@ export function endDueOf(state: LockState, sessionId: string, touched: Touched):
 }
 
 /**
- * Like `endDueOf`, but also processes due deadlines on the resources of the session's claims, which may grant
- * some of those claims.
+ * Like `endDueOf`, but also handles expired deadlines on the resources that the session has claimed. As a
+ * result, some of the session's claims may be granted.
  */
 export function endDueAround(state: LockState, sessionId: string | undefined, touched: Touched): void {
   if (sessionId === undefined || sessionId === keysSessionId) return;
@@ -109,7 +110,7 @@ export function endDueAround(state: LockState, sessionId: string | undefined, to
       if (known.size < known.add(resource).size) endDueIn(state, resource);
 }
 
-/** Processes the due deadlines on a resource, then grants whatever became available. */
+/** Handles a resource's expired deadlines, then grants whatever became available. */
 export function endDueIn(state: LockState, resource: Resource | undefined): void {
   if (resource === undefined || !state.deadlines.isBehind(state.now)) return;
   const touched = new Set([resource]);
@@ -164,8 +165,8 @@ function validateFirstMark(state: LockState, first: DeadlineMark): boolean {
 }
 
 /**
- * Removes stale marks once they far outnumber the live objects. For example, a granted claim leaves the mark
- * of its wait deadline behind.
+ * Removes stale marks once they far outnumber the live objects. For example, granting a claim leaves a stale
+ * mark for its wait deadline.
  */
 export function dropStaleMarks(state: LockState): void {
   const live = state.sessions.size + state.waitingCount + state.heldCount + state.barriers.size;

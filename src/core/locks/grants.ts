@@ -1,7 +1,8 @@
 /**
- * Grants waiting claims. The deadline sweep may have stopped before processing all due deadlines, so every
- * queue scan first ends the claims that are due. As a result, nothing is granted to an expired session, to a
- * waiter that has timed out, or while a barrier blocks the resource. Guarantees §1 rule 4, §3–5.
+ * Grants waiting claims. The deadline sweep may have stopped before handling all expired deadlines, so every
+ * queue scan first ends the expired claims. As a result, nothing is granted to an expired session or a
+ * timed-out waiter, and a resource is never granted while a barrier blocks it. See Guarantees §1 rule 4,
+ * §3–5.
  */
 import { assert } from "../../base/assert.ts";
 import { barrierMode, freePermits } from "./barriers.ts";
@@ -73,8 +74,8 @@ export function maybeGrant(state: LockState, claim: Claim): boolean {
 }
 
 /**
- * Ends a named holder's waiting claims that this new hold satisfies; their clients use the new hold instead.
- * Returns true if any claim ended, in which case other waiters may have become grantable.
+ * Ends a named holder's waiting claims if this new hold already satisfies them; their clients use the new
+ * hold instead. Returns true if any claim ended, in which case other waiters may have become grantable.
  */
 export function endServed(state: LockState, hold: Claim, touched: Touched): boolean {
   const denial = { kind: "already-held", claimId: hold.id } as const;
@@ -108,7 +109,7 @@ function assertNoConflict(claimed: ClaimedResource): void {
 }
 
 /**
- * Grants the touched resources to their waiters, oldest first. Ends due waiters beforehand and drops idle
+ * Grants the touched resources to their waiters, oldest first. Ends expired waiters beforehand and drops idle
  * resources afterwards.
  */
 export function grantAvailable(state: LockState, touched: Touched): void {
@@ -164,7 +165,7 @@ function grantUntilDue(state: LockState, touched: Touched): boolean {
   return isDone;
 }
 
-/** Repeatedly ends claims that are grantable but due, until none remain. */
+/** Repeatedly ends claims that would be grantable but have expired, until none remain. */
 function endDueCandidates(state: LockState, touched: Touched): void {
   if (!state.deadlines.isBehind(state.now)) return;
   // Ending a claim may free a resource that was already scanned, so repeat until nothing changes.

@@ -46,7 +46,10 @@ export class Heap<T> {
     return first;
   }
 
-  /** Removes the items for which `isNeeded` returns false. Calls it in `compare` order. */
+  /**
+   * Removes the items for which `isNeeded` returns false. `isNeeded` is called on the items in `compare`
+   * order.
+   */
   keepOnly(isNeeded: (item: T) => boolean): void {
     const kept = this.#items.sort(this.#compare).filter(isNeeded);
     // A sorted array is a valid heap.

@@ -36,8 +36,7 @@ export function changeKeys(state: LockState, { keys }: ChangeKeysCommand, touche
   const added = keys.filter(isNew).length - keys.filter(({ fate }) => fate === "freed").length;
   const quota = quotaAfterSweep(state, () => quotaFor(state, added));
   if (quota !== undefined) return quota;
-  // Processing one key's expiry can affect another key, so process the expiries of all keys before checking
-  // any key.
+  // One key's expiry can affect another key, so handle all expirations before checking any key.
   for (const { name } of keys) endDueIn(state, state.table.resource(name));
   if (!keys.every((key) => isApplicable(state, key))) return { kind: "keys-moved" };
   for (const key of keys) {
@@ -73,8 +72,8 @@ function isApplicable(state: LockState, { name, seen, fate }: KeyChange): boolea
   if ((resource?.revision ?? 0) !== seen) return false;
   const holder = resource?.holders.first();
   if (fate === "same") return true;
-  // The leader may have chosen an untrimmed name just before the version was raised. If so, the change is
-  // rejected and the leader retries with the escaped name.
+  // The leader may have chosen an untrimmed name just before the lock machine version was raised. If so, the
+  // change is rejected and the leader retries with the escaped name.
   if (resource === undefined && fate === "new")
     return state.version < trimmedNamesVersion || trimName(name) === name;
   const isUncontended = resource?.kind === "lock" && resource.queue.size + resource.barriers.size === 0;

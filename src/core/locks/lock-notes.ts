@@ -1,7 +1,7 @@
 /**
- * Lock notes: a short string that only the exclusive holder can write. The note outlives the hold, and the
- * next holder receives it with its grant. A run-once job reserves the note first, so that recording its
- * success cannot be rejected. Guarantees §4.
+ * Lock notes. A note is a short string that only the lock's exclusive holder can write. The note outlives the
+ * hold, and the next holder receives it with the grant. A run-once job reserves the note first, so that the
+ * write that records its success cannot be rejected. See Guarantees §4.
  */
 import { present } from "../../base/assert.ts";
 import { ownLiveClaim } from "./claims.ts";
@@ -62,8 +62,8 @@ function noteAfterWrite(
 }
 
 /**
- * Reports whether the work is already done. If not, guarantees that `text` can be written for as long as the
- * hold lasts. Idempotent.
+ * Reports whether the job has already run. If not, reserves space so that `text` can be written at any time
+ * during the hold. Idempotent.
  */
 export function reserveNote(state: LockState, command: ReserveNoteCommand): Outcome {
   const target = targetOf(state, command);
@@ -72,8 +72,8 @@ export function reserveNote(state: LockState, command: ReserveNoteCommand): Outc
   const { text, isKey } = command;
   if (text === known.text || (isKey && hasKey(known.keys, text)))
     return { kind: "note-reserved", claim, isDone: true };
-  // A 0.2.0 client records its key as a plain note. This job is about to overwrite that note, so add it to
-  // the keys.
+  // A 0.2.0 client records its key as a plain note. This job is about to overwrite that note, so add the old
+  // key to the recorded keys.
   const isPlainKey = isKey && known.text !== "" && known.isProgress !== true;
   const next = {
     ...known,

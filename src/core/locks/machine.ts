@@ -92,7 +92,7 @@ export function apply(state: LockState, entry: AppliedEntry, known = newestVersi
   state.now = time;
   state.changes = [];
   state.settled.clear();
-  // Before version 3, a membership change gave sessions the same grace as a new leader does (rule 6).
+  // Before version 3, a membership change gave sessions the same grace period as a leader change (rule 6).
   const isNoop = entry.isConfiguration === true && state.version >= 3;
   const outcome = isNoop ? ({ kind: "done" } as const) : applyCommand(state, command);
   return { outcome, changes: state.changes };
@@ -101,8 +101,8 @@ export function apply(state: LockState, entry: AppliedEntry, known = newestVersi
 function applyCommand(state: LockState, command: Command | undefined): Outcome {
   if (command === undefined) {
     // This no-op entry starts a term, and failover grace is measured from it. The entry repeats the previous
-    // timestamp, so no time passes. Any deadlines still unprocessed because the work budget ran out were due
-    // in the previous term, so they are processed first and get no grace.
+    // timestamp, so no time passes. If the work budget left any expired deadlines unhandled, they belong to
+    // the previous term, so they are handled first and get no grace period.
     if (state.settings !== undefined) sweepAll(state);
     state.termStart = state.now;
     return { kind: "done" };

@@ -29,8 +29,8 @@ type Named = Pick<Resource, "name">;
 const recordLength = 256;
 
 /**
- * Returns the memory cost of all of a claim's resources except the first. The settings limit only the number
- * of claims, so these additional resources are counted toward the total string length.
+ * Returns the memory cost of a claim's additional resources (all but the first). The settings limit only the
+ * number of claims, so these additional resources are counted toward the total string length.
  */
 export function extraResourcesLength(resources: readonly Named[]): number {
   let length = 0;
@@ -39,8 +39,8 @@ export function extraResourcesLength(resources: readonly Named[]): number {
 }
 
 /**
- * Returns the approximate memory of a note, at one byte per UTF-16 code unit. A reserved note counts at its
- * maximum size.
+ * Returns the approximate memory used by a note, at one byte per UTF-16 code unit. A reserved note is counted
+ * at its maximum size.
  */
 export function noteBytes({ name, text, keys = "", reserved }: LockNote): number {
   const content =
@@ -65,11 +65,11 @@ export function commandTextLength(command: UnstampedCommand): number {
   }
 }
 
-/** Approximate memory of a held claim and of a waiting claim. */
+/** Approximate memory used by a held claim and by a waiting claim, respectively. */
 const holdBytes = 256;
 const waiterBytes = 1_024;
 
-/** Returns the approximate memory of all live claims, excluding their strings. */
+/** Returns the approximate memory used by all live claims, excluding their strings. */
 export function claimBytes({
   heldCount,
   waitingCount,
@@ -84,8 +84,8 @@ function lengthOf(metadata: Metadata): number {
 }
 
 /**
- * Drops the metadata of an ending claim, because it is never shown again. Before version 4, ended claims kept
- * it.
+ * Drops a claim's metadata when the claim ends, because the metadata is never shown again. Before version 4,
+ * ended claims kept their metadata.
  */
 export function dropMetadata({ version }: LockState, claim: Claim): void {
   if (version < sharesVersion || claim.terms.metadata.length === 0) return;

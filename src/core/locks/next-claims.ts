@@ -1,12 +1,13 @@
 /**
  * Finds the waiting claims that can be granted next. Thousands of multi-resource claims may wait in one
- * queue, each able to share that lock but blocked on another resource. To avoid rescanning them for every
- * entry, each is skipped once and is not checked again until a resource that blocked it becomes available.
+ * lock's queue, each able to share that lock but blocked on another resource. To avoid rescanning them for
+ * every entry, each is skipped once and is not checked again until a resource that blocked it becomes
+ * available.
  *
- *    queue of a lock = skipped waiters │ firstUnpassed …
+ *     queue of a lock = skipped waiters │ firstUnpassed …
  *
  * A lock never becomes unavailable to a skipped waiter, because no later claim can acquire the lock
- * exclusively before that waiter. Guarantees §3, §7.
+ * exclusively before that waiter. See Guarantees §3, §7.
  */
 import { freePermits } from "./barriers.ts";
 import {
@@ -33,8 +34,8 @@ export function nextGrantable(resource: Resource, queue: Iterator<Claim>): Claim
 }
 
 /**
- * Yields, in order, the waiting claims that could be granted together now. Some may be due; the caller ends
- * those.
+ * Yields, in order, the waiting claims that could be granted together now. Some may have expired, in which
+ * case the caller ends them.
  */
 export function* grantCandidates(state: LockState, resource: Resource): Generator<Claim, void, undefined> {
   let free = resource.kind === "semaphore" ? freePermits(resource) : 0;
@@ -92,7 +93,7 @@ export function wake({ awake }: LockState, claim: Claim): void {
   if (awake[index - 1]?.claim !== claim) awake.splice(index, 0, { turn, claim });
 }
 
-/** Wakes the multi-resource claims that became grantable because of the resources in `state.eased`. */
+/** Wakes the multi-resource claims that the resources in `state.eased` have unblocked. */
 function wakeEased(state: LockState): void {
   for (const resource of state.eased) {
     if (resource.severalWaiters === 0) continue;

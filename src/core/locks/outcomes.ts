@@ -20,7 +20,7 @@ export type Outcome =
   | SessionUnknown
   /** The claim is held, is waiting, or has ended with a rejection or a timeout. */
   | { readonly kind: "claim"; readonly claim: Claim }
-  /** The ID belongs to a different claim, or to one too old to be remembered. */
+  /** The ID belongs to a different claim, or to a claim so old that it has been forgotten. */
   | { readonly kind: "claim-conflict"; readonly forgotten: boolean }
   /** The claim ended without losing a hold, for example by release or cancellation. */
   | { readonly kind: "claim-ended"; readonly claim: Claim }
@@ -42,8 +42,7 @@ export type Outcome =
   /** The held claim, with its remaining permits. */
   | { readonly kind: "shrunk"; readonly claim: Claim }
   /**
-   * The claim is waiting, is not for a single semaphore, or holds fewer permits than the request specifies to
-   * keep.
+   * The claim is waiting, is not for a single semaphore, or holds fewer permits than the request would keep.
    */
   | { readonly kind: "not-shrinkable"; readonly claim: Claim }
   /** The note now has the requested text. */

@@ -3,12 +3,12 @@
  * for whatever the owner waits for.
  *
  * In most sessions, an owner is a thread. A thread that requests a lock it already holds would wait for
- * itself, and a blocked thread cannot make another request, so both are rejected immediately. Guarantees §3
- * (`owner`).
+ * itself, and a blocked thread cannot make another request, so both kinds of request are rejected
+ * immediately. See Guarantees §3 (`owner`).
  *
  * A named holder is the single owner of everything its processes hold, and those processes can wait
  * concurrently. The exception is permits that a process acquired under its own `owner`, which belong to that
- * process. Guarantees §9.
+ * process. See Guarantees §9.
  *
  * The owner index is derived from the claims and is never part of the state hash.
  */
@@ -17,7 +17,10 @@ import type { AcquireCommand, ResourceRequest } from "./commands.ts";
 import type { Claim, Denial, LockState, Owner, Session } from "./records.ts";
 import { holdsIn } from "./resources.ts";
 
-/** Index key of the named holder as a whole. A claim's `owner` is never empty. */
+/**
+ * Index key for the named holder as a whole. It cannot collide with another key, because a claim's `owner` is
+ * never empty.
+ */
 const namedHolderKey = "";
 
 /**

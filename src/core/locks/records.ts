@@ -34,7 +34,7 @@ export interface Session {
   readonly id: string;
   readonly ref: string;
   /**
-   * This field and the next five change only for a named holder, when its session is reopened or its TTL is
+   * This field and the next five change only when a named holder's session is reopened or its TTL is
    * extended.
    */
   ttlMs: number;
@@ -65,7 +65,7 @@ export interface Session {
   isOneHolder: boolean;
   /**
    * Holds that ended without the session releasing them, in the order in which they ended. Once the session
-   * acknowledges that a hold has ended, the claim moves to the remembered claims.
+   * acknowledges that a hold has ended, the claim moves to the list of remembered claims.
    */
   unseenEnds: Claim[];
   /**
@@ -74,8 +74,8 @@ export interface Session {
    */
   forgottenRevision: number;
   /**
-   * Highest n of any forgotten claim `<ref>_<n>`. An unknown ID with this or a lower n counts as already
-   * used.
+   * Highest n among forgotten claim IDs of the form `<ref>_<n>`. An unknown ID whose n does not exceed this
+   * value is treated as already used.
    */
   forgottenUpTo: number;
   end: SessionEnd | undefined;
@@ -102,8 +102,8 @@ export interface SessionEnd {
 }
 
 /**
- * A thread or named holder, which releases nothing while it waits (`owners.ts`). Derived from the claims, so
- * snapshots omit it.
+ * A thread or named holder. An owner is assumed to release nothing while it waits (`owners.ts`). Derived from
+ * the claims, so snapshots omit it.
  */
 export interface Owner {
   readonly waits: Set<Claim>;
@@ -113,18 +113,20 @@ export interface Owner {
 export interface Claim {
   readonly id: string;
   readonly session: Session;
-  /** The requested resources. Empty for a claim that was canceled before its acquire arrived. */
+  /** The requested resources. Empty for a claim that was canceled before its acquire request arrived. */
   readonly asked: readonly ResourceRequest[];
   /** The resource records for `asked`, in the same order. Empty once the claim has ended. */
   resources: readonly ClaimedResource[];
-  /** Set by the acquire. Only a Redis key's terms change while it is held (`keys.ts`). */
+  /**
+   * Set by the acquire command. The terms of a held claim never change, except for Redis keys (`keys.ts`).
+   */
   terms: ClaimTerms;
   /**
    * Queue position inherited from a superseded claim, expressed as the revision of the claim that first had
    * that position. Set only while the claim is waiting.
    */
   turn: number | undefined;
-  /** Revision and cluster time of the acquire. */
+  /** Revision and cluster time of the acquire command. */
   readonly enqueuedRevision: number;
   readonly enqueuedAt: number;
   /**
@@ -191,8 +193,8 @@ export function isKey({ session }: Claim): boolean {
 }
 
 /**
- * Returns true if the claim represents a Redis sorted set. Members come and go, so the claim's age does not
- * reflect the age of any member.
+ * Returns true if the claim represents a Redis sorted set. Set members are added and removed independently,
+ * so the claim's age does not reflect the age of any member.
  */
 export function isSortedSet({ session, terms }: Pick<Claim, "session" | "terms">): boolean {
   return session.id === keysSessionId && terms.metadata[0]?.[0] === "members";
@@ -245,7 +247,7 @@ export interface ClaimRejection {
   readonly queueLength: number;
   /** The unavailable resource. Undefined for a single-resource claim. */
   readonly name?: string | undefined;
-  /** Cluster time at which enough barriers will have expired for this claim. */
+  /** Cluster time at which enough barriers will have expired for this claim to be granted. */
   readonly availableAt: number | undefined;
 }
 
@@ -292,8 +294,8 @@ export interface ClaimedPermits {
 export type Resource = Lock | Semaphore;
 
 /**
- * Resources that an entry has changed. Granting them is deferred until the current step has ended all the
- * claims that it is going to end.
+ * Resources that an entry has changed. They are granted to waiters only after the current step has finished
+ * ending claims.
  */
 export type Touched = Set<Resource>;
 
@@ -371,7 +373,7 @@ export interface Barrier {
   /** Cluster time at which the lock-delay ends (Chubby §2.4). */
   readonly delayUntil: number;
   /**
-   * The cluster time at which the session's lease was due to expire when the hold ended. 0 if there is no
+   * The session's lease expiry (in cluster time) as of the moment when the hold ended. 0 if there is no
    * hand-back, or if the session has acknowledged the end of the hold.
    */
   handBackUntil: number;
@@ -402,7 +404,7 @@ export interface Barriers extends ReadonlySet<Barrier> {
 export interface ClaimChange {
   readonly claim: Claim;
   readonly state: Claim["state"];
-  /** Present if an operator revoked the hold: the remaining grace period. */
+  /** The remaining grace period. Present only if an operator revoked the hold. */
   readonly leftMs?: number;
   /** Present if the holder wrote this lock's note. */
   readonly noted?: { readonly name: string; readonly text: string };
@@ -455,8 +457,8 @@ export interface Records<V> {
   readonly size: number;
   get(key: string): V | undefined;
   /**
-   * Returns the unpacked records themselves, not copies. They include all semaphores and all claims that are
-   * waiting or have their own deadline.
+   * Returns the unpacked records themselves, not copies. All semaphores are unpacked, as are all claims that
+   * are waiting or have their own deadline.
    */
   busy(): Iterable<V>;
   /**
@@ -473,8 +475,8 @@ export interface SessionClaims {
   /** Returns the unpacked claims (see `Records.busy`), oldest first. */
   busy(): readonly Claim[];
   /**
-   * Returns the live claims that changed after a revision, oldest first. They must not be modified during
-   * iteration.
+   * Returns the live claims that changed after the given revision, oldest first. The claims must not be
+   * modified during iteration.
    */
   values(since?: number): Iterable<Claim>;
   /** Returns the remembered claims that ended after a revision, in the order in which they ended. */
@@ -532,7 +534,7 @@ export interface TokenUsage {
   sessions: number;
   /** Number of live claims, barriers and notes, counted as for the `claims` setting. */
   claims: number;
-  /** Approximate memory of the notes for which this token was the last writer (`noteBytes`). */
+  /** Approximate memory used by notes last written by this token (`noteBytes`). */
   noteBytes: number;
 }
 
@@ -553,13 +555,13 @@ export interface LockNote {
   /** Keys of the completed `--once` jobs (`once-keys.ts`), or undefined if there are none. */
   readonly keys?: string | undefined;
   /**
-   * Reserved length. Until the current hold ends, a note of this length can be written, and also recorded as
-   * a key, regardless of quotas.
+   * Reserved note length. Until the current hold ends, the holder can write a note of this length and record
+   * it as a key, regardless of quotas.
    */
   readonly reserved?: number | undefined;
   /**
-   * True if the note was written under a reservation and not as a key. It then reports progress and is never
-   * recorded as a key.
+   * True if the note was written under a reservation and not as a key. Such a note reports progress and is
+   * never recorded as a key.
    */
   readonly isProgress?: boolean | undefined;
 }
@@ -612,7 +614,7 @@ export interface LockState {
   readonly eased: Set<Resource>;
   /** Skipped waiters that must be checked again, in queue order. Empty between entries. */
   awake: AwakeWaiter[];
-  /** Resources and waiters whose due deadlines the current entry has already processed. */
+  /** Resources and waiters whose expired deadlines the current entry has already handled. */
   readonly settled: Set<Resource | Claim>;
   /** Revoked holds in their grace period, by session (`revoked.ts`). */
   readonly revoked: Map<Session, Set<Claim>>;
@@ -640,11 +642,14 @@ export interface LockState {
    * Derived from the records, so snapshots omit it.
    */
   textLength: number;
-  /** Approximate memory of all notes (`noteBytes`). Derived from the notes, so snapshots omit it. */
+  /** Approximate memory used by all notes (`noteBytes`). Derived from the notes, so snapshots omit it. */
   noteBytes: number;
   /** The claim changes made by the last entry. */
   changes: ClaimChange[];
-  /** Remaining work budget: how many more claims the current entry's due deadlines may affect. */
+  /**
+   * Remaining work budget: how many more claims the current entry may affect while handling expired
+   * deadlines.
+   */
   budgetLeft: number;
 }
 

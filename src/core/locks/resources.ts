@@ -1,7 +1,7 @@
 /**
  * Locks and semaphores: their queues, their holders, and the rules that decide which claim is granted next.
- * Queues are FIFO: a new claim never overtakes the queue, and a shared claim overtakes only other shared
- * claims. Guarantees §3–5.
+ * Queues are FIFO: a new claim never jumps the queue, and a shared claim overtakes only other shared claims.
+ * See Guarantees §3–5.
  */
 import { present } from "../../base/assert.ts";
 import { barrierBlock, barrierMode, freePermits, noBarriers } from "./barriers.ts";
@@ -188,7 +188,7 @@ function indexHolder(holdersOf: Map<Session, OrderedSet<Claim>>, claim: Claim): 
 
 // ---- grant rules ------------------------------------------------------------------------------------------
 
-/** Returns true if the waiting claim can be granted now in every queue that it is in. */
+/** Returns true if every resource that the waiting claim requests can be granted to it now. */
 export function isGrantable(claim: Claim): boolean {
   return claim.resources.every((claimed) => isClear(claimed) && !isAnyoneAhead(claimed, claim));
 }

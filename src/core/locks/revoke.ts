@@ -1,6 +1,7 @@
 /**
- * Revokes a single claim. An operator sets a deadline for the hold, and every renewal notifies the holder so
- * that it can stop in time. The session's other holds are unaffected. Guarantees §8.
+ * Revokes a single claim. An operator sets a deadline for the hold, and every renewal response reports the
+ * revocation so that the holder can stop in time. The session's other holds are unaffected. See Guarantees
+ * §8.
  */
 import { acknowledgeEnd } from "./barriers.ts";
 import type { RevokeCommand } from "./commands.ts";
@@ -12,8 +13,8 @@ import { isKey, type LockState, type Touched } from "./records.ts";
 import { addRevoked } from "./revoked.ts";
 
 /**
- * Revokes a claim. Revoking it again can move the deadline earlier. It can also assert that the holder has
- * stopped, which is allowed even after the hold has ended.
+ * Revokes a claim. A repeated revocation can move the deadline earlier, or assert that the holder has
+ * stopped. That assertion is accepted even after the hold has ended.
  */
 export function revoke(state: LockState, command: RevokeCommand, touched: Touched): Outcome {
   const { claimId, inMs, note, isGone } = command;

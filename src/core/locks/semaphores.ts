@@ -1,6 +1,6 @@
 /**
  * Operator commands to create, resize and delete semaphores. The capacity is replicated state, so clients
- * cannot disagree about it. Reducing it never revokes held permits. Guarantees §5.
+ * cannot disagree about it. Reducing the capacity never revokes held permits. See Guarantees §5.
  */
 import { present } from "../../base/assert.ts";
 import type { DeleteSemaphoreCommand, SetSemaphoreCommand } from "./commands.ts";
@@ -10,9 +10,9 @@ import type { LockState, Touched } from "./records.ts";
 import { claimedPartOf, createSemaphore, resourceRejectionOf } from "./resources.ts";
 
 /**
- * Sets the semaphore's capacity and makes it persistent. Added permits are granted to the head of the queue
- * in the same step. Waiters that request more than the new capacity are rejected. While more permits are held
- * than the capacity allows, the free count is negative.
+ * Sets the semaphore's capacity and makes the semaphore persistent. Added permits are granted to the head of
+ * the queue in the same step. Waiters that request more than the new capacity are rejected. As long as more
+ * permits are held than the capacity allows, the free count is negative.
  */
 export function setSemaphore(state: LockState, command: SetSemaphoreCommand, touched: Touched): Outcome {
   const { semaphores } = present(state.settings, "settings");

@@ -1,7 +1,7 @@
 /**
- * Session lifecycle: open, renew, close, kill, and prune ended sessions. All of it happens when an entry is
- * applied, so a deposed leader can neither renew nor expire a session (etcd #12528, #15247). Guarantees §1
- * rules 3–6, §2.
+ * Session lifecycle: open, renew, close, kill, and prune ended sessions. Each of these operations takes
+ * effect only when a log entry is applied, so a deposed leader can neither renew nor expire a session (etcd
+ * #12528, #15247). See Guarantees §1 rules 3–6, §2.
  */
 import { present } from "../../base/assert.ts";
 import { acknowledgeEnd } from "./barriers.ts";
@@ -43,7 +43,10 @@ export function findSession(state: LockState, sessionId: string): SessionLookup 
   return ended === undefined ? { kind: "session-unknown" } : { kind: "session-ended", session: ended };
 }
 
-/** Opens a session. A retry renews the session like a keepalive and returns it. */
+/**
+ * Opens a session. A retried request renews the existing session, as a keepalive would, and returns that
+ * session.
+ */
 export function openSession(state: LockState, command: OpenSessionCommand, touched: Touched): Outcome {
   const settings = present(state.settings, "settings");
   const found = findSession(state, command.sessionId);
@@ -210,8 +213,8 @@ export function keepAlive(state: LockState, item: KeepAliveItem, touched: Touche
     session.seen = item.seen;
     for (const claim of session.unseenEnds) {
       if (claim.revision > item.seen) continue;
-      // Other processes of a named holder may still be working under a revoked hold. All of them know a
-      // max-hold deadline in advance, but they may not know about a revocation.
+      // Other processes of a named holder may still be working under a revoked hold. Every process knows the
+      // max-hold deadline in advance, but some may not have learned of a revocation.
       const isKnownToAll = claim.end?.reason !== "revoked" || !isNamedHolderSession(state, session.id);
       if (isKnownToAll) acknowledgeEnd(state, claim, touched);
       rememberEnded(state, claim);
@@ -249,7 +252,7 @@ export function closeSession(state: LockState, command: CloseSessionCommand, tou
   if (isNamedHolder) acknowledgeAll(state, ended, [], touched);
   if (end?.reason === "closed" || (isNamedHolder && end?.lost === undefined))
     return { kind: "session-closed", session: ended };
-  // Closing reports the loss to the caller, so the named holder can be used again.
+  // The close response reports the loss to the caller, so the named holder can be used again.
   if (end?.lost === "untold") ended.end = { ...end, lost: "told" };
   return session;
 }
@@ -305,8 +308,8 @@ export function killSession(state: LockState, command: KillCommand, touched: Tou
 }
 
 /**
- * Ends the hand-backs of the holds that ended with the session. For a named holder, this includes holds that
- * ended earlier.
+ * Cancels the hand-backs for holds that were lost when the session ended. For a named holder, also cancels
+ * the hand-backs for holds that were lost earlier.
  */
 function endHandBacks(state: LockState, { claims }: Session, touched: Touched): void {
   for (const claim of claims.ended()) {

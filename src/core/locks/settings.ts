@@ -1,7 +1,7 @@
 /**
- * The replicated settings: every number that the state machine reads. The first leader proposes them from its
- * cluster file. After that they are part of the state and change only through commands, so replicas with
- * different files still agree (Guarantees rule 8).
+ * The replicated settings: every numeric parameter that the state machine uses. The first leader proposes
+ * them from its cluster file. After that they are part of the state and change only through commands, so
+ * replicas with different files still agree (Guarantees rule 8).
  */
 
 import { namesVersion } from "./versions.ts";
@@ -150,8 +150,8 @@ export function grantedTtlMs({ electionTimeoutMaxMs, ttlMsMax }: Settings, reque
 }
 
 /**
- * Returns the safety margin: how long before the cluster expires a session its client stops relying on the
- * lease (Guarantees, "Lease validity").
+ * Returns the safety margin. A client stops relying on its lease this long before the cluster expires the
+ * session (Guarantees, "Lease validity").
  */
 export function marginMs(ttlMs: number): number {
   return Math.max(Math.ceil(ttlMs / 10), 500);

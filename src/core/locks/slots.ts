@@ -1,6 +1,7 @@
 /**
- * Slots: a claim can request a slot number for each of its semaphore permits. It gets the lowest numbers not
- * used by another hold or barrier, so slot numbers are always below the capacity. Guarantees §5.
+ * Slots: a claim can request a slot number for each of its semaphore permits. The claim gets the lowest
+ * numbers not used by another hold or barrier, so slot numbers are always below the capacity. See Guarantees
+ * §5.
  */
 import { FreeSlots } from "./free-slots.ts";
 import type { ClaimedPermits, ClaimedResource, Semaphore } from "./records.ts";
@@ -14,7 +15,7 @@ export function slotsOf(semaphore: Semaphore): readonly number[] {
   );
 }
 
-/** Assigns slots to the permits of a new hold, if it requested them. */
+/** Assigns slots to the permits of a new hold, if the claim requested slots. */
 export function assignSlots(claimed: ClaimedResource): void {
   if (claimed.mode !== "permits" || claimed.slots === undefined) return;
   const { resource, kept } = claimed;

@@ -36,7 +36,7 @@ export const slotsVersion = 5;
 /** First version with deadlock detection. */
 export const deadlocksVersion = 5;
 
-/** First version that keeps granting in all queues when the next claim in one of them is due. */
+/** First version that continues granting in all queues when the next claim in one queue has expired. */
 export const allQueuesVersion = 6;
 
 /**
@@ -48,7 +48,7 @@ export const oneHolderVersion = 7;
 /** First version with lock notes and `latestNumber`. */
 export const notesVersion = 8;
 
-/** First version in which no new Redis key or note has whitespace around a segment of its name. */
+/** First version that disallows whitespace around name segments in new Redis keys and notes. */
 export const trimmedNamesVersion = 9;
 
 /** First version whose snapshots record the claim that caused a named holder's hand-back. */

@@ -82,8 +82,8 @@ export function sendMatched(state: RaftState, to: MemberId, matchIndex: LogIndex
 }
 
 export function handleHeartbeat(state: RaftState, from: MemberId, heartbeat: Heartbeat): void {
-  // A heartbeat commits only entries that this member has acknowledged. If one is missing, the disk has lost
-  // it (L12).
+  // A heartbeat commits only entries that this member has acknowledged. If such an entry is missing, the disk
+  // has lost it (L12).
   assert(
     heartbeat.leaderCommit <= lastIndex(state.log),
     "a heartbeat must not commit entries that this log lacks (L12)",

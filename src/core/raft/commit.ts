@@ -24,7 +24,7 @@ export function maybeCommit(state: LeaderState): void {
 
 /**
  * Advances the leader's own matchIndex. The leader writes its log in parallel with replicating it, and counts
- * itself only once the entries are durable (Raft §10.2.1; R7).
+ * itself toward the quorum only once the entries are durable (Raft §10.2.1; R7).
  */
 export function handleOwnDurable(state: LeaderState): void {
   const own = progressOf(state, state.config.self);

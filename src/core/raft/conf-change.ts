@@ -137,8 +137,8 @@ function appendConfiguration(state: LeaderState, configuration: Configuration): 
 }
 
 /**
- * Takes the next step of a membership change once that step's precondition is met. Called on the leader each
- * time before output is collected.
+ * Takes the next step of a membership change once that step's precondition is met. Called on the leader
+ * whenever the host is about to collect output.
  */
 export function maybeAdvanceChange(state: LeaderState): void {
   const { configuration } = state;
@@ -158,8 +158,8 @@ export function maybeAdvanceChange(state: LeaderState): void {
 
 /**
  * Tracks catch-up rounds (Raft §4.2.1). A round ends when the learner has all entries that were in the log
- * when the round began. After a round that lasts at most one election timeout, the learner may become a
- * voter: it will not delay commits for longer than an election would (M8).
+ * when the round began. If a round takes at most one election timeout, the learner may become a voter,
+ * because it will not delay commits for longer than an election would (M8).
  */
 function trackCatchUp(state: LeaderState): void {
   const { ticks, config } = state;
@@ -178,7 +178,7 @@ function trackCatchUp(state: LeaderState): void {
 
 /**
  * Steps down once a committed configuration excludes this leader. Sends TimeoutNow to the most up-to-date
- * voter, unless a leadership transfer has already sent one.
+ * voter, unless a leadership transfer has already sent that message.
  */
 function maybeStepDownIfRemoved(state: LeaderState): void {
   const { currentTerm, leading } = state;

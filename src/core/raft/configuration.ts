@@ -15,8 +15,8 @@ import type { Addresses, Configuration, ConfigurationAt, Entry, MemberAddresses,
 export const votersMax = 15;
 
 /**
- * Placeholder for a joining node until it learns the real configuration. It has no voters, so no quorum is
- * possible.
+ * Placeholder configuration that a joining node uses until it learns the real one. The placeholder has no
+ * voters, so no quorum is possible.
  */
 export const noMembers: Configuration = { voters: [], outgoing: [], wished: [] };
 
@@ -26,8 +26,8 @@ export function createConfiguration(voters: readonly MemberId[], addresses?: Add
 }
 
 /**
- * Returns a configuration that keeps the current voters and records the target voters, which take over once
- * the learners have caught up.
+ * Returns a configuration that keeps the current voters and records the target voters. The target voters take
+ * over once the learners have caught up.
  */
 export function withTargetVoters(
   { voters }: Configuration,
@@ -178,8 +178,8 @@ export function votersOf({ voters, outgoing }: Configuration): readonly MemberId
 }
 
 /**
- * Returns the voters of both halves except `member`, sorted by ID. This is the order in which they campaign
- * to replace a failed leader.
+ * Returns the voters of both halves except `member`, sorted by ID. The voters campaign in this order to
+ * replace a failed leader.
  */
 export function votersWithout(configuration: Configuration, member: MemberId): readonly MemberId[] {
   return votersOf(configuration).filter((voter) => voter !== member);
@@ -198,8 +198,8 @@ export function replicasWithout(configuration: Configuration, member: MemberId):
 
 /**
  * Returns true if this committed configuration proves that `self` has been a member. For a node that joined
- * an existing cluster, any configuration at index `since` or later is proof, because the first configuration
- * that the node stores may postdate the node's removal.
+ * an existing cluster, any configuration at index `since` or later counts as proof, because the node may
+ * already have been removed in the first configuration that it stores.
  */
 export function provesMembership(
   { self, since }: RaftConfig,
@@ -208,7 +208,10 @@ export function provesMembership(
   return since === 0 ? isReplica(configuration, self) : index >= since;
 }
 
-/** Returns the configurations at startup: the snapshot's or the initial one, followed by those in the log. */
+/**
+ * Returns the configurations at startup: the snapshot's configuration (or the initial one), followed by those
+ * in the log.
+ */
 export function configurationsIn(base: ConfigurationAt, entries: readonly Entry[]): ConfigurationAt[] {
   const later = entries.filter(({ kind, index }) => kind === "configuration" && index > base.index);
   return [base, ...later.map(({ index, data }) => ({ index, configuration: decodeConfiguration(data) }))];

@@ -1,7 +1,7 @@
 /**
- * Leader election: pre-votes, votes and the resulting role transitions. Nothing here waits for the disk:
- * `send` holds back a granted vote until it is durable. Raft §3.4, §3.6.1 (election restriction), §9.6
- * (pre-vote), §4.2.3 (leader stickiness), §3.10 (leadership transfer).
+ * Leader election: pre-votes, votes and the resulting role transitions. This module never waits for the disk;
+ * instead, `send` holds back a granted vote until it is durable. See Raft §3.4, §3.6.1 (election
+ * restriction), §9.6 (pre-vote), §4.2.3 (leader stickiness), §3.10 (leadership transfer).
  */
 import { assert } from "../../base/assert.ts";
 import { isQuorum, votersWithout } from "./configuration.ts";
@@ -94,7 +94,8 @@ function maybeWinPreVote(state: RaftState): void {
 }
 
 /**
- * Increments currentTerm and votes for self. The RequestVote messages are held back until both are durable.
+ * Increments currentTerm and votes for self. The RequestVote messages are held back until the new term and
+ * the vote are durable.
  */
 function becomeCandidate(
   state: RaftState,
@@ -154,8 +155,8 @@ function maybeWinVote(state: RaftState): void {
 
 /**
  * Leader stickiness: returns true if this member has recently heard from a leader, and therefore rejects
- * pre-votes and votes (Raft §4.2.3). Two kinds of requests are exempt: those from that leader itself (E11),
- * and those from a member that, like this one, has detected the loss of that leader in the same term.
+ * pre-votes and votes (Raft §4.2.3). A request is exempt if it comes from that leader itself (E11), or if
+ * both the sender and this member have detected the loss of that leader in the same term.
  */
 function isSticky(state: RaftState, from: MemberId, hint: LeaderLostHint | undefined): boolean {
   if (state.role === "leader") return true;
@@ -172,8 +173,8 @@ function hasLost(state: RaftState, hint: LeaderLostHint): boolean {
 }
 
 /**
- * Returns true if the response depends on whether the leader's process is still running, which the host can
- * probe first.
+ * Returns true if the response depends on whether the leader's process is still running. In that case, the
+ * host can probe the leader before this member responds.
  */
 function shouldProbeFirst(state: RaftState, hint: LeaderLostHint | undefined): boolean {
   return (
@@ -292,8 +293,8 @@ export function respondToDeferred(state: RaftState): void {
 
 /**
  * Handles TimeoutNow: campaigns immediately, skipping the pre-vote and bypassing leader stickiness
- * (Raft §3.10, E13). A member whose own disk is stalled stays a follower, because its vote requests would be
- * sent long after the leader had aborted the transfer, and would depose that leader.
+ * (Raft §3.10, E13). A member whose own disk is stalled remains a follower. Otherwise its vote requests would
+ * be sent long after the leader had aborted the transfer, and would depose that leader.
  */
 export function handleTimeoutNow(state: RaftState): void {
   if (state.role === "leader" || !mayCampaign(state)) return;

@@ -25,7 +25,7 @@ const termAt = 1;
 const timeAt = 2;
 const chainAt = 3;
 const kindAt = 4;
-/** Column for the end offset of the entry's data in `data`. */
+/** Column that stores the offset in `data` at which the entry's data ends. */
 const endAt = 5;
 
 export class EntryList {

@@ -3,8 +3,9 @@
  * an election timeout. The hint requires the host to have evidence that the leader's process has exited: its
  * connections closed and a reconnect was refused, a new process responded with a different boot ID, or the
  * old process announced its shutdown. The followers then campaign in turn, and voters that have detected the
- * loss of the same leader grant their votes. Safety depends only on the votes. Deviates: not in the papers.
- * docs/internals/raft-and-chubby.md explains why the hint cannot disrupt a leader that can reach a quorum.
+ * loss of the same leader grant their votes. Safety depends only on the votes. Deviates: the Raft papers have
+ * no such hint. See docs/internals/raft-and-chubby.md for why the hint cannot disrupt a leader that can reach
+ * a quorum.
  */
 import { isVoter, votersWithout } from "./configuration.ts";
 import { becomePreCandidate, respondToDeferred } from "./election.ts";
@@ -15,8 +16,8 @@ import type { MemberId } from "./types.ts";
 const slotTicks = 2;
 
 /**
- * Handles the host's evidence that `member`'s process has exited since it sent its last message. Ignored
- * unless `member` is the current leader.
+ * Handles the host's evidence that `member`'s process exited after sending its last message. Ignored unless
+ * `member` is the current leader.
  */
 export function handleLeaderLost(state: RaftState, member: MemberId): void {
   if (state.role !== "follower" || state.leader !== member || state.lostLeader !== undefined) return;

@@ -77,8 +77,8 @@ export function recipientsOf({ configuration, leading, config }: LeaderState): r
 }
 
 /**
- * Returns the members of older configurations that are not in the current one. They may not know yet that
- * they were removed.
+ * Returns the members that appear in older configurations but not in the current one. They may not know yet
+ * that they were removed.
  */
 function formerMembers({ configuration, configurations, config }: RaftState): readonly MemberId[] {
   const known = configurations.flatMap((one) => replicasWithout(one.configuration, config.self));

@@ -1,6 +1,6 @@
 /**
- * The in-memory log: every entry after the boundary, without gaps. The core reads entries only from here and
- * never waits for the disk. Callers decide when to append and truncate.
+ * The in-memory log: every entry after the boundary, without gaps. The core reads entries only from this log
+ * and never waits for the disk. Callers decide when to append and truncate.
  */
 import { assert, present } from "../../base/assert.ts";
 import { chainOf, retainedAt } from "./chain.ts";
@@ -117,8 +117,8 @@ export function resetTo(log: RaftLog, boundary: LogBoundary): void {
 }
 
 /**
- * Returns the entries from `from` to `to` inclusive that fit in `bytesMax`, but at least one if the range is
- * not empty.
+ * Returns the entries from `from` to `to` inclusive, limited to `bytesMax` bytes. Always returns at least one
+ * entry if the range is not empty.
  */
 export function slice(log: RaftLog, from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] {
   const taken: Entry[] = [];

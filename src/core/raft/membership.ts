@@ -62,9 +62,9 @@ function setConfigurations(state: RaftState, configurations: ConfigurationAt[]):
 }
 
 /**
- * Returns true if this member is a voter in the latest committed configuration or a later one. Until its
- * removal is committed, it may be the only member that can be elected (Raft §4.2.2). Its own vote counts only
- * in the halves that include it.
+ * Returns true if this member is a voter in the latest committed configuration or a later one. A member whose
+ * removal is not yet committed may be the only one that can win an election (Raft §4.2.2). Its own vote
+ * counts only in the halves that include it.
  */
 export function mayCampaign({ configurations, commitIndex, config }: RaftState): boolean {
   for (let i = configurations.length - 1; i >= 0; i--) {
@@ -76,8 +76,8 @@ export function mayCampaign({ configurations, commitIndex, config }: RaftState):
 }
 
 /**
- * Updates `wasMember` after commitIndex has advanced. A member counts as removed only after a committed
- * configuration has included it.
+ * Updates `wasMember` after commitIndex has advanced. A member can be considered removed only if a committed
+ * configuration previously included it.
  */
 export function updateWasMember(state: RaftState): void {
   if (state.wasMember) return;

@@ -6,8 +6,8 @@ export interface RaftConfig {
   readonly self: MemberId;
   /**
    * Index of the configuration entry that added `self`; 0 for an initial member. Older configurations are not
-   * evidence of this node's membership, because an earlier change may have included this ID and been canceled
-   * before the node learned of the change.
+   * evidence of this node's membership, because an earlier change that included this ID may have been
+   * canceled before the node learned of it.
    */
   readonly since: LogIndex;
   /** Minimum election timeout. Each member picks a random timeout in [electionTicks, 2 × electionTicks). */

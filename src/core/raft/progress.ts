@@ -74,7 +74,7 @@ export function reasonToStepDown(state: LeaderState): string | undefined {
 }
 
 /**
- * Returns how long uncommitted entries may wait while the quorum makes no progress. Each snapshot part counts
+ * Returns how long uncommitted entries may wait without the quorum making progress. Each snapshot part counts
  * as progress, but after the last part the follower must verify, write and install the snapshot, which takes
  * longer than storing an entry.
  */
@@ -123,8 +123,8 @@ export function excludeUnreachable(state: LeaderState): void {
 }
 
 /**
- * Returns true if `majorityIndex` is held back by reachable followers that are fetching a snapshot, so that
- * it would rise if they had the whole log.
+ * Returns true if reachable followers that are fetching a snapshot are holding back `majorityIndex`, that is,
+ * if it would rise once they had the whole log.
  */
 export function isQuorumFetching(state: LeaderState): boolean {
   const reachable = quorumReached(state.configuration, (voter) => {

@@ -232,8 +232,8 @@ export class Raft {
   }
 
   /**
-   * Returns why a leader would reject `changeMembers` now, or undefined if it would accept it. Has no side
-   * effects.
+   * Returns why a leader would reject `changeMembers` now, or undefined if the change would be accepted. Has
+   * no side effects.
    */
   mayChangeMembers(
     targetVoters: readonly MemberId[],
@@ -281,8 +281,8 @@ export class Raft {
   }
 
   /**
-   * Returns as many of the entries from `from` to `to` as fit in `bytesMax`, but at least one. Returns
-   * undefined unless the log contains the whole range.
+   * Returns the entries from `from` to `to`, limited to `bytesMax` bytes but always including at least one
+   * entry. Returns undefined unless the log contains the whole range.
    */
   entries(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] | undefined {
     const { log } = this.#state;
@@ -308,8 +308,7 @@ export class Raft {
   }
 
   /**
-   * Returns and clears the pending work for the host. Each item is returned once, and the output is often
-   * empty.
+   * Returns and clears the host's pending work. Each item is returned once, and the output is often empty.
    */
   takeOutput(): RaftOutput {
     return this.#guarded(() => {

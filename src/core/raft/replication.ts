@@ -21,8 +21,8 @@ import type {
 } from "./types.ts";
 
 /**
- * Sends each follower its missing entries, as far as its in-flight window allows. Called each time before
- * output is collected.
+ * Sends each follower its missing entries, up to the limit of its in-flight window. Called whenever the host
+ * is about to collect output.
  */
 export function sendAppends(state: LeaderState): void {
   for (const follower of recipientsOf(state)) {
@@ -138,7 +138,7 @@ function handleMatched(state: LeaderState, progress: Progress, matchIndex: LogIn
 }
 
 /**
- * Handles a rejected append by returning to probe mode. Skips every term that the two logs cannot share, so
+ * Handles a rejected append by returning to probe mode. Skips terms in which the two logs cannot match, so
  * there is at most one probe per term.
  */
 function handleMismatch(
@@ -195,8 +195,8 @@ function leavePipeline(progress: Progress, mode: "probe" | "snapshot"): void {
 }
 
 /**
- * Sends a snapshot offer. Repeated with every heartbeat, because the follower may have missed the last one or
- * restarted since.
+ * Sends a snapshot offer. The offer is resent with every heartbeat, because the follower may have missed the
+ * previous offer or restarted since receiving it.
  */
 function sendOffer(state: LeaderState, follower: MemberId): void {
   const progress = progressOf(state, follower);

@@ -34,7 +34,10 @@ export interface RaftState extends PersistentState, VolatileState, DiskState, Ne
   leading: Leadership | undefined;
 }
 
-/** Persistent state on all members: durable before any message that depends on it is sent (Raft §3.8). */
+/**
+ * Persistent state on all members. It must be durable before any message that depends on it is sent
+ * (Raft §3.8).
+ */
 interface PersistentState {
   currentTerm: Term;
   /** Invariant: changes at most once per term, from undefined (E2). */
@@ -47,7 +50,8 @@ interface PersistentState {
    */
   configuration: Configuration;
   /**
-   * Retained configurations, oldest first: the snapshot's or the initial one, followed by those in the log.
+   * Retained configurations, oldest first: the snapshot's configuration (or the initial one), followed by
+   * those in the log.
    */
   configurations: ConfigurationAt[];
 }
@@ -61,14 +65,14 @@ interface VolatileState {
   role: Role;
   leader: MemberId | undefined;
   /**
-   * The leader of this term, once known. Kept even after this member stops following it. Invariant: set at
-   * most once per term.
+   * The leader of this term, once known. Kept even after this member stops following that leader. Invariant:
+   * set at most once per term.
    */
   termLeader: MemberId | undefined;
   /**
-   * Set when there is evidence that the process of this term's leader has exited (`leader-lost.ts`).
+   * Set when there is evidence that the current term's leader process has exited (`leader-lost.ts`).
    * `skipSlot` means that this member has granted another member's pre-vote based on that hint, and will skip
-   * its own next turn to campaign so that the two do not compete.
+   * its own next turn to campaign so that the two members do not compete.
    */
   lostLeader: { readonly hint: LeaderLostHint; readonly sinceTick: number; skipSlot: boolean } | undefined;
   /** Tick of the last message from the current leader. */
@@ -118,8 +122,8 @@ export interface Leadership {
   reads: PendingRead[];
   /**
    * Highest index stored durably on a quorum, regardless of the entry's term. Only reachable voters count:
-   * the leader, and those that responded within one election timeout. Acknowledgments raise it, and it is
-   * recomputed when a member becomes unreachable or reachable again.
+   * the leader, and those that responded within one election timeout. The value rises with acknowledgments,
+   * and is recomputed when a member becomes unreachable or reachable again.
    */
   majorityIndex: LogIndex;
   /**
@@ -170,8 +174,8 @@ export interface Progress {
   inflight: { readonly lastIndex: LogIndex; readonly bytes: number }[];
   inflightBytes: number;
   /**
-   * The first round after `nextIndex` last decreased. Mismatches from earlier rounds refer to abandoned
-   * appends and are ignored.
+   * The first round since the most recent decrease of `nextIndex`. Mismatches from earlier rounds refer to
+   * abandoned appends and are ignored.
    */
   mismatchRound: number;
   /** Highest round that the follower has acknowledged in this term, or 0 if none. */
@@ -193,7 +197,7 @@ export interface Progress {
   catchUp: { readonly target: LogIndex; readonly sinceTick: number } | undefined;
   /**
    * For a learner: true if its last catch-up round took at most one election timeout and the current round
-   * has not taken longer than that so far.
+   * has not yet exceeded that limit.
    */
   isCaughtUp: boolean;
 }
@@ -217,7 +221,7 @@ interface DeferredRequest {
 
 /** Tracks which persistent state is on disk and which is still being written (`durability.ts`). */
 interface DiskState {
-  /** The hard state known to be on disk, along with the log up to `durableIndex`. */
+  /** The hard state known to be on disk. The log is also known to be on disk up to `durableIndex`. */
   durableHardState: HardState;
   durableIndex: LogIndex;
   /** First index not yet included in any write job. */
@@ -381,8 +385,8 @@ export function promisedIndex(message: Message): LogIndex {
 }
 
 /**
- * Queues a message until the state that it depends on is durable. The message replaces any queued message of
- * the same kind to the same member, because peers retry while a disk is stalled and the queue must stay
+ * Queues a message until the state that it depends on is durable. The message replaces any queued message
+ * that has the same kind and recipient, because peers retry while a disk is stalled and the queue must stay
  * bounded.
  */
 function sendAfterWrite(state: RaftState, envelope: Envelope): void {
@@ -405,9 +409,9 @@ function mergeMatched(message: Message, { message: older }: Envelope): Message {
 }
 
 /**
- * Adopts a higher term: resets votedFor and discards all state of the old term. That includes messages
- * awaiting a write, because no member counts a response from an older term, and because the entries that
- * those messages acknowledge may be truncated before being written.
+ * Adopts a higher term: resets votedFor and discards all state from the old term. That includes messages
+ * awaiting a write, because members ignore responses from older terms, and because the entries that those
+ * messages acknowledge may be truncated before being written.
  */
 export function adoptTerm(state: RaftState, term: Term): void {
   assert(term > state.currentTerm, "currentTerm must increase", { from: state.currentTerm, to: term });

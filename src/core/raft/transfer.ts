@@ -1,6 +1,7 @@
 /**
  * Leadership transfer (Raft §3.10): the leader stops accepting proposals, brings the target up to date, and
- * sends it TimeoutNow. After one election timeout, it aborts the transfer and accepts proposals again.
+ * sends it TimeoutNow. If the transfer has not completed within one election timeout, the leader aborts it
+ * and accepts proposals again.
  */
 import { isVoterToStay, votersWithout } from "./configuration.ts";
 import { lastIndex } from "./log.ts";
@@ -12,8 +13,8 @@ export type TransferResult =
   | { readonly kind: "started"; readonly target: MemberId }
   | { readonly kind: "not-leader" }
   /**
-   * A transfer is already in progress, or the target is the leader, is not a voter in both halves (M10), or
-   * is unreachable.
+   * Either a transfer is already in progress, or the target is ineligible: it is already the leader, is not a
+   * voter in both halves (M10), or is unreachable.
    */
   | { readonly kind: "refused"; readonly reason: string };
 
@@ -49,8 +50,8 @@ export function bestTarget(state: LeaderState): MemberId | undefined {
 }
 
 /**
- * Sends TimeoutNow to the transfer target once the target has the whole log. Called each time before output
- * is collected.
+ * Sends TimeoutNow to the transfer target once the target has the whole log. Called whenever the host is
+ * about to collect output.
  */
 export function maybeFinishTransfer(state: LeaderState): void {
   const { transfer } = state.leading;

@@ -82,8 +82,8 @@ export interface ConfigurationAt {
 }
 
 /**
- * States that the process of `leader`, the leader of `term`, has exited. A voter with the same evidence
- * grants its vote without waiting for an election timeout (`leader-lost.ts`).
+ * Reports that the process of `leader`, which led `term`, has exited. A voter with the same evidence grants
+ * its vote without waiting for an election timeout (`leader-lost.ts`).
  */
 export interface LeaderLostHint {
   readonly leader: MemberId;
@@ -91,9 +91,9 @@ export interface LeaderLostHint {
 }
 
 /**
- * Attached by the leader to every message and returned in the response. `round` increases within a term, and
- * a response confirms all read rounds up to its own. `sentTick` is the leader's tick when it sent the message
- * (check-quorum).
+ * The leader attaches these fields to every message, and the follower echoes them in its response. `round`
+ * increases within a term, and a response confirms all read rounds up to and including the echoed round.
+ * `sentTick` is the leader's tick when it sent the message (used for check-quorum).
  */
 export interface Echo {
   readonly round: number;
@@ -361,9 +361,11 @@ export type ChangeResult =
  * - `not-ready`: the leader has not yet committed an entry in its term, is transferring leadership, has too
  *   many uncommitted entries, or is itself being removed.
  * - `unchanged`: the members and their addresses are already as requested.
- * - `no-quorum`: a majority of the requested voters is not responding.
- * - `too-many`, `no-id`, `nobody`, `twice`: the list is too long, contains an invalid ID or address, is
- *   empty, or contains a duplicate.
+ * - `no-quorum`: the responding members do not form a majority of the requested voters.
+ * - `too-many`: the list is too long.
+ * - `no-id`: the list contains an invalid ID or address.
+ * - `nobody`: the list is empty.
+ * - `twice`: the list contains a duplicate.
  */
 export type ChangeRejection =
   | "stale"

@@ -49,8 +49,8 @@ export interface CertificateRenewal {
 export type Rotation = "both-trusted" | "new-signs" | "old-gone";
 
 /**
- * Creates missing files and renews certificates that are due, or all member certificates if `isForced` is
- * set. Throws CertificateError.
+ * Creates missing files and renews certificates that are due for renewal. If `isForced` is set, renews all
+ * member certificates. Throws CertificateError.
  */
 export function renewCertificates(
   folder: string,
@@ -102,8 +102,8 @@ export function renewCertificates(
     }
     const validity = validFor(memberDays, now);
     const { certificate, key } = issueMember(authority, member, validity);
-    // Write the key last. A node that reloads between the two writes sees a mismatched pair and keeps its old
-    // one.
+    // Write the key last. A node that reloads between the two writes sees a mismatched certificate and key,
+    // and keeps using the old pair.
     write(join(memberDir, "node.crt"), certificate, false);
     write(join(memberDir, "node.key"), key, true);
     issued.push({ id: member.id, why, expiresAt: validity.to });
@@ -187,8 +187,8 @@ function rotate(folder: string, clusterName: string, now: Date): Rotation {
 }
 
 /**
- * Writes `sequencer.pub`, so that resources accept sequencers signed with the key derived from any CA that
- * the members trust.
+ * Writes `sequencer.pub`. It contains the public sequencer key derived from each CA that the members trust,
+ * so that resources accept sequencers signed with any of those keys.
  */
 function writePublicKeys(folder: string, trusted: string, own: string): void {
   const file = join(folder, "sequencer.pub");
@@ -223,7 +223,7 @@ function openAdmin(
   return { hash: createHash("sha256").update(token).digest("hex"), isNewAdmin: before === undefined };
 }
 
-/** Returns the reason to renew the certificate, or undefined if it is not due yet. */
+/** Returns why the certificate must be renewed, or undefined if it is not due for renewal yet. */
 function reasonToRenew(
   before: X509Certificate | undefined,
   member: MemberNames,
@@ -241,7 +241,10 @@ function reasonToRenew(
   return isNamed && coversHosts ? undefined : "names changed";
 }
 
-/** Returns a reason to renew if the node could not load its certificate and key, otherwise undefined. */
+/**
+ * Returns a renewal reason if the node would fail to load its certificate and key. Otherwise returns
+ * undefined.
+ */
 function damageOf(memberDir: string, now: Date): string | undefined {
   try {
     readPair(memberDir, "node", now);

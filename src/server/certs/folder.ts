@@ -125,7 +125,7 @@ export function firstToExpire({ caExpiresAt, member, http }: NodeCertificates): 
 }
 
 /**
- * Returns the names listed in `http.crt` if none of them matches `host`. In that case, clients that connect
+ * Returns the names listed in `http.crt` if none of them matches `host`, in which case clients that connect
  * to `host` will reject the certificate.
  */
 export function mismatchedNames({ member, http }: NodeCertificates, host: string): string | undefined {
@@ -149,7 +149,7 @@ function readSequencerKey(file: string): string | undefined {
   try {
     if (createPrivateKey(key).asymmetricKeyType === "ed25519") return key;
   } catch {
-    // Rejected below, like a key of the wrong type.
+    // The error is reported below, as it is for a key of the wrong type.
   }
   throw new CertificateError(file, "is not a PEM-encoded Ed25519 key");
 }
@@ -209,7 +209,7 @@ function certificatesIn(file: string, text: string): readonly X509Certificate[] 
   try {
     if (blocks.length > 0) return blocks.map((one) => new X509Certificate(one));
   } catch {
-    // Rejected below, like a file without certificates.
+    // The error is reported below, as it is for a file without certificates.
   }
   throw new CertificateError(file, "does not contain a PEM certificate");
 }

@@ -137,7 +137,7 @@ function signCertificate(
 ): IssuedCertificate {
   const { subject, issuer, validity, publicKey, extensions } = template;
   const serial = randomBytes(16);
-  // Keep the serial number positive and free of a leading zero byte.
+  // Ensure that the serial number is positive and has no leading zero byte.
   serial[0] = ((serial[0] ?? 0) & 0x7f) | 0x40;
   const content = sequence(
     numbered(0, integer(Uint8Array.of(2)), true),

@@ -1,8 +1,8 @@
 /**
- * Reloads certificates while the node runs. Rereads the files periodically and when the process receives a
- * signal, and compares their contents. File system events are not used, because they miss files replaced
- * through symlinks, such as mounted secrets. If the new files are invalid, keeps the old certificates and
- * logs the reason.
+ * Reloads certificates while the node is running. Rereads the files periodically and on a signal, and
+ * compares their contents to detect changes. File system events are not used, because they miss files
+ * replaced through symlinks, such as mounted secrets. If the new files are invalid, the reloader keeps the
+ * old certificates and logs the reason.
  */
 
 import { join } from "node:path";
@@ -25,7 +25,10 @@ export interface PortTls {
 export interface ReloaderOptions {
   readonly folder: string;
   readonly self: { readonly clusterName: string; readonly id: string };
-  /** The host of this node's `http` address in the cluster file. Other nodes redirect clients to it. */
+  /**
+   * The host part of this node's `http` address in the cluster file. Other nodes redirect clients to this
+   * host.
+   */
   readonly host: string;
   readonly log: Logger;
 }

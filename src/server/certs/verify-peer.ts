@@ -1,7 +1,7 @@
 /**
  * Authenticates a peer by its certificate. Both the accepting and the dialing side use this check, and there
  * is no other way to authenticate a member. Rejects a missing certificate, a certificate without a member
- * name, and a resumed TLS session, because none of them proves identity.
+ * name, and a resumed TLS session, because none of them proves the peer's identity.
  */
 import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";

@@ -63,15 +63,15 @@ export function isLoopback(host: string): boolean {
   return (isIP(name) === 4 && name.startsWith("127.")) || /^::ffff:7f[0-9a-f]{2}:/.test(name);
 }
 
-/** Returns true for `0.0.0.0` and `::`, which a node can bind but others cannot dial. */
+/** Returns true for `0.0.0.0` and `::`, which a node can bind to but other hosts cannot dial. */
 export function isWildcard(host: string): boolean {
   const name = canonicalHost(host);
   return name === "0.0.0.0" || name === "::";
 }
 
 /**
- * Returns the address to bind. If `localhost` resolves to both ::1 and 127.0.0.1, Node.js would bind only the
- * first, and clients that try the other could not connect.
+ * Returns the address to bind to. If `localhost` resolves to both ::1 and 127.0.0.1, Node.js would listen
+ * only on the first address, and clients that try the second could not connect.
  */
 export function bindAddressOf(address: HostPort): HostPort {
   return address.host.toLowerCase() === "localhost" ? { ...address, host: "127.0.0.1" } : address;

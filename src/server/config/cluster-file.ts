@@ -106,7 +106,10 @@ export function decodeConfigFile(bytes: Uint8Array): string {
   return text.replace(/\r(?!\n)/g, "\n").replaceAll("\u00a0", " ");
 }
 
-/** Returns a ConfigError with the problems in file order, followed by those from other sources. */
+/**
+ * Returns a ConfigError that lists the file's problems in line order, followed by the problems from other
+ * sources.
+ */
 function toConfigError(problems: readonly ConfigProblem[]): ConfigError {
   const position = ({ origin }: ConfigProblem): number =>
     origin.kind === "file" ? (origin.line ?? 0) * 100_000 + (origin.column ?? 0) : Number.MAX_SAFE_INTEGER;
@@ -226,7 +229,7 @@ class ConfigBuilder {
 
   /**
    * Returns warnings for unknown environment variables, because a misspelled variable would otherwise be
-   * silently ignored. Unknown variables are not errors, because the platform may set such variables itself.
+   * silently ignored. Unknown variables are not errors, because the deployment platform may set them.
    */
   unknownVariableWarnings(): readonly string[] {
     const names = fields.map(({ path }) => environmentName(path));
@@ -242,7 +245,7 @@ class ConfigBuilder {
 
   /**
    * Must be called only if no problem was reported, which guarantees that every required field has a value of
-   * its type.
+   * the correct type.
    */
   build(members: readonly MemberConfig[]): ClusterConfig {
     const groups: Record<string, Record<string, FieldValue | undefined>> = {};

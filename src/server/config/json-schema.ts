@@ -1,7 +1,7 @@
 /**
- * Generates a JSON Schema (draft 2020-12) for the cluster file from the key table in `schema.ts`, for
- * completion and validation in editors. It catches fewer errors than `config check`, which also validates
- * values against each other.
+ * Generates a JSON Schema (draft 2020-12) for the cluster file from the key table in `schema.ts`. Editors use
+ * it for completion and validation. The schema catches fewer errors than `config check`, which also performs
+ * cross-field validation.
  */
 import { unreachable } from "../../base/assert.ts";
 import { type FieldType, fieldsOf, groupNames, membersMax, splitPath } from "./schema.ts";
@@ -38,7 +38,7 @@ export function clusterFileSchema(): JsonSchema {
   };
 }
 
-/** Returns the schema as formatted JSON, as it is printed and published. */
+/** Returns the schema as formatted JSON, exactly as printed and published. */
 export function formatClusterFileSchema(): string {
   return `${JSON.stringify(clusterFileSchema(), undefined, 2)}\n`;
 }

@@ -84,7 +84,7 @@ export const fields: readonly Field[] = [
       electionTimeoutMs: [
         15,
         2500,
-        "Time without leader contact before a follower starts an election, randomized between one and two times this value.",
+        "Time without leader contact before a follower starts an election. The actual timeout is randomized between one and two times this value.",
       ],
     },
     defaultTiming,

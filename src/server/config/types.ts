@@ -9,7 +9,7 @@ export interface HostPort {
 
 export interface MemberConfig {
   readonly id: string;
-  /** `peer` is the address for the other members, and `http` the one for clients. */
+  /** Other members connect to `peer`, and clients connect to `http`. */
   readonly peer: HostPort;
   readonly http: HostPort;
 }
@@ -38,7 +38,7 @@ export interface ClusterConfig {
      * ports.
      */
     readonly tls: string | undefined;
-    /** Whether both ports also accept plaintext connections, while a running cluster migrates to TLS. */
+    /** Whether both ports also accept plaintext connections. Used when migrating a running cluster to TLS. */
     readonly plain: boolean;
     /** The role of callers without a token. Defaults to `none` if `tls` is set, otherwise `admin`. */
     readonly anonymous: AccessRole | undefined;

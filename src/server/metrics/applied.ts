@@ -96,7 +96,8 @@ export class AppliedCounts {
     const before = this.#sessions;
     const after = countSessions(state);
     this.#sessions = after;
-    // Skip replayed entries. An entry with a higher term replaced an uncommitted one, so it is new.
+    // Skip replayed entries. An entry with a higher term is not a replay, because it has replaced an
+    // uncommitted entry.
     if (index <= this.#lastAtStartup.index && term <= this.#lastAtStartup.term) return;
     this.#noteSessions(before, after, outcome, index);
     for (const { claim, state: became } of changes) {
@@ -106,8 +107,8 @@ export class AppliedCounts {
   }
 
   /**
-   * Counts opened and ended sessions. Only the entry's own command can close or kill a session, so any others
-   * that ended have expired.
+   * Counts opened and ended sessions. Only the entry's own command can close or kill a session, so any other
+   * session that ended must have expired.
    */
   #noteSessions(before: number, after: number, outcome: Outcome, index: number): void {
     const opened = outcome.kind === "session" && outcome.created ? 1 : 0;
@@ -115,8 +116,8 @@ export class AppliedCounts {
     let ended = before + opened - after;
     if (ended === 0) return;
     const isClosedOrKilled = outcome.kind === "session-closed" || outcome.kind === "session-killed";
-    // A retried command returns the same outcome although the session ended earlier, so it must not be
-    // counted again.
+    // A retried command returns the same outcome even though the session ended earlier. Do not count that
+    // session again.
     if (isClosedOrKilled && outcome.session.end?.revision === index) {
       add(this.sessionsEnded, outcome.session.end.reason, 1);
       ended--;

@@ -1,7 +1,7 @@
 /**
- * The event loop delay as a Prometheus summary. A frequent scraper must not hide a stall from an infrequent
- * scraper, so quantiles are computed over windows of at least 30 seconds, and each window's values are still
- * reported during the next window.
+ * The event loop delay as a Prometheus summary. If each scrape reset the values, a frequent scraper would
+ * hide stalls from an infrequent one. Quantiles are therefore computed over windows of at least 30 seconds,
+ * and each window's values are still reported during the next window.
  */
 import { createHistogram, performance } from "node:perf_hooks";
 import type { MetricSample } from "./distribution.ts";

@@ -1,6 +1,7 @@
 /**
- * The Prometheus metrics of one process. Some are updated on events, and the rest are read at scrape time.
- * Recording costs one addition; nothing here may slow down a request or throw to its caller.
+ * The Prometheus metrics of one process. Some are updated when events occur, and the rest are read at scrape
+ * time. Recording an event costs a single addition. This module must never slow down a request or throw to
+ * its caller.
  */
 import { type PerformanceEntry, PerformanceObserver, performance } from "node:perf_hooks";
 import { Counter, Gauge, type Metric, Registry } from "prom-client";

@@ -23,13 +23,13 @@ export class Attachments {
    */
   readonly #aborted = new Set<string>();
   /**
-   * Live claims created in this term that no response has reported yet. Older claims are excluded, because a
-   * previous leader may have reported them.
+   * Live claims created in this term that have not yet appeared in any response. Older claims are excluded,
+   * because a previous leader may have reported them.
    */
   readonly #unreported = new Set<string>();
   /**
-   * Waiting claims that no client is polling, each with the monotonic time at which polling stopped. They are
-   * cancelled after the grace period.
+   * Waiting claims that no client is polling, each with the monotonic time at which polling stopped. These
+   * claims are canceled after the grace period.
    */
   readonly #unpolledSince = new SlotMap<string, { readonly claim: Claim; readonly since: number }>();
   /** Claims whose last request was aborted before any response reported them. */
@@ -70,9 +70,9 @@ export class Attachments {
   }
 
   /**
-   * Marks a request for this claim as in flight until the returned function is called, which must happen
-   * exactly once. While the claim's own session has a request in flight, its client does not count as
-   * disconnected.
+   * Marks a request for this claim as in flight. The caller must call the returned function exactly once,
+   * when the request ends. As long as the claim's own session has a request in flight, the client is not
+   * considered disconnected.
    */
   trackRequest(sessionId: string, claimId: string): () => void {
     const key = requestKey(sessionId, claimId);
@@ -219,8 +219,8 @@ export class Attachments {
       expired.push(claim);
     }
     for (const { id } of expired) this.#unpolledSince.delete(id);
-    // A request may still be waiting for a quorum before it can watch the claim. The grace period restarts
-    // when that request ends.
+    // A request for the claim may still be waiting for quorum confirmation before it starts watching. The
+    // grace period restarts when that request ends.
     return expired.filter((claim) => !this.#hasRequestInFlight(claim));
   }
 
@@ -250,7 +250,7 @@ function requestKey(sessionId: string, claimId: string): string {
 
 /**
  * Tracks grants that were never reported to a client and are being canceled. Until the cancel command is
- * applied, no response may report such a grant, or a client would rely on a hold that is about to end.
+ * applied, no response may report such a grant, or a client would rely on a hold that is about to end. See
  * Guarantees §3 (connection loss).
  */
 export class UndeliveredGrants {
@@ -273,7 +273,8 @@ export class UndeliveredGrants {
   /**
    * Adds a claim. If responses are already waiting for earlier claims to be canceled, postpones the claim
    * instead and returns false. Without this rule, clients that keep disconnecting could delay those responses
-   * forever. `isResponseWaiting` is true if responses other than the ones deferred here are waiting.
+   * forever. `isResponseWaiting` is true if any responses are waiting besides those that this class has
+   * deferred.
    */
   add(claimId: string, isResponseWaiting: boolean): boolean {
     if (!this.isEmpty && (isResponseWaiting || this.#deferredResponses.length > 0)) {

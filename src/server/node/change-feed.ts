@@ -47,8 +47,8 @@ const recordBytes = 160;
  */
 const evictionShare = 1 / 50;
 /**
- * If one entry's changes exceed this fraction of the list, they are not kept, because they would all have to
- * fit in one response.
+ * If one entry's changes exceed this fraction of the list, they are discarded, because all changes from an
+ * entry must fit in one response.
  */
 const entryShare = 1 / 4;
 
@@ -181,7 +181,7 @@ function noteOf({ revocation, session }: Claim, reason: ClaimEndReason | undefin
   return reason === "session-killed" ? session.end?.note : undefined;
 }
 
-/** Estimates the memory of a change, at two bytes per character. */
+/** Estimates the memory used by a change, at two bytes per character. */
 function bytesOf({ claimId, label, owner, asked, note, noted }: Change): number {
   let characters = claimId.length + label.length + (owner?.length ?? 0) + (note?.length ?? 0);
   characters += noted?.length ?? 0;

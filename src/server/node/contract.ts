@@ -27,8 +27,8 @@ export type Reply<T> =
    */
   | { readonly kind: "overloaded"; readonly reason: "queue" | "log-full" | "notes" | "claims" }
   /**
-   * The command did not take effect, because no member would be able to receive or decode its entry. Request
-   * validation should have rejected the command.
+   * The command did not take effect, because its log entry would be impossible for members to receive or
+   * decode. Request validation should have rejected the command.
    */
   | { readonly kind: "unwritable" };
 
@@ -80,7 +80,7 @@ export interface NodeStatus {
   readonly lastIndex: number;
   /**
    * The number of entries that other members report as committed but that this node has not applied. Excludes
-   * very recent commits, because under load there are always some.
+   * very recent commits, because under load a few of those are always unapplied.
    */
   readonly missing: number;
   /** The snapshot that this node is fetching instead of entries, if any. */
@@ -190,8 +190,9 @@ export interface HoldfastNode {
    */
   watchClaim(claimId: string, listener: ClaimListener): () => void;
   /**
-   * Must be called when a request for this session and claim begins. If the claim belongs to the session, its
-   * client counts as connected until the returned function is called, which must happen exactly once.
+   * Must be called when a request for this session and claim begins. The caller must call the returned
+   * function exactly once. If the claim belongs to the session, the client is considered connected until that
+   * call.
    */
   trackRequest(sessionId: string, claimId: string): () => void;
   /**
@@ -206,8 +207,8 @@ export interface HoldfastNode {
   noteResponded(claimId: string): void;
   /**
    * Must be called when a request for this claim is closed before its response is written. If the claim has
-   * `cancelOnDisconnect` and no other request is in flight, cancels a waiting claim or releases a grant that
-   * no response has reported.
+   * `cancelOnDisconnect` and no other request is in flight, this method cancels the claim if it is waiting,
+   * or releases it if it was granted but never reported to the client.
    */
   abandon(claimId: string): void;
   status(): NodeStatus;
@@ -227,8 +228,8 @@ export interface HoldfastNode {
     options: { readonly expected?: number | undefined; readonly isDryRun?: boolean | undefined },
   ): MembershipResult;
   /**
-   * Snapshots the applied state, unless a snapshot of it already exists. Calls `reply` once, possibly
-   * synchronously.
+   * Takes a snapshot of the applied state, unless an up-to-date snapshot already exists. Calls `reply` once,
+   * possibly synchronously.
    */
   snapshot(reply: (reply: SnapshotReply) => void): void;
   /**
@@ -260,9 +261,9 @@ export interface SnapshotChunk {
 export type ChangePhase = "at-rest" | "catching-up" | "joint";
 
 /**
- * A membership change requested by an operator. `incarnation` selects the new node if two with the same name
- * are waiting to join. `peer` and `http` override the addresses that the node announces, and must be given
- * together.
+ * A membership change requested by an operator. `incarnation` selects the new node if two nodes with the same
+ * name are waiting to join. `peer` and `http` override the addresses that the node announces, and must be
+ * given together.
  */
 export type MembershipRequest =
   | ({ readonly kind: "add"; readonly name: string } & JoinRequest)

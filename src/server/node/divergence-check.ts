@@ -5,7 +5,7 @@
  * detects divergence; the driver stops the process.
  *
  * The hash covers what a client could observe: outcomes, grants, ended claims and totals. Hashing every
- * record would take time proportional to the state size; the snapshot hash does that whenever a snapshot is
+ * record would take time proportional to the state size, so the full state is hashed only when a snapshot is
  * read.
  */
 import { createHasher, type Hasher } from "../../base/hash.ts";

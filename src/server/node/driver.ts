@@ -1,11 +1,11 @@
 /**
- * The driver of one member. It connects Raft and the lock machine, which are pure, to clients, clock, network
- * and disk.
+ * The driver for one member. It connects Raft and the lock machine, which are pure, to clients, the clock,
+ * the network and the disk.
  *
- *     HTTP ── propose, read, watch ──▶ ┌────────────────────────────────┐ ──▶ storage   one fsync at a time
- *     clock ── tick ─────────────────▶ │ close batch → raft → execute   │ ──▶ transport messages
- *     network ── message, lost ──────▶ │ apply committed → respond      │ ──▶ replies   synchronous
- *     disk ── done ──────────────────▶ └────────────────────────────────┘ ──▶ trace     events
+ *      HTTP ── propose, read, watch ──▶ ┌────────────────────────────────┐ ──▶ storage   one fsync at a time
+ *      clock ── tick ─────────────────▶ │ close batch → raft → execute   │ ──▶ transport messages
+ *      network ── message, lost ──────▶ │ apply committed → respond      │ ──▶ replies   synchronous
+ *      disk ── done ──────────────────▶ └────────────────────────────────┘ ──▶ trace     events
  *
  * Everything runs as callbacks on one event loop. Messages and ticks update Raft immediately. The next `turn`
  * passes the batched proposals to Raft and executes Raft's output. The driver makes no decisions about
@@ -388,8 +388,8 @@ class Driver implements NodeDriver {
     try {
       this.#executeOutput(this.#raft.takeOutput());
     } catch (error) {
-      // A removed member reports that it was removed, instead of failing because the other members have moved
-      // to a newer cluster version.
+      // If this member has been removed, report the removal rather than failing because the other members
+      // have moved to a newer cluster version.
       if (!(error instanceof NewerVersionError && this.#raft.isRemoved)) throw error;
     }
     this.#noteRole();

@@ -28,7 +28,7 @@ export const endLogsPerSecondMax = 20;
 /** The maximum number of lock names per log line. */
 const namesMax = 5;
 
-/** The reasons for which a claim ends without its holder or waiter requesting it. */
+/** End reasons that indicate that the holder or waiter did not request the end of its claim. */
 const involuntaryReasons: ReadonlySet<ClaimEndReason | undefined> = new Set([
   "session-expired",
   "session-killed",
@@ -83,8 +83,8 @@ export class EventLog {
   }
 
   /**
-   * Logs only the first campaign since this node last knew of a leader, with its reason. The line logged for
-   * the next leader reports how long the election took.
+   * Logs only the first campaign after the leader was lost, along with the reason for that campaign. The log
+   * line that announces the next leader reports how long the election took.
    */
   #noteCampaign(term: number, reason: string): void {
     const outage = this.#beginLeaderless();
@@ -119,7 +119,7 @@ export class EventLog {
   }
 
   /**
-   * Logs the held and waiting claims that an entry ended without their clients requesting it. Called only on
+   * Logs the held and waiting claims that an entry ended without a request from their clients. Called only on
    * the leader, because every member applies the same entry and one log line is enough.
    */
   noteApplied(index: number, outcome: Outcome, changes: readonly ClaimChange[]): void {

@@ -68,8 +68,8 @@ export interface NodeHost {
   installed?(last: LogBoundary): void;
   /**
    * Called at startup and whenever either configuration changes. `committed` is the applied configuration, or
-   * undefined if there is none yet. `newest` is the last configuration in the log, committed or not; its
-   * quorum decides which entries commit.
+   * undefined if there is none yet. `newest` is the last configuration in the log, committed or not, and
+   * defines the quorum for committing entries.
    */
   reconfigured?(committed: ConfigurationAt | undefined, newest: ConfigurationAt): void;
   /**
@@ -83,8 +83,8 @@ export interface NodeHost {
    */
   removed(): void;
   /**
-   * Called when this member's state differs from a quorum's after applying the same entries; the last trace
-   * event has the details. The process must exit with 70. No other method is called afterwards.
+   * Called when this member's state differs from the state that a quorum computed from the same entries. The
+   * last trace event has the details. The process must exit with 70. No other method is called afterwards.
    */
   diverged(index: LogIndex): void;
   /** Called on a disk failure. The process must exit with 70. No other method is called afterwards. */
@@ -121,7 +121,10 @@ export interface NodeOptions {
 }
 
 export interface NodeLimits {
-  /** The log size at which writes are rejected. Releases, renewals and time entries may use another 10%. */
+  /**
+   * The log size at which writes are rejected. Releases, renewals and time entries may exceed this size by
+   * 10%.
+   */
   readonly logBytes: number;
   /** The log growth in bytes that triggers a snapshot. Capped at a quarter of `logBytes`. */
   readonly snapshotEveryBytes: number;

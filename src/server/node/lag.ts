@@ -1,13 +1,13 @@
 /**
- * Decides whether a node has caught up, for `/readyz`. Under load a healthy node always trails the commit
- * index by a few entries, so lag counts only if it is large, old, or predates the node's connection to its
- * peers. Never affects consensus.
+ * Decides whether a node has caught up, for `/readyz`. Under load, a healthy node always trails the commit
+ * index by a few entries. Lag therefore counts only if it is large, has persisted, or already existed when
+ * the node connected to its peers. This module never affects consensus.
  */
 import type { LogIndex } from "../../core/raft/types.ts";
 
 /** A node may trail the commit index by this many entries. */
 const lagEntriesMax = 1_000;
-/** A committed entry becomes overdue if it is still unapplied after one to two periods of this length. */
+/** Sampling period. A committed entry becomes overdue if it remains unapplied for one to two periods. */
 const periodMs = 1_000;
 
 export class Lag {

@@ -167,8 +167,8 @@ export class LeaderTerm {
       reply(result.kind === "applied" ? result : this.#toFailureReply(result)),
     );
     const session = this.#state.sessions.get(item.sessionId);
-    // Do not delay this renewal: it may acknowledge the end of a hold that other claims are waiting for, and
-    // a client should learn quickly that its session has ended.
+    // Do not delay this renewal. It may acknowledge a lost hold, which unblocks other claims. Or the session
+    // may have ended, in which case the client should be notified quickly.
     if (session === undefined || session.unseenEnds.length > 0) this.#queue.hurryKeepAlives();
   }
 
@@ -205,8 +205,8 @@ export class LeaderTerm {
       // Look up the claim again, because the outcome's record is no longer updated once its hold has been
       // packed.
       const claim = this.#state.claims.get(outcome.claim.id) ?? outcome.claim;
-      // If this is the request's own claim, report that the claim has ended. Any other request must be
-      // retried, as after a leader change.
+      // If the claim belongs to this request, report that the claim has ended. Otherwise the client must
+      // retry, as it would after a leader change.
       if (claim.state === "ended" && isOwnClaim)
         reply({ kind: "applied", outcome: { kind: "claim-ended", claim }, revision });
       else reply({ kind: "indeterminate" });
@@ -238,7 +238,10 @@ export class LeaderTerm {
 
   // ---- time and the leader's own proposals ----------------------------------------------------------------
 
-  /** Reads the cluster clock. Rule 2 requires this on every tick and in the step that appends. */
+  /**
+   * Reads the cluster clock. Guarantees rule 2 requires a reading on every tick, and in the same step in
+   * which entries are appended.
+   */
   #stamp(): number {
     return this.#clock.stamp({
       monotonicMs: this.#host.monotonicMs(),
@@ -265,9 +268,9 @@ export class LeaderTerm {
   }
 
   /**
-   * Raises the cluster version to the newest one that every member can apply. Members report their version in
-   * the handshake. An offline member may return with any build, so an upgrade completes only once the last
-   * node runs the new release.
+   * Raises the cluster version to the newest one that every member supports. Members report their version in
+   * the handshake. An offline member may come back running any build, so an upgrade completes only once every
+   * node is running the new release.
    */
   #maybeRaiseVersion(): void {
     const { version } = this.#state;
@@ -381,8 +384,8 @@ export class LeaderTerm {
   }
 
   /**
-   * Takes the next batch from the queue. It is empty during a leadership transfer and while too many entries
-   * are uncommitted. Proposals that do not fit keep their position in the queue.
+   * Takes the next batch from the queue. The batch is empty during a leadership transfer and when too many
+   * entries are uncommitted. Proposals that do not fit keep their position in the queue.
    */
   #takeBatch(): readonly QueuedProposal[] {
     const capacity = this.#raft.proposalCapacity();
@@ -411,8 +414,8 @@ export class LeaderTerm {
     this.#pending.settle(index, term, outcome);
     if (index === this.#raft.termStartIndex) this.#startAttachments();
     for (const change of changes) this.#proposeCancel(this.#attachments.handleChange(change, this.view));
-    // Each entry processes a limited number of deadlines. If more are still due, propose another time entry
-    // immediately.
+    // Each entry handles a limited number of deadlines. If more expired deadlines remain, propose another
+    // time entry immediately.
     if (this.isServing) this.#maybeAdvanceTime(this.#state.now);
     if (this.#queue.size > 0) this.#deps.requestTurn();
   }
@@ -430,7 +433,7 @@ function addsClaims(proposal: Proposal): boolean {
 }
 
 /**
- * Decodes a command before it is proposed, and returns undefined if that fails. Once committed, an
+ * Decodes a command before it is proposed, and returns undefined if decoding fails. Once committed, an
  * undecodable entry would crash every member on every restart.
  */
 function tryDecode(bytes: Uint8Array): Command | undefined {

@@ -99,8 +99,9 @@ export function planMembers(request: MembershipRequest, { at, joiners }: Members
 }
 
 /**
- * Returns the members without `named`. Removing a learner cancels its addition. It also cancels the removal
- * of the voter that the learner was meant to replace, because that voter may be one of the few still working.
+ * Returns the member list without `named`. Removing a learner cancels the change that was adding it. If the
+ * learner was meant to replace a voter, that voter is kept, because it may be one of the few voters that
+ * still work.
  */
 function without(
   named: MemberId,
@@ -131,9 +132,9 @@ function planAddressChange(
 }
 
 /**
- * Resolves a member ID or name. While one member replaces another with the same name, the name resolves to
- * the leader if that is one of the two, because clients are redirected to the leader. Otherwise it resolves
- * to the new member.
+ * Resolves a member ID or name. During a replacement, the old and the new member can share a name. If one of
+ * the two is the leader, the name resolves to the leader, because clients are redirected there. Otherwise the
+ * name resolves to the new member.
  */
 export function resolveMember(
   configuration: Configuration,

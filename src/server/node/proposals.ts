@@ -1,5 +1,5 @@
 /**
- * Tracks a leader's proposals: first queued until they are appended, then pending until their entries are
+ * Tracks a leader's proposals. A proposal is queued until it is appended, and then pending until its entry is
  * applied. Keepalives are batched into shared entries. A request completes only when its entry is *applied*
  * at its (index, term). If leadership is lost first, the response reports the outcome as unknown (L6).
  */
@@ -17,7 +17,8 @@ export type ProposalResult =
   /** Never appended, so it did not and will not take effect. */
   | { readonly kind: "never" }
   /**
-   * Never appended, because no member could receive or decode it. Request validation failed to catch this.
+   * Never appended, because members would be unable to receive or decode the entry. Request validation should
+   * have rejected the command.
    */
   | { readonly kind: "unwritable" };
 
@@ -43,8 +44,8 @@ interface QueuedKeepAlive {
 const keepAliveItemsMax = 1_000;
 
 /**
- * The minimum number of ticks between two entries that only renew sessions. An entry costs about the same for
- * one session as for a thousand. The delay is short: 1/24 of the minimum TTL.
+ * The minimum number of ticks between two renewal-only entries. An entry that renews a thousand sessions
+ * costs about the same as an entry that renews one. The delay is short: 1/24 of the minimum TTL.
  */
 const keepAliveEveryTicks = 5;
 

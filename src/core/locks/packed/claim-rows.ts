@@ -1,7 +1,7 @@
 /**
- * Stores claims as rows. A row has two strings, a few numbers, and a record shared with the same session's
- * other claims that have the same request shape and terms. An unpacked claim takes a dozen objects, and a
- * million of those make snapshot loading and garbage collection slow. The subclasses are `HeldClaims` and
+ * Stores claims as rows. A row has two strings, a few numbers, and a shared record. Claims share a record if
+ * they have the same session, request shape and terms. An unpacked claim takes a dozen objects, and a million
+ * unpacked claims make snapshot loading and garbage collection slow. The subclasses are `HeldClaims` and
  * `EndedClaims`.
  */
 import { assert } from "../../../base/assert.ts";
@@ -24,7 +24,7 @@ const grantedWallMs = 5;
 export const grantedRevision = 6;
 /**
  * For a held claim: the lock's revision, and the highest fencing token granted in the other lock mode. The
- * highest token in the claim's own mode is the claim's own token.
+ * highest token in the claim's own mode needs no column, because it equals the claim's token.
  */
 export const lockRevision = 7;
 export const otherMark = 8;
@@ -85,7 +85,8 @@ export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
   }
 
   /**
-   * Returns the record of the session's newest claim if it equals `wanted`, and otherwise `wanted` itself.
+   * Returns the shared record of the session's newest claim if that record equals `wanted`. Otherwise returns
+   * `wanted`.
    */
   shared(wanted: SharedRecord): SharedRecord {
     const { newest } = this.listOf(wanted.session);
@@ -177,7 +178,7 @@ export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
   }
 
   /**
-   * Throws InvariantError unless every claim appears exactly once, in the list of its own session, and that
+   * Throws InvariantError unless every claim appears exactly once, in its own session's list, and that
    * session is in `sessions`. Takes linear time.
    */
   check(sessions: Iterable<Session>): void {

@@ -1,7 +1,7 @@
 /**
- * Packed storage for simple holds: one claim holds one uncontended lock and has no deadline of its own. In a
- * large cluster, nearly all claims are of this kind. A row stores both the claim and its lock. `table.ts`
- * decides which holds to pack.
+ * Packed storage for simple holds. A simple hold is a claim that holds one uncontended lock and has no
+ * deadline of its own. In a large cluster, nearly all claims are of this kind. A row stores both the claim
+ * and its lock. `table.ts` decides which holds to pack.
  */
 import { assert } from "../../../base/assert.ts";
 import { TopK } from "../../../base/top-k.ts";

@@ -153,8 +153,8 @@ function checkFences(state: LockState, fences: Float64Array): void {
 }
 
 /**
- * Finds a duplicate fencing token with a bitmap. Startup waits for this check, and sorting a million tokens
- * takes much longer.
+ * Uses a bitmap to detect duplicate fencing tokens. This check blocks startup, and sorting a million tokens
+ * would take much longer.
  */
 function findDuplicate(fences: Float64Array, lowest: number, highest: number): number | undefined {
   const seen = new Uint32Array(((highest - lowest) >>> 5) + 1);
@@ -219,8 +219,8 @@ function checkLive(state: LockState, claim: Claim): void {
       details,
     );
   }
-  // A grantable waiter should already have been granted, unless it is due. Earlier versions failed to grant
-  // some of these waiters.
+  // A grantable waiter should already have been granted, unless it has expired. Earlier versions failed to
+  // grant some of these waiters.
   const isDue = Math.min(session.expiresAt, ownDeadline(claim)) <= state.now;
   const isMissed =
     state.version >= allQueuesVersion && !isHeld && state.budgetLeft > 0 && !isDue && isGrantable(claim);

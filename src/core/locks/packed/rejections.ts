@@ -6,7 +6,7 @@
 import { isSameMetadata } from "../commands.ts";
 import type { Blocker, ClaimEnd, ClaimRejection } from "../records.ts";
 
-/** Details of why a claim ended, in addition to its reason. */
+/** Additional details about why a claim ended, beyond the `reason` field. */
 export type ClaimEndCause = Pick<ClaimEnd, "refusal" | "denial">;
 
 /** Cache of recently seen blockers, by claim ID. */

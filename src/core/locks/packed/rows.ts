@@ -55,7 +55,7 @@ export class Rows<R> {
     this.page(position).numbers[this.columns * offsetInPage(position) + column] = value;
   }
 
-  /** Appends a row and returns its page, in which the caller must set all of the row's numbers. */
+  /** Appends a row and returns its page. The caller must then set all of the row's numbers in that page. */
   push(first: string, second: string, record: R): RowPage<R> {
     const page = this.#openPage();
     this.#size++;
@@ -99,7 +99,10 @@ export class Rows<R> {
   }
 }
 
-/** The head and tail positions of a list of rows, 0 if it is empty. Only `RowList` modifies them. */
+/**
+ * The head and tail positions of a list of rows. Both are 0 if the list is empty. Only `RowList` modifies
+ * them.
+ */
 export interface RowListEnds {
   oldest: number;
   newest: number;

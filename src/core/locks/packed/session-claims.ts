@@ -25,7 +25,8 @@ export class PackedSessionClaims implements SessionClaims {
   }
 
   busy(): readonly Claim[] {
-    // Sort, because a claim that was packed and then unpacked comes after younger ones in the map.
+    // Sorting is needed because a claim that was packed and then unpacked comes after newer claims in the
+    // map.
     return [...this.unpacked.values()].sort(compareAge);
   }
 

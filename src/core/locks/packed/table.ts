@@ -19,7 +19,7 @@ import { listsOf, PackedSessionClaims } from "./session-claims.ts";
 
 export interface TableOptions {
   /**
-   * Number of entries for which a hold must remain unchanged before it may be packed. Default: 10,000, which
+   * A hold may be packed once it has remained unchanged for this many log entries. The default, 10,000,
    * outlasts a typical critical section.
    */
   readonly idleEntries?: number | undefined;

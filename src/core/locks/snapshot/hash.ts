@@ -46,7 +46,7 @@ export function stateHashByName(state: LockState): string {
 
 /**
  * Order-independent sum of the resource hashes. Resource order is not part of the state, and summing avoids
- * sorting a million names. Most locks are added while their holder is hashed.
+ * sorting a million names. Most locks are added to the sum when their holder is hashed.
  */
 class ResourceSum {
   #high = 0;

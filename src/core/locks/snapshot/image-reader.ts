@@ -192,8 +192,8 @@ export class ImageReader {
     indexClaim(state, claim);
     if (claim.state === "held" && claim.grant === undefined)
       throw new ImageError(`claim ${id} is held without a grant`);
-    // Pack immediately: most holds have been idle for a long time, and a record for each would use too much
-    // memory.
+    // Pack immediately: most holds have been idle for a long time, and keeping them all unpacked would use
+    // too much memory.
     if (locks !== undefined) tableOf(state).pack(claim);
   }
 

@@ -107,7 +107,7 @@ export interface BarrierImage extends Omit<Barrier, "resources" | "claimId" | "s
   readonly resources: readonly ClaimedImage[];
   readonly slots?: SlotsImage | undefined;
   /**
-   * Set for a named holder's hand-back, because the holder's other clients must learn about the hand-back
+   * Set for a named holder's hand-back, because all of the holder's clients must learn about the hand-back
    * even if the claim has been forgotten.
    */
   readonly claimId?: string | undefined;

@@ -1,7 +1,8 @@
 /**
- * Prepares a backup's state for a new cluster: no session of the old cluster holds or waits for anything, and
- * every new fencing token exceeds any that the old cluster issued, before or after the backup. Cluster time
- * resumes from the backup's value. All members that restore the same backup reach the same state.
+ * Prepares a backup's state for a new cluster. In the resulting state, no session from the old cluster holds
+ * or waits for anything, and every new fencing token exceeds any that the old cluster issued, before or after
+ * the backup. Cluster time resumes from the backup's value. All members that restore the same backup reach
+ * the same state.
  */
 import { assert } from "../../../base/assert.ts";
 import { compareStrings } from "../../../base/order.ts";

@@ -19,8 +19,8 @@ export interface AuditEntry {
 /** Transport for forwarding client requests to other members (`forwarding.ts`). */
 export interface OtherMembers {
   /**
-   * How many new clients a follower redirects to the leader per 10 seconds. Further clients stay connected to
-   * the follower.
+   * Maximum number of new clients that a follower redirects to the leader every 10 seconds. Any additional
+   * clients stay connected to the follower.
    */
   readonly redirectedClients: number;
   /**

@@ -1,9 +1,9 @@
 /**
  * The single path from a request to its response, shared by HTTP, WebSocket frames, the status page and test
  * cluster members. Each transport finds the route (`targets.ts`) and identifies the caller (`authorize`). The
- * remaining steps are the same for all:
+ * remaining steps are the same for all transports:
  *
- *    authorized? ─▶ body and query valid? ─▶ node started? ─▶ within capacity? ─▶ route handler ─▶ `respond`
+ *     authorized? ─▶ body and query valid? ─▶ node started? ─▶ within capacity? ─▶ route handler ─▶ `respond`
  */
 import { type RouteId, routeOf } from "../../../api/routes.ts";
 import { ownerOf } from "../listener/fair-share.ts";

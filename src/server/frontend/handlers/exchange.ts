@@ -33,7 +33,7 @@ import {
 
 /** Timers and randomness for handlers. The simulator supplies its own implementation. */
 export interface HttpHost {
-  /** Runs `run` after `ms` milliseconds. Returns a function that cancels it. */
+  /** Calls `run` after `ms` milliseconds. Returns a function that cancels the timer. */
   after(ms: number, run: () => void): () => void;
   /** Returns cryptographically secure random bytes, hex-encoded. */
   randomHex(bytes: number): string;
@@ -67,7 +67,7 @@ interface BatchPart {
   readonly whole: Exchange;
   readonly budget: ResponseBudget;
   /**
-   * Records a live claim that this operation's response mentions. The client learns of the claim only from
+   * Records a live claim that appears in this operation's response. The client learns of the claim only from
    * the batch response.
    */
   readonly addNamedClaim: (claimId: string) => void;
@@ -96,12 +96,11 @@ export interface HttpContext {
   /** Slots for in-flight requests, shared fairly between callers. */
   readonly requestSlots: FairShare;
   /**
-   * In-flight requests by connection. When a connection closes, all its requests are treated as disconnected.
+   * In-flight requests by connection. When a connection closes, all of its requests are treated as abandoned
+   * by the client.
    */
   readonly connections: WeakMap<object, ClientConnection>;
-  /**
-   * Total body size of the large requests that have started to arrive and have not received a response yet.
-   */
+  /** Total body size of the large requests that are being received or are awaiting a response. */
   bodyBytes: number;
   isClosing: boolean;
   /**
@@ -164,8 +163,8 @@ export class Exchange {
   readonly #links: readonly [ListNode<Exchange>, ListNode<Exchange>];
 
   /**
-   * Returns the budget that limits the size of the response and determines which names it may reveal to this
-   * caller.
+   * Returns the response budget, which limits the response size and determines which resource names may be
+   * revealed to this caller.
    */
   budget(): ResponseBudget {
     const { part, caller } = this.request;
@@ -258,7 +257,7 @@ export class Exchange {
   /**
    * Calls `render` with the applied state. The read is confirmed by a quorum, unless the client accepts stale
    * state and `isEnough` finds the requested data in the local state. A stale view is never used for a
-   * negative result: the read goes to the leader instead (Guarantees rule 1).
+   * negative result; in that case the read goes to the leader (Guarantees rule 1).
    */
   read(render: (view: View) => void, isEnough: (view: View) => boolean): void {
     const { node, request } = this;
@@ -277,8 +276,8 @@ export class Exchange {
 
   /**
    * Like `read`, but always confirmed by a quorum. Skips `render` if the client has disconnected. One
-   * heartbeat round can confirm many reads at once, so the call to `render` may be queued. It then receives
-   * the state as of the time it runs.
+   * heartbeat round can confirm many reads at once, so the call to `render` may be queued. In that case,
+   * `render` receives the state that is current when it runs.
    */
   readConfirmed(render: (view: View) => void): void {
     const { context, node } = this;
@@ -303,8 +302,8 @@ export class Exchange {
 
   /**
    * Calls `then` if every member supports this lock machine version, and rejects the request otherwise. A
-   * command of this version would crash a member running an older release and prevent that member from
-   * restarting. `what` supplies the subject and verb of the error message.
+   * command that requires this version would crash a member running an older release and prevent that member
+   * from restarting. `what` supplies the subject and verb of the error message.
    */
   requireVersion(version: number, what: string, then: (state: View["state"]) => void): void {
     this.readConfirmed(({ state }) => {
@@ -366,8 +365,8 @@ export class Exchange {
   }
 
   /**
-   * Sends a JSON response. `named` lists the live claims that the response mentions; from then on, their
-   * client is assumed to know about them.
+   * Sends a JSON response. `named` lists the live claims that appear in the response; from then on, the
+   * client is assumed to know about those claims.
    */
   respond(status: number, body: object, named?: readonly string[]): void {
     if (this.#isOver) return;
@@ -442,9 +441,9 @@ export class Exchange {
   }
 
   /**
-   * Runs handler code inside a node callback, which must not throw: a bug results in a 500 and the node keeps
-   * running. An invariant violation is rethrown, because it must crash the process. If the client has too
-   * many unread responses, skips `work` and sends a short error instead.
+   * Runs handler code inside a node callback. Such callbacks must not throw, so a bug results in a 500 and
+   * the node keeps running. An invariant violation is rethrown, because it must crash the process. If the
+   * client has too many unread responses, skips `work` and sends a short error instead.
    */
   guard(work: () => void): void {
     if (!this.#isOver && this.connection.unread >= this.context.limits.responseBytes)

@@ -40,7 +40,7 @@ export interface FrameCaller {
 }
 
 /**
- * RFC 6455 close code, used when a frame has no usable request number and therefore cannot be responded to.
+ * RFC 6455 close code, used when the server cannot respond to a frame because it has no valid request number.
  */
 const unreadableCode = 1008;
 
@@ -103,7 +103,7 @@ export class Frames {
     if (list.length > batchMax)
       return this.#close(unreadableCode, `a frame may contain at most ${batchMax} requests`);
     for (const each of list) {
-      // Clients rely on no request being executed after the connection has closed.
+      // Clients assume that no request is executed after the connection has closed.
       if (this.#isClosed) return;
       this.#handleRequest(each, isOverloaded);
     }
@@ -116,7 +116,7 @@ export class Frames {
   }
 
   /**
-   * Handles the loss of the link to a client that may still be alive. The client's waiting claims keep their
+   * Handles a lost connection to a client that may still be alive. The client's waiting claims keep their
    * queue positions for as long as they would after a leader failure.
    */
   handleCut(): void {
@@ -200,7 +200,7 @@ export class Frames {
   }
 
   /**
-   * Buffers a response until the end of the event loop iteration, because the overhead of a frame exceeds the
+   * Buffers a response until the end of the event loop iteration, because the per-frame overhead exceeds the
    * cost of a single response.
    */
   #enqueue(text: string): void {

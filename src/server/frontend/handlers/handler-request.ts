@@ -27,6 +27,6 @@ export interface HandlerRequest {
 
 /**
  * Returns a problem if the request is rejected before it reaches its handler. Otherwise `respond` is called
- * with the response, now or later.
+ * with the response, either synchronously or later.
  */
 export type Dispatch = (context: HttpContext, request: HandlerRequest) => Problem | undefined;

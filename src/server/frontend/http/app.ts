@@ -1,9 +1,9 @@
 /**
- * The Fastify app. Turns a raw request into an exchange, and responds to every error that occurs before that
- * point.
+ * The Fastify app. Turns a raw request into an exchange, and sends an error response for any failure that
+ * occurs before the exchange is created.
  *
- *     bytes ─▶ node:http limits ─▶ route table (api/routes.ts) ─▶ body, schema ─▶ handler ─▶ node
- *              408 431 400 close    421 403 404 405 414 503        400 413 415 422
+ *      bytes ─▶ node:http limits ─▶ route table (api/routes.ts) ─▶ body, schema ─▶ handler ─▶ node
+ *               408 431 400 close    421 403 404 405 414 503        400 413 415 422
  *
  * We match the raw URL against our own route table, because a name is everything after the route's prefix and
  * may contain "/" and ":". Fastify sees only the route ID. This module contains no lock logic.
@@ -109,8 +109,8 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
     noteRequest(request.raw, reply.raw);
     maybePrecompile(context);
     const { match } = targetOf(request);
-    // Health checks have priority: a supervisor that gets no response would kill the node just when the node
-    // is needed most.
+    // Health checks have priority, because a supervisor that gets no response would kill the node at the
+    // worst possible time.
     const isUrgent = isHealthCheck(match) || (match.kind === "route" && match.id === "keep-alive");
     context.inbox.take(isUrgent, {
       handle() {
@@ -251,9 +251,9 @@ const tooManyBytes: Problem = {
 };
 
 /**
- * Returns true if the request should open a WebSocket on this node. It must be a valid upgrade request for
- * `GET /v1/connect`, and either this node is the leader or `mayStay` allows the client to stay on a follower.
- * `mayStay` is called only after the other checks.
+ * Returns true if the request should open a WebSocket on this node. The request must be a valid upgrade
+ * request for `GET /v1/connect`. In addition, either this node must be the leader or `mayStay` must allow the
+ * client to stay on a follower. `mayStay` is called only after the other checks have passed.
  */
 export function isConnecting(
   context: HttpContext,
@@ -298,8 +298,9 @@ function isHealthCheck(match: RouteMatch): boolean {
 }
 
 /**
- * The status page's static files contain no data, so any origin may load them. Browsers send `Origin` for
- * module scripts, and behind a proxy that rewrites `Host`, the two headers do not match.
+ * The status page's static files contain no data, so any origin may load them. This exemption is needed
+ * because browsers send `Origin` for module scripts, and `Origin` does not match `Host` behind a proxy that
+ * rewrites `Host`.
  */
 function isPageFile(match: RouteMatch): boolean {
   return match.kind === "route" && match.id === "get-page-file";
@@ -314,8 +315,8 @@ function checkBrowserRequest({ options }: HttpContext, request: Message): Proble
 }
 
 /**
- * Returns false if the request has multiple `Host` headers, or is an HTTP/1.1 request without one, because a
- * proxy in front of this server may have used a different host (RFC 9112 §3.2).
+ * Returns false if the request has multiple `Host` headers, or is an HTTP/1.1 request without one. In either
+ * case, a proxy in front of this server may have assumed a different host (RFC 9112 §3.2).
  */
 function hasOneHost({ httpVersion, rawHeaders }: IncomingMessage): boolean {
   let count = 0;
@@ -399,8 +400,8 @@ function serveNodeRoute(
 ): void {
   const { socket } = request.raw;
   const connection = connectionOf(context, socket);
-  // Checked here rather than in a hook, because all pipelined requests in a packet pass the hooks before the
-  // first is handled.
+  // The limit is checked here rather than in a hook, because all pipelined requests in a packet pass through
+  // the hooks before the first one is handled.
   if (connection.size >= context.limits.requestsPerConnection)
     return sendProblem(context, tooManyPending, request, reply);
   const isLong = longRoutes.has(id);
@@ -466,7 +467,8 @@ function sendProblem(
   const body = problemBody(problem, request.id, context.options);
   const { match } = targetOf(request);
   if (match.kind === "wrong-method") reply.header("allow", match.allow.join(", "));
-  // Keep the connection open: closing it while the client is still sending could lose the response.
+  // Keep the connection open. If it were closed while the client is still sending, the client might never
+  // receive the response.
   if (problem.code === "too-large") reply.removeHeader("connection");
   if (context.isClosing || wasDeniedSlot(request.raw.socket)) reply.header("connection", "close");
   reply

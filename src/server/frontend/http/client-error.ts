@@ -17,7 +17,7 @@ interface PendingRequest {
   readonly response: ServerResponse;
 }
 
-/** The most recent requests of each connection. Completed ones are removed when the next request arrives. */
+/** Each connection's most recent requests. Completed requests are removed when the next request arrives. */
 const requests = new WeakMap<Socket, readonly PendingRequest[]>();
 
 /** Records a request once its headers have arrived, even if it never reaches a handler. */

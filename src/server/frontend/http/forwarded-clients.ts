@@ -31,8 +31,8 @@ interface RemoteClient {
 }
 
 /**
- * Approximate maximum size of one message to a member. The limit ensures that a short response never has to
- * wait behind all the long responses to other clients.
+ * Approximate maximum size of one message to a member. The limit ensures that a short response is never stuck
+ * behind the entire backlog of long responses to other clients.
  */
 const messageCharacters = 1 << 18;
 
@@ -101,7 +101,8 @@ class LinkFrom {
   }
 
   handleMessage({ frames, read }: ForwardedFrames): void {
-    // This node is no longer the leader. The member will discover the new leader and forward there.
+    // This node is no longer the leader. The member will discover the new leader and forward its clients'
+    // frames to that leader.
     if (this.#isNotLeader) return this.end();
     this.#reportsRead ||= read !== undefined;
     for (const [id, characters] of read ?? []) {
@@ -110,7 +111,8 @@ class LinkFrom {
     }
     for (const [id, text, caller] of frames) {
       const client = this.#clients.get(id) ?? (caller && this.#add(id, caller));
-      // A client whose connection this node closed may have sent more frames before it was notified.
+      // After this node closes a client's connection, frames that the client had already sent may still
+      // arrive.
       if (client === undefined) continue;
       if (text === null) {
         this.#clients.delete(id);
@@ -158,8 +160,8 @@ class LinkFrom {
   }
 
   /**
-   * Returns the total size of the responses that the client has not read. If the member itself is not
-   * reading, all its clients are treated as over the limit.
+   * Returns the total size of the responses that the client has not read. If the forwarding member itself is
+   * not reading, all of its clients are treated as having exceeded the limit.
    */
   #unread({ responses, produced, read }: RemoteClient): number {
     if (this.#characters > 2 * this.#context.limits.responseBytes) return Infinity;

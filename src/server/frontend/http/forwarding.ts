@@ -1,13 +1,13 @@
 /**
  * Lets clients of `GET /v1/connect` stay connected to a follower. The follower forwards their frames to the
  * leader over a single connection and relays the responses, so most clients do not notice a leader change.
- * The leader's side is `forwarded-clients.ts`.
+ * The leader's side is in `forwarded-clients.ts`.
  *
- *     client ─ frame ─▶ this node ─ {link, frames: [[client, text, who], …], read: [[client, characters], …]} ─▶ leader
- *     client ◀─ frame ─ this node ◀─ {link, answers: [[client, text, done], …]} ─ leader
+ *      client ─ frame ─▶ this node ─ {link, frames: [[client, text, who], …], read: [[client, characters], …]} ─▶ leader
+ *      client ◀─ frame ─ this node ◀─ {link, answers: [[client, text, done], …]} ─ leader
  *
- * A direct connection to the leader has lower latency, so as long as the connection rate is low, new clients
- * are redirected to the leader, like all other requests.
+ * A direct connection to the leader has lower latency. As long as the connection rate is low, new WebSocket
+ * clients are therefore redirected to the leader, just as HTTP requests are.
  */
 import type { OtherMembers } from "../handlers/contract.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
@@ -74,7 +74,7 @@ export interface Forwarder {
 }
 
 const pollEveryMs = 50;
-/** Poll interval while no client is being forwarded, so that an idle node rarely wakes up. */
+/** Poll interval when there are no forwarded clients. It is long so that an idle node rarely wakes up. */
 const idlePollMs = 1_000;
 /** How long frames wait for a new leader. Elections usually finish within this time. */
 const leaderWaitMs = 1_500;
@@ -88,7 +88,7 @@ const readCharacters = 1 << 17;
 /** Maximum number of pending renewals kept per client for resending. */
 const resendableMax = 8;
 
-/** The node that serves clients: this one, another member, or none yet. */
+/** Which node serves clients: this node, another member, or none (not yet known). */
 type ServingNode = "here" | "none" | { readonly member: string; readonly term: number };
 
 /** A forwarding link to one leader. It lasts for one term, or until the connection is lost. */
@@ -177,8 +177,8 @@ export class Forwarding {
     );
     this.#clients.set(id, client);
     if (this.#clients.size === 1) this.#pollAfter(pollEveryMs);
-    // Deferred, because the caller needs the return value before the client can be switched away from
-    // forwarding.
+    // Deferred, because the caller must receive the returned forwarder before the client can be switched to
+    // local serving.
     if (this.#link === undefined) setImmediate(() => this.#poll());
     return {
       take: (text) => client.take(text),
@@ -345,14 +345,14 @@ class ForwardedClient {
 
   #forward(text: string): boolean {
     const isResendable = isRenewal(text);
-    // Renewals can wait for the next poll, because the leader batches them for longer than that anyway. A
-    // renewal with `seen` may free a lock, so it is sent immediately.
+    // Renewals can wait for the next poll, because the leader's own batching delay for renewals is longer
+    // than the poll interval. A renewal with `seen` may free a lock, so it is sent immediately.
     const isDeferrable = isResendable && !text.includes('"seen"');
     if (!this.#send(text, this.isKnown ? undefined : this.#connected.who, isDeferrable)) return false;
     this.isKnown = true;
     this.isNew = false;
     this.#sent++;
-    // Bound the list, in case a client never waits for its responses.
+    // Limit the list's size, in case a client keeps sending without waiting for responses.
     if (isResendable && this.#resendable !== undefined && this.#resendable.length < resendableMax)
       this.#resendable.push(text);
     else this.#resendable = undefined;

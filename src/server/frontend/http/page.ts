@@ -1,7 +1,7 @@
 /**
  * Serves the status page at `/`: a document that shows the essentials without JavaScript, plus its scripts,
- * stylesheet and icon. An unauthorized caller gets the page without data, because a browser cannot send a
- * token until the page has prompted for one.
+ * stylesheet and icon. An unauthorized caller gets the page without data rather than an error, because a
+ * browser cannot send a token until the page has prompted for one.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import type { FastifyReply, FastifyRequest } from "fastify";

@@ -1,8 +1,7 @@
 /**
- * Detects dead WebSockets. Each socket is checked once per `everyMs`. A socket that has sent nothing since
- * the last check is pinged, and it is terminated if it has not acknowledged that ping by the next check.
- * Checks are spread over the interval, because pinging many clients at the same time would block the node for
- * too long.
+ * Detects dead WebSockets. Each socket is checked once every `everyMs` milliseconds. A socket that has sent
+ * nothing since the last check is pinged, and is terminated if no pong arrives by the next check. Checks are
+ * spread over the interval, because pinging many clients at the same time would block the node for too long.
  */
 import type { WebSocket } from "ws";
 
@@ -56,7 +55,7 @@ export class Pings {
     this.#portions++;
     for (let left = Math.ceil(this.#sockets.size / portions); left > 0; left--) {
       if (this.#next === undefined || !this.#sockets.has(this.#next)) this.#next = this.#following();
-      // With few sockets, a tick can reach a socket that is not due yet.
+      // When there are only a few sockets, a tick can reach a socket that is not yet due for a check.
       const checkedAt = this.#next && this.#checkedAt.get(this.#next);
       if (this.#next === undefined || (checkedAt !== undefined && this.#portions < checkedAt + portions))
         return;
@@ -67,7 +66,7 @@ export class Pings {
   }
 
   /**
-   * Returns the next socket, or undefined after the last one. The call after that starts again from the first
+   * Returns the next socket, or undefined after the last one. The following call then restarts from the first
    * socket.
    */
   #following(): WebSocket | undefined {

@@ -64,7 +64,7 @@ function idsOf(host: HttpHost): () => string {
   return () => `${boot}${(++count).toString(36)}`;
 }
 
-/** Both directions of client forwarding: to the leader, and from followers. */
+/** The two sides of client forwarding: sending frames to the leader, and receiving them from followers. */
 interface Forwarders {
   readonly outbound: Forwarding;
   readonly inbound: ForwardedClients;
@@ -159,7 +159,10 @@ class RunningServer implements HttpServer {
     return this.#closing;
   }
 
-  /** Fails long polls immediately. In-flight writes get a grace period, and then fail as `indeterminate`. */
+  /**
+   * Fails long polls immediately. In-flight writes get a grace period, after which they fail with
+   * `indeterminate`.
+   */
   async #close(): Promise<void> {
     const { inFlight, limits } = this.#context;
     this.#context.isClosing = true;
@@ -167,7 +170,8 @@ class RunningServer implements HttpServer {
     for (const exchange of inFlight) if (!exchange.isWriting) exchange.sendShuttingDown();
     await this.#writesEnd(limits.closeGraceMs);
     for (const exchange of inFlight) exchange.sendShuttingDown();
-    // Close the sockets after the responses, which are sent at the end of this event loop iteration.
+    // Close the sockets only after the responses have been sent, which happens at the end of this event loop
+    // iteration.
     setImmediate(() => this.#sockets.close());
     this.#forwarding?.outbound.close();
     await withTimeout(closed, limits.closeGraceMs / 2);

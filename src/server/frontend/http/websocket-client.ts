@@ -1,7 +1,7 @@
 /**
- * Serves one client of `GET /v1/connect`. The leader handles its frames in `frames.ts`, and a follower
- * forwards them (`forwarding.ts`); the mode switches when leadership changes. Reading is paused while the
- * client is not reading its responses.
+ * Serves one client of `GET /v1/connect`. On the leader, the client's frames are handled by `frames.ts`; on a
+ * follower, they are forwarded (`forwarding.ts`). The mode switches when leadership changes. The server stops
+ * reading from a client that is not reading its responses.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import type { WebSocket } from "ws";

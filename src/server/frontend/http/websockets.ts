@@ -25,8 +25,8 @@ export interface Sockets {
 }
 
 /**
- * Lower bound for the frame size limit. Clients batch requests into frames, so this size is accepted even if
- * the node's body limit is lower.
+ * Lower bound for the frame size limit. Clients batch requests into frames, so frames of this size are
+ * accepted even if the node's body limit is lower.
  */
 const frameBytesMin = 65_536;
 

@@ -93,7 +93,10 @@ interface CachedIdentity {
   /** The inputs from which `identified` was computed. */
   readonly basis: readonly unknown[];
   readonly identified: Identified;
-  /** The time at which the cached result expires, if the client sent its token's old secret. */
+  /**
+   * The time at which the cached result expires. Relevant only if the client sent the token's previous
+   * secret.
+   */
   readonly untilWallMs: number;
 }
 
@@ -167,7 +170,7 @@ function identify(
   const isUnsure = node?.notLeading() === undefined && node?.isServing !== true;
   if (found !== undefined && untilWallMs > Date.now())
     return { caller: { ...callerWith(found, id), ...(isUnsure && { isUnsure }) }, untilWallMs };
-  // Verify the checksum last, because a known token does not need it.
+  // Verify the checksum last, because the check is unnecessary for a known token.
   if (!isToken(token))
     return unauthenticated(
       "malformed",
@@ -227,7 +230,7 @@ export const unknownToken: AccessDenial = unauthenticated("unknown", "The token 
 
 export const expiredToken: AccessDenial = unauthenticated(
   "expired",
-  "The token has expired. It can still release its locks, but cannot acquire new ones.",
+  "The token has expired. It can still be used to release locks, but not to acquire new ones.",
 ).problem;
 
 export function hasExpired({ expiresWallMs }: Caller): boolean {

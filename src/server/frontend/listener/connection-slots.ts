@@ -1,8 +1,9 @@
 /**
  * The connection slots of one port. A client takes a slot with its first authorized request, and keeps it
  * until the connection closes. All other connections, including those in a TLS handshake, count as
- * unauthenticated. When there are too many of those, the one that has been idle the longest is evicted. As a
- * result, unauthenticated connections never use up slots, and a new client has time to present its token.
+ * unauthenticated. When there are too many unauthenticated connections, the one that has been idle the
+ * longest is evicted. As a result, unauthenticated connections never use up slots, and a new client has time
+ * to present its token.
  */
 import type { Socket } from "node:net";
 

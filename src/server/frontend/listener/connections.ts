@@ -10,8 +10,8 @@ import { type Activity, ProgressTimeout } from "./timeouts.ts";
 
 const checkEveryMs = 100;
 /**
- * Maximum fraction of time spent checking connections. A check is slow when there are many connections, so
- * checks then run less often.
+ * Maximum fraction of time spent checking connections. With many connections, each check takes longer, so
+ * checks run less often.
  */
 const checkTimeShare = 1 / 100;
 const checkEveryMsMax = 1_000;
@@ -20,7 +20,10 @@ interface Connection {
   readonly socket: Socket;
   readonly timeout: ProgressTimeout;
   readonly activity: () => Activity;
-  /** Undefined for HTTP, which sends its own error response to a client without TLS. */
+  /**
+   * Undefined for HTTP connections, because the HTTP server sends its own error response to clients that do
+   * not use TLS.
+   */
   readonly isBarred: (() => boolean) | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** Fair sharing of capacity and time, so that no single caller can monopolize them. */
+/** Fair sharing of capacity and time, so that no single caller can monopolize either. */
 import type { Caller } from "../../../api/access.ts";
 
 /**

@@ -23,8 +23,9 @@ export interface ListenerLimits {
    */
   readonly checkMs: number;
   /**
-   * Idle timeout. A proxy that sends a request just as the node closes the connection can only return 502, so
-   * the proxy's idle timeout must be shorter. Google Cloud's load balancer uses a fixed 600,000 ms.
+   * Idle timeout. If a proxy sends a request just as the node closes the connection, the proxy has to return
+   * 502, so the proxy's idle timeout must be shorter than this one. Google Cloud's load balancer uses a fixed
+   * timeout of 600,000 ms.
    */
   readonly keepAliveMs: number;
   /**
@@ -39,8 +40,8 @@ export interface ListenerLimits {
   /** Maximum number of pending requests per connection, so that pipelining cannot create unbounded work. */
   readonly requestsPerConnection: number;
   /**
-   * Maximum number of pending requests per WebSocket (`GET /v1/connect`), where each waiting claim is a
-   * pending request.
+   * Maximum number of pending requests per WebSocket (`GET /v1/connect`). On a WebSocket, each waiting claim
+   * counts as a pending request.
    */
   readonly pendingFrames: number;
   /** The node stops reading from a WebSocket once this many response bytes are unread. */

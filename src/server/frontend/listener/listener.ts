@@ -1,10 +1,10 @@
 /**
- * The client port. It serves TLS if certificates are configured, but still accepts plain connections, either
- * to report that TLS is required or to serve older clients while a cluster migrates to TLS. The same limits
+ * The client port. It serves TLS if certificates are configured, but still accepts plaintext connections,
+ * either to report that TLS is required or to serve older clients during a migration to TLS. The same limits
  * apply to every protocol (`timeouts.ts`).
  *
- *    socket ─▶ first byte ─▶ TLS ─▶ first byte ─┬▶ http server of the app ─▶ routes
- *                         └▶ plain ─────────────┴▶ another protocol
+ *     socket ─▶ first byte ─▶ TLS ─▶ first byte ─┬▶ the app's HTTP server ─▶ routes
+ *                          └▶ plain ─────────────┴▶ another protocol
  */
 import type { Server as HttpServer } from "node:http";
 import { createServer, type Server, type Socket } from "node:net";
@@ -26,7 +26,7 @@ export interface OtherProtocol {
   /** Returns true if a connection's first bytes belong to this protocol. */
   takes(firstBytes: Buffer): boolean;
   /**
-   * Takes over a connection. Its first bytes have not been consumed yet. Returns a function that reports the
+   * Takes over a connection whose first bytes have not been consumed yet. Returns a function that reports the
    * connection's current activity.
    */
   serve(socket: Socket): () => Activity;

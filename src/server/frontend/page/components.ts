@@ -17,12 +17,12 @@ export function banner(level: ClusterHealth["level"], { title, advice }: BannerC
 }
 
 /**
- * Normal end reasons. After one of these, a lock is in lock-delay only because its holder requested it with
- * `--at-least`.
+ * Normal end reasons. If a hold ended for one of these reasons, the lock can be in lock-delay only because
+ * the holder requested the delay with `--at-least`.
  */
 const normalEnds: ReadonlySet<string> = new Set(["released", "session-closed"]);
 
-/** Returns true if the last holder of a lock in lock-delay may still assume that it holds the lock. */
+/** For a lock in lock-delay, returns true if the last holder may still assume that it holds the lock. */
 export function isAfterLoss(item: NamedView): boolean {
   return !("lock" in item) || item.delayedBy === undefined || !normalEnds.has(item.delayedBy.reason);
 }
@@ -67,7 +67,7 @@ export function isRenewalOverdue({ ttlMs, expiresInMs }: SessionView): boolean {
 
 /**
  * Formats the remaining lease and the TTL. Without a leader the remaining time is unknown, because cluster
- * time stops while the client's clock keeps running.
+ * time stops but the client's clock keeps running.
  */
 export function leaseOf(session: SessionView, hasLeader: boolean): readonly [left: string, of: string] {
   const { ttlMs, expiresInMs } = session;

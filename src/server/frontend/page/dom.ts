@@ -1,6 +1,7 @@
 /**
  * Types for the subset of the DOM that the page uses. TypeScript's DOM library is not used because it would
- * apply to the whole project, so server code that mistakenly uses `document` would still compile.
+ * apply to the whole project, and server code that mistakenly uses `document` would then compile without
+ * errors.
  */
 
 export interface DomNode {

@@ -3,7 +3,10 @@ import type { ClusterView, MemberView } from "../../../api/types.ts";
 import { listed } from "./format.ts";
 
 export interface ClusterHealth {
-  /** `bad`: no locks can be granted. `weak`: degraded, but locks are being granted or will be shortly. */
+  /**
+   * `bad`: no locks can be granted. `weak`: the cluster is degraded, but is granting locks or will resume
+   * shortly.
+   */
   readonly level: "good" | "weak" | "bad";
   readonly title: string;
   readonly advice: readonly string[];
@@ -86,7 +89,10 @@ function healthyTitle(count: number, leader: string): string {
     : `Healthy: ${count} of ${count} members reachable. Leader: ${leader}.`;
 }
 
-/** Returns advice to check the other members, which may have a quorum if this node is partitioned. */
+/**
+ * Returns advice to check the other members, because they may still have a quorum if this node is partitioned
+ * from them.
+ */
 function partitionAdvice(unreachable: readonly MemberView[]): readonly string[] {
   const urls = unreachable.flatMap(({ http }) => http ?? []);
   return urls.length === 0

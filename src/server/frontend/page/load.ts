@@ -138,7 +138,9 @@ async function find(get: HttpGet, location: PageLocation, mayReadAll: boolean): 
   }
 }
 
-/** Merges all kinds of changes, newest first. Within one revision, later entries count as newer. */
+/**
+ * Merges all kinds of changes, newest first. Within one revision, items that are listed later count as newer.
+ */
 function mergeChanges({ changes, revoked = [], notes = [] }: ChangesView): readonly FeedEventView[] {
   return [...changes, ...revoked, ...notes].sort((a, b) => a.revision - b.revision).reverse();
 }
@@ -155,7 +157,7 @@ async function mustGet<T>(get: HttpGet, path: string): Promise<T> {
 }
 
 /**
- * Returns undefined if the API reports that the object does not exist. The API reports that only after a
+ * Returns undefined if the API reports that the object does not exist. Such a response is always based on a
  * quorum-confirmed read.
  */
 async function getIfAny<T>(get: HttpGet, path: string): Promise<T | undefined> {

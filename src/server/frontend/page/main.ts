@@ -1,7 +1,7 @@
 /**
- * The status page's browser script. It refetches the data from the node that served the page whenever
- * something changes, at most once per second and only while the page is visible, and renders the result. The
- * token is kept only in memory.
+ * The status page's browser script. Whenever something changes, the script refetches the data from the node
+ * that served the page and renders the result. It refetches at most once per second, and only while the page
+ * is visible. The token is kept only in memory.
  */
 import type { ChangesView } from "../../../api/types.ts";
 import { advanceTimes } from "./clock.ts";
@@ -30,7 +30,7 @@ const searchEveryMs = 5_000;
 const revokeGraceMs = 300_000;
 /** Debounce delay for the search field. */
 const typingMs = 250;
-/** Delay after an authentication failure. It is long because the node logs each failure. */
+/** Retry delay after an authentication failure. The delay is long because the node logs each failure. */
 const authRetryMs = 15_000;
 /** Maximum share of the node's time that one page should use. Very long lists are expensive to compute. */
 const shareOfTime = 0.25;
@@ -44,7 +44,7 @@ const notTheNode = 1;
 let needsToken = document.body.getAttribute("data-needs") === "token";
 let token: string | undefined;
 let tokenError = "";
-/** True once the node has accepted the current token, or a request without one. */
+/** True once the node has accepted a request, either with the current token or without a token. */
 let hadAccess = false;
 /** True if the node rejected the last request with 401. */
 let isUnauthorized = false;
@@ -60,8 +60,8 @@ let timer: ReturnType<typeof setTimeout> | undefined;
 /** True from a link click until the target's content is shown. */
 let isNavigating = false;
 /**
- * How long the node had been out of contact with a leader at its last response. Cluster time has been stopped
- * for at least this long.
+ * As of its last response, how long the node had been out of contact with a leader. Cluster time has been
+ * stopped for at least this long.
  */
 let quietMs = 0;
 /** Result of the last revoke attempt. */
@@ -121,7 +121,7 @@ async function refresh(): Promise<void> {
   const pauseMs = isUnauthorized ? authRetryMs : location.kind === "find" ? searchEveryMs : everyMs;
   const isHealthy = failure === undefined && seen !== undefined && healthOf(seen.cluster).level === "good";
   const nextAtMs = performance.now() + Math.max(pauseMs, (performance.now() - startedMs) / shareOfTime);
-  // Keep polling an unhealthy cluster, because its status can change even if no lock changes.
+  // Keep polling an unhealthy cluster, because its status can change even when there are no lock changes.
   if (isHealthy && !isUnauthorized) await waitForChange(controller);
   if (current === controller) timer = setTimeout(startRefresh, Math.max(0, nextAtMs - performance.now()));
 }

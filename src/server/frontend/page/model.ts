@@ -31,7 +31,7 @@ export type PageContent =
       readonly closed?: readonly NamedView[] | undefined;
       /** The first few semaphores, in name order. */
       readonly semaphores?: ListView<SemaphoreView>;
-      /** Undefined if the caller may not list sessions. */
+      /** Undefined if the caller is not allowed to list sessions. */
       readonly sessions: readonly SessionView[] | undefined;
     }
   /** Sorted by name. `isAll` is false if the list is truncated. */

@@ -1,5 +1,5 @@
 /**
- * Patches a DOM subtree to match a virtual tree, leaving matching nodes untouched. This preserves the text
+ * Patches a DOM subtree to match a virtual tree, leaving unchanged nodes untouched. This preserves the text
  * selection, typed input and keyboard focus, even if the row that contains them moves.
  */
 import type { DomDocument, DomElement, DomNode } from "./dom.ts";

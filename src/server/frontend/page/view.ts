@@ -30,7 +30,10 @@ export interface PageState {
   readonly at: string;
   /** The error that prevents loading newer data. */
   readonly failure?: BannerContent | undefined;
-  /** If defined, the page shows the token form. The string is the error for the previous token, if any. */
+  /**
+   * If defined, the page shows the token form. The string is the error message, if any, for the previously
+   * entered token.
+   */
   readonly tokenPrompt?: string | undefined;
   /** Result of the last revoke attempt. */
   readonly revokeStatus?: string | undefined;

@@ -12,8 +12,8 @@ export type RedisValue = string | ReadonlyMap<string, number>;
 export interface KeyEntry {
   readonly kind: "free" | "key" | "locked" | "semaphore";
   /**
-   * A sorted set is a map from members to scores. For `locked`, the value is the holding claim's ID, or an
-   * empty string.
+   * A sorted set is a map from members to scores. For `locked`, the value is the ID of the claim that holds
+   * the lock, or an empty string.
    */
   readonly value?: RedisValue;
   /** Remaining lease time. Undefined if the key has no lease. */
@@ -27,8 +27,8 @@ type Lease = number | "none" | "kept";
 
 export interface KeySpace {
   /**
-   * Returns the key's state. Throws an ErrorReply if the client may not read the key, or if `isToChange` is
-   * set and the client may not write the key.
+   * Returns the key's state. Throws an ErrorReply if the client lacks permission to read the key, or to write
+   * it when `isToChange` is set.
    */
   get(key: string, isToChange?: boolean): KeyEntry;
   put(key: string, value: RedisValue, lease: Lease): void;

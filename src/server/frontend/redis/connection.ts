@@ -68,7 +68,7 @@ const handshakeCommands: ReadonlySet<string> = new Set(
     " ",
   ),
 );
-/** Limits for a client without permissions: the size of its requests, and the number of pending replies. */
+/** Limits on the request size and the number of pending replies for a client without permissions. */
 const handshakeLimits: RequestLimits = { words: 16, wordBytes: 1_024, requestBytes: 4_096 };
 const handshakePendingMax = 16;
 
@@ -101,7 +101,9 @@ export class RedisConnection {
   /** Number of bytes received since the queue of pending replies was last empty. */
   #bytes = 0;
   #session = new RedisSession();
-  /** The connection's fairness key. It changes only when no reply is pending, to keep requests in order. */
+  /**
+   * The connection's fairness key. To keep requests in order, the key changes only when no reply is pending.
+   */
   #owner = "";
   #isClosing = false;
   /**
@@ -226,8 +228,8 @@ export class RedisConnection {
     }
     if (handshakeCommands.has(name) || this.hasAnyRight) return this.#handle(name, request);
     if (token === undefined) return needsToken;
-    // A deposed leader may not know a new token, so reply only after a quorum has confirmed that this node is
-    // the leader.
+    // A deposed leader might not know about a new token, so reply only after a quorum has confirmed that this
+    // node is the leader.
     return () =>
       this.hasAnyRight
         ? new ErrorReply("TRYAGAIN this node has only just learned about the token")
@@ -323,8 +325,8 @@ export class RedisConnection {
   }
 
   /**
-   * Checks the token in a deferred `Step`, so that the reply waits until a quorum has confirmed that this
-   * node is the leader. A deposed leader may not know a new token.
+   * Checks the token in a deferred `Step`, so that the reply is sent only after a quorum has confirmed that
+   * this node is the leader. A deposed leader might not know about a new token.
    */
   #auth(welcome: RedisReply, token = ""): Step | ErrorReply {
     if (!this.#host.hasTokens()) return new ErrorReply("ERR Client sent AUTH, but no password is set");
@@ -346,8 +348,8 @@ export class RedisConnection {
     if (name === "SETNAME") return this.#become({ clientName: value ?? null });
     if (/^(SETINFO|NO-EVICT|NO-TOUCH)$/.test(name) || (name === "TRACKING" && /^off$/i.test(value ?? "")))
       return ok;
-    // Recent clients request these notifications on connect and work without them, so do not log the
-    // rejection.
+    // Recent client versions request these notifications when they connect, but work without them, so do not
+    // log the rejection.
     if (name !== "MAINT_NOTIFICATIONS") this.#host.onUnsupported(`CLIENT ${name}`);
     return new ErrorReply(`ERR unknown subcommand '${what.slice(0, 64)}': Holdfast keeps locks, not data`);
   }

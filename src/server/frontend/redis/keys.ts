@@ -1,8 +1,8 @@
 /**
  * Executes Redis key commands in batches. Callers are served round-robin, and each caller's requests stay in
  * order. The requests in a batch are evaluated in sequence, and each sees the effects of the previous ones.
- * If they change anything, the new state of the keys is proposed as one log entry. Otherwise a quorum
- * confirms that the state is current. Meanwhile, requests accumulate for the next batch.
+ * If the batch changes anything, the new key state is proposed as one log entry. Otherwise a quorum confirms
+ * that the state is current. While a batch is in flight, new requests accumulate for the next one.
  */
 import { InvariantError } from "../../../base/assert.ts";
 import type { KeyChange } from "../../../core/locks/commands.ts";
@@ -39,7 +39,7 @@ export interface KeysHost {
   readonly bytesMax: number;
   /** With a delay of 0, `run` is called after all currently pending events. */
   after(ms: number, run: () => void): void;
-  /** Called when a request hits a bug. */
+  /** Called when a request triggers a bug. */
   failed(error: unknown): void;
 }
 
@@ -48,8 +48,8 @@ const requestsMax = 1_000;
 /** Time limit for evaluating one batch, because evaluation blocks the leader. */
 const turnMs = 10;
 /**
- * Delay before the next batch starts. It lets the follow-up requests from clients that just received a reply
- * share a log entry with the requests already queued.
+ * Delay before the next batch starts. Clients that just received a reply can send their follow-up requests
+ * during this delay, so that those share a log entry with the requests already queued.
  */
 const gatherMs = 2;
 /**

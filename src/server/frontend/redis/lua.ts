@@ -40,11 +40,11 @@ export function compileScript(source: string): Script {
 
 const depthMax = 50;
 /**
- * A loop iteration costs one step per this many tokens in its body, and at least one. `unpack` costs one step
- * per this many items.
+ * Number of loop body tokens that count as one step; each iteration costs at least one step. For `unpack`,
+ * the number of items that count as one step.
  */
 const stepTokens = 50;
-/** Comparing or concatenating strings costs one step per this many bytes. */
+/** Number of bytes that count as one step when strings are compared or concatenated. */
 const stepBytes = 3_200;
 
 /** The state of one script execution. */

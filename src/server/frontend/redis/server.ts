@@ -34,13 +34,13 @@ export interface RedisOptions extends GateOptions {
   onDenied(why: string, from: Sender): void;
   /** Called when a proxied connection to the leader fails or breaks. */
   onProxyError(leader: string, why: string): void;
-  /** Called when a request hits a bug. */
+  /** Called when a request triggers a bug. */
   failed(error: unknown): void;
 }
 
 /**
  * First byte of a connection proxied by another member. Such a connection is never proxied again, because
- * members may disagree about who the leader is and could form a loop.
+ * members that disagree about who the leader is could otherwise form a proxy loop.
  */
 const plus = 0x2b;
 const checkEveryMs = 50;

@@ -24,7 +24,8 @@ export interface RedisRequester {
   readonly database: number;
   readonly caller: Caller;
   /**
-   * The values mentioned in the request. An expired token can access only keys that have one of these values.
+   * The values that appear in the request. A client with an expired token can access only keys that have one
+   * of these values.
    */
   readonly values: readonly string[];
 }
@@ -167,7 +168,7 @@ function stringsIn(value: RedisValue): readonly string[] {
   return typeof value === "string" ? [value] : [...value.keys()];
 }
 
-/** Returns true if `value` contains nothing that `before` did not. */
+/** Returns true if `value` is a subset of `before`. */
 function isPartOf(value: RedisValue, before: RedisValue | undefined): boolean {
   const known = before === undefined ? [] : stringsIn(before);
   return stringsIn(value).every((text) => known.includes(text));

@@ -85,8 +85,8 @@ export class Watched {
   }
 
   /**
-   * Watches keys. Returns an error for unreadable keys or too many keys, in which case EXEC aborts even if
-   * the client ignores the error.
+   * Adds keys to the watch set. Returns an error if a key is unreadable or there are too many keys. In that
+   * case EXEC aborts, even if the client ignores the error.
    */
   add(space: KeySpace, keys: readonly string[]): RedisReply {
     for (const key of keys) {

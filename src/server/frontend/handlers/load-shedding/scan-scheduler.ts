@@ -51,8 +51,8 @@ const schedulers = new WeakMap<HttpContext["connections"], ScanScheduler>();
 
 /**
  * Runs `scan` after a read. If the scan can run immediately, it receives `view`, the result of that read. If
- * it is queued behind other scans, it receives the node's state as of the time it runs, which includes
- * everything that the read confirmed.
+ * the scan is queued behind other scans, it receives the state that is current when it runs. That state
+ * includes everything that the read confirmed.
  */
 export function scheduleScan(exchange: Exchange, view: View, scan: (view: View) => void): void {
   const { connection, context, node, request } = exchange;
@@ -69,7 +69,7 @@ export function scheduleScan(exchange: Exchange, view: View, scan: (view: View) 
     exchange.guard(() => {
       if (exchange.isOver) return;
       if (!hasWaited) scan(view);
-      // Read the state again, because the response reports how stale the state is.
+      // Read the state again, because the response must report the state's current staleness.
       else if (isStale) exchange.read(scan, () => true);
       else scan(node.leaderView() ?? node.staleView());
     });

@@ -73,7 +73,7 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
         ? {
             code: "claim-conflict",
             detail:
-              "This claim ID was used before, and that claim is too old to look up, so the request had no effect. Use a new ID.",
+              "This claim ID was already used by a claim that is too old to look up, so the request had no effect. Use a new ID.",
             fields: { forgotten: true },
           }
         : {
@@ -216,8 +216,8 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
 }
 
 /**
- * Returns the error for an acquire whose claim ended without the client learning of a grant. For `budget`,
- * see `claimView`.
+ * Returns the error for an acquire request whose claim ended before the client learned of any grant. For
+ * `budget`, see `claimView`.
  */
 export function endedClaim(claim: Claim, view: View, budget?: ResponseBudget): Problem {
   const { denial } = claim.end ?? {};
@@ -259,8 +259,8 @@ function deadlock(claim: Claim, rejection: ClaimRejection, view: View, budget?: 
   const blockedBy = obstacleView(claim, rejection, view, budget).blockedBy.map((shown, i) => {
     const heldAt = rejection.blockedBy[i]?.heldAt;
     if (shown.name !== undefined) return shown;
-    // The caller may not read this resource name, so omit the claim ID, which the caller could use to look up
-    // the claim.
+    // The caller is not allowed to read this resource name, so omit the claim ID, which could be used to look
+    // up the claim.
     const held = heldAt === undefined ? undefined : { heldMs: Math.max(0, view.clusterTimeMs - heldAt) };
     return { ...shown, claimId: "", ...held };
   });
@@ -285,7 +285,7 @@ function describeHolder({ session, terms }: Claim): string {
   return session.isOneHolder ? session.label || "The named holder" : `Owner "${terms.owner ?? ""}"`;
 }
 
-/** Placeholder for a name that the caller may not read. */
+/** Placeholder for a name that the caller is not allowed to read. */
 const unreadable = "another resource";
 
 function superseded(
@@ -386,7 +386,7 @@ export function unappliedProblem(
 const overloadMessages = {
   queue: "This node's request queue is full. Back off and retry.",
   notes:
-    "Labels and metadata of sessions and claims have reached their memory limit. Use shorter ones, or release claims.",
+    "Session and claim labels and metadata have reached their memory limit. Use shorter values, or release claims.",
   claims: "Live claims have reached their memory limit. Release some claims, or give the nodes more memory.",
   "log-full":
     "This node's log has reached its size limit; releases still work. An operator must free up space.",

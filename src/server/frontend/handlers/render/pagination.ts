@@ -58,7 +58,8 @@ export function respondWithPage<T>(
 
 /**
  * Returns the first `limit` items after the cursor, and the cursor for the next page. Takes time linear in
- * the total number of items, which can be a million, so `walk` uses a callback instead of a slower generator.
+ * the total number of items. There can be a million items, so `walk` uses a callback, which is faster than a
+ * generator.
  */
 export function pageOf<T>(
   walk: Walk<T>,

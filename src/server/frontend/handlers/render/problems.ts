@@ -56,7 +56,7 @@ export function notStarted(options: HttpServerOptions, caller: Caller): string {
 }
 
 /**
- * Returns the error for a command that some member may not support. `what` is the subject and verb of the
+ * Returns the error for a command that some member might not support. `what` is the subject and verb of the
  * message, such as "a note requires".
  */
 export function olderMembers(what: string): Problem {
@@ -78,7 +78,8 @@ export const tooManyPending: Problem = {
 
 /**
  * Returns the error for a client that is not reading its responses. `generatedIds` is present if a proposal
- * was submitted for the request. The outcome is withheld, because the response that reports it may be large.
+ * was submitted for the request. The proposal's outcome is withheld, because reporting it could require a
+ * large response.
  */
 export function unreadProblem(generatedIds: ProblemFields | undefined): Problem {
   const why = "Unread responses on this connection have reached their memory limit.";
@@ -129,7 +130,7 @@ export function problemBody(
     type: errorType(code),
     title,
     status,
-    // The message may contain other clients' labels, and applications print it verbatim.
+    // Sanitize the message, because it may contain other clients' labels and applications print it verbatim.
     detail: printable(detail),
     instance: requestId,
     code,

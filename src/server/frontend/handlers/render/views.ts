@@ -68,9 +68,9 @@ export function wallTime(wallMs: number): string {
 // ---- sessions ---------------------------------------------------------------------------------------------
 
 /**
- * Upper bound on the renewal interval. One client of a named holder may close and reopen the session. The
- * other clients must notice this before the cluster forgets the ended session, which happens after one hour
- * by default.
+ * Upper bound on the renewal interval. One client of a named holder may close and reopen the session, and the
+ * other clients must notice before the cluster forgets the ended session. By default, ended sessions are
+ * forgotten after one hour.
  */
 const renewalMsMax = 20 * 60_000;
 
@@ -164,9 +164,9 @@ export function revokesOf(session: Session, view: View): KeepAliveView["revokes"
 }
 
 /**
- * Lists a named holder's revoked holds whose revocation has already been acknowledged by one of its
- * processes. These holds are still reported to the other processes, until the lease that those processes may
- * rely on has expired.
+ * Lists a named holder's holds whose revocation one of its processes has already acknowledged. The other
+ * processes may still be relying on the lease, so these holds are reported to them until that lease has
+ * expired.
  */
 function revokedFromNamedHolder(session: Session, { state, clusterTimeMs }: View): KeepAliveView["revokes"] {
   if (!session.id.startsWith("as.") || state.barriers.size === 0) return [];
@@ -219,7 +219,8 @@ export function keepAliveView(
 // ---- claims -----------------------------------------------------------------------------------------------
 
 /**
- * Renders a claim. `budget` applies to the claims that block it, and is shared by all claims in a response.
+ * Renders a claim. `budget` limits the rendering of its blocking claims, and is shared by all claims in a
+ * response.
  */
 export function claimView(claim: Claim, view: View, budget?: ResponseBudget): ClaimView {
   const { grant, end, session } = claim;
@@ -329,7 +330,7 @@ function positionOf(claim: Claim): number {
 
 /**
  * Returns a fallback reason for a claim that is still waiting although nothing blocks it. This happens when
- * its deadline has passed but has not been processed yet.
+ * the claim has expired but the state machine has not handled the expiry yet.
  */
 function overdueReason({ resources }: Claim): ClaimRejection {
   const queueLength = resources[0]?.resource.queue.size ?? 0;
@@ -363,9 +364,9 @@ export function obstacleView(
 }
 
 /**
- * Caches the last hold of each lock in lock-delay, keyed by the barrier that the hold left. A barrier
- * restored from a snapshot does not record its claim ID. Finding that claim is slow, and many clients may
- * request the same lock.
+ * Caches the last hold of each lock that is in lock-delay, keyed by the hold's barrier. A barrier restored
+ * from a snapshot does not record its claim ID. The cache is needed because finding that claim is slow, and
+ * many clients may request the same lock.
  */
 const lastHolds = new WeakMap<Barrier, { readonly delayedBy?: EndedHolderView }>();
 
@@ -399,7 +400,7 @@ function blockerView(blocker: Blocker, view: View, budget: ResponseBudget, wante
   const { state, clusterTimeMs } = view;
   const { name = wanted } = blocker;
   const { claimId, sessionRef, label, owner, heldAt } = blocker;
-  // A wait-for cycle may include resources that the caller may not read.
+  // A wait-for cycle may include resources that the caller is not allowed to read.
   if (blocker.name !== undefined && !budget.mayRead(blocker.name))
     return { claimId, sessionRef, label: "", metadata: {} };
   // A remembered rejection does not store its blockers' metadata (`locks/memory-usage.ts`).

@@ -25,7 +25,7 @@ const tokensJustSynced: Problem = {
 export interface Authorization {
   /** An unidentified caller has no permissions. */
   readonly caller: Caller;
-  /** The reason why the caller may not access this route, if any. */
+  /** The reason why the caller is denied access to this route, if any. */
   readonly problem: Problem | undefined;
   /**
    * True if the caller appears to lack a permission. The request is rejected only after a confirmed read
@@ -45,7 +45,7 @@ export function authorize(
   return { caller, problem: isDoubtful ? undefined : problem, isDoubtful };
 }
 
-/** The reason why a caller may not access a route. */
+/** The reason why a caller is denied access to a route. */
 export interface RouteRejection {
   readonly problem: Problem;
   /** True if the rejection depends on this node's copy of the token, which may be stale. */
@@ -67,8 +67,8 @@ export function routeRejectionOf(
 
 /**
  * Resolves a rejection that may be based on stale token data. The rejection becomes final once a quorum
- * confirms that this node is the leader and therefore knows all tokens. Otherwise the request is redirected
- * to the leader.
+ * confirms that this node is the leader, because the leader knows all tokens. If this node is not the leader,
+ * the request is redirected.
  */
 export function rejectAfterConfirmedRead(
   exchange: Exchange,

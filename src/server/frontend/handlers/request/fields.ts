@@ -214,7 +214,7 @@ export function checkedName(name: string, path: string): string {
 }
 
 /**
- * Builds the acquire command with all defaults resolved. `isKept` determines whether, by default, the claim
+ * Builds the acquire command with all defaults resolved. `isKept` is the default for whether the claim
  * survives a client disconnect.
  */
 export function acquireProposal(

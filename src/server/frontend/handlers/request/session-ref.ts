@@ -14,8 +14,8 @@ export function refOf(sessionId: string): string {
 
 /**
  * Returns the cluster's internal ID for a caller's session ID. Sessions are scoped by token, so a session ID
- * cannot be used with another token. The internal ID of a token's session ends with `=`, which is not allowed
- * at the end of an ID in a request.
+ * cannot be used with another token. If the session was opened with a token, its internal ID ends with `=`.
+ * IDs in requests must not end with that character.
  */
 export function keptSessionId({ realm }: Caller, sessionId: string): string {
   if (realm === undefined) return sessionId;
@@ -45,7 +45,7 @@ export function keptClaimId(
 ): string {
   if (generatedIdPattern.test(claimId)) return claimId;
   const known = find(claimId);
-  // If the caller owns the claim with the untagged ID, it has no claim with the tagged ID.
+  // A caller that owns the claim with the untagged ID cannot also have a claim with the tagged ID.
   if (known !== undefined && known.session.realm === realm) return claimId;
   const tag = tagOf(realm);
   if (claimId.endsWith(tag)) return claimId;

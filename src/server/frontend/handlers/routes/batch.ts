@@ -77,8 +77,8 @@ class RunningBatch {
   #characters = 0;
   readonly #budget: ResponseBudget;
   /**
-   * True as long as every completed operation has resulted in a redirect, in which case the whole batch may
-   * be redirected.
+   * True as long as every completed operation has resulted in a redirect. If all of them do, the whole batch
+   * may be redirected.
    */
   #isRedirected = true;
 
@@ -151,8 +151,8 @@ class RunningBatch {
       connection: this.#inFlight,
       respond: (status, _headers, text) => {
         const body = String(text);
-        // Dropping a renewal's result is safe: its notifications are resent until the client acknowledges
-        // them.
+        // It is safe to drop a renewal's result, because the notifications in it are resent until the client
+        // acknowledges them.
         const isRepeatable = op === "get" || op === "keepalive";
         const isLong = this.#characters > 0 && this.#characters + body.length > resultsCharacters;
         if (isRepeatable && isLong && status === 200) this.#reject(i, tooLong);

@@ -1,7 +1,7 @@
 /**
- * GET /v1/changes: watches changes to locks and semaphores. Any node serves it from its applied state. A
- * follower may lag behind the leader, but order and revisions are the same on all nodes, so a watcher can
- * resume on another node.
+ * GET /v1/changes: watches for changes to locks and semaphores. Any node can serve this route from its
+ * applied state. A follower may lag behind the leader, but the order and revisions of changes are the same on
+ * all nodes, so a watcher can resume on another node.
  */
 import type { ChangesQuery } from "../../../../api/schemas.ts";
 import type { HoldfastNode, NotLeading } from "../../../node/contract.ts";

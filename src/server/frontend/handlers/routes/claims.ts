@@ -124,8 +124,8 @@ export function getClaim(exchange: Exchange): void {
     (view) => {
       const found = findReadableClaim(exchange, requestedId, view);
       if (found === undefined) return exchange.problem(claimUnknown);
-      // A client must not act on a stale response, so a stale read neither waits nor counts as notifying the
-      // client of its claim.
+      // A client must not act on a stale response, so a stale read does not long-poll and does not count as
+      // notifying the client of its claim.
       if (consistency === "stale") return exchange.respond(200, claimView(found, view, exchange.budget()));
       if (found.state !== "waiting" || pollMs === 0) return respondToPoll(exchange, found, view);
       exchange.onHangUp(() => leavePoll(exchange, found));
@@ -141,7 +141,7 @@ export function getClaim(exchange: Exchange): void {
 
 /**
  * Responds to a poll. If the claim stopped waiting because the same named holder acquired the resource
- * through another claim, points the client to that hold.
+ * through another claim, the response refers the client to that other claim.
  */
 function respondToPoll(exchange: Exchange, claim: Claim, view: View): void {
   const isServed = claim.end?.denial !== undefined && claim.end.reason === "cancelled";
@@ -223,9 +223,9 @@ function attach(exchange: Exchange, sessionId: string, claimId: string): void {
 }
 
 /**
- * Handles a disconnect during a poll. Reading needs no session, so any client may poll, but only a poll that
- * presents the claim's own session abandons the claim. Otherwise the claim is cancelled only if it goes
- * unpolled for a while.
+ * Handles a disconnect during a poll. Any client may poll a claim, because reads require no session. However,
+ * a disconnect abandons the claim only if the poll presented the claim's own session. Otherwise the claim is
+ * canceled only if no client polls it for a while.
  */
 function leavePoll(exchange: Exchange, { id, session }: Claim): void {
   if (pollingSession(exchange) === session.id) exchange.node.abandon(id);

@@ -136,7 +136,7 @@ export function unreadyReasons(options: HttpServerOptions, isClosing: boolean): 
 }
 
 /**
- * Explains why no leader is known: either quorum is lost, or this node's address may have changed and its
+ * Explains why no leader is known: either quorum has been lost, or this node's address has changed and its
  * peers do not know the new one.
  */
 function describeLeaderless({ name, members, configuration }: NodeStatus): string {

@@ -67,7 +67,7 @@ function matcherOf({
     (wanted === undefined || name === wanted) &&
     name.startsWith(prefix) &&
     wallMs <= writtenBy &&
-    // The initial admin token shares its sessions with callers that have no token.
+    // Sessions opened with the initial admin token are not distinguished from those opened without a token.
     (token === undefined || token === (realm === undefined ? firstToken : tokenNameIn(realm)));
 }
 

@@ -87,8 +87,8 @@ function oldestOf(view: View, wanted: ClaimSelector): OldestView {
 }
 
 /**
- * Maps each claim to the resource that it is waiting for or, if there is none, to its first resource. Each
- * resource appears once, at the position of its oldest claim.
+ * Maps each claim to the resource that it is waiting for or, if it is not waiting for any, to its first
+ * resource. Each resource appears once, at the position of its oldest claim.
  */
 function resourcesOf(claims: readonly Claim[], { isWanted }: ClaimSelector): readonly Resource[] {
   const resources = claims.map((claim) => {

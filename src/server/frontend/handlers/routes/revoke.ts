@@ -9,7 +9,7 @@ import { claimView } from "../render/views.ts";
 import { demandRole } from "../request/authorize.ts";
 import { claimIdParam, findReadableClaim, validatePlainText } from "../request/fields.ts";
 
-/** Appends the name of the operator's token to the reason, so that the holder knows whom to contact. */
+/** Appends the operator's token name to the reason, so that the holder knows whom to contact. */
 function reasonOf({ name }: Caller, reason: string): string {
   return name === undefined ? reason : `${reason} (${name})`;
 }

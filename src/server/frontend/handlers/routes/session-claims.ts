@@ -11,8 +11,8 @@ import { claimView } from "../render/views.ts";
 import { ownSessionId, parsePollMs, sessionIdParam } from "../request/fields.ts";
 
 /**
- * Maximum number of claims per response. A response exceeds it only to avoid splitting the claims of one
- * revision across pages. A multi-resource claim counts once per resource.
+ * Maximum number of claims per response. A response exceeds this limit only to avoid splitting one revision's
+ * claims across pages. A multi-resource claim counts once per resource.
  */
 const claimsShown = 256;
 
@@ -54,8 +54,8 @@ export function getSessionClaims(exchange: Exchange): void {
 }
 
 /**
- * Finds a session by ID, never by ref: refs are public, and a poll counts as coming from the session's own
- * client.
+ * Finds a session by ID, never by ref, because refs are public and a poll is assumed to come from the
+ * session's own client.
  */
 function ownSession({ state }: View, sessionId: string): Session | undefined {
   return state.sessions.get(sessionId) ?? state.tombstones.get(sessionId);

@@ -145,7 +145,7 @@ export function killSession(exchange: Exchange): void {
 
 /**
  * Responds to a close or kill request. `end` specifies which of the two was requested. If the session has
- * already ended in a different way, responds with an error that reports how it ended.
+ * already ended in a different way, the response is an error that reports how the session ended.
  */
 function respondToEnd(
   exchange: Exchange,
@@ -158,7 +158,10 @@ function respondToEnd(
   exchange.respond(200, { ...endedSessionView(outcome.session), ...exclusion });
 }
 
-/** Gets a session by ID or by ref. The response includes the ID only if the request used it. */
+/**
+ * Gets a session by ID or by ref. The response includes the ID only if the request identified the session by
+ * ID.
+ */
 export function getSession(exchange: Exchange): void {
   const requestedId = sessionIdParam(exchange);
   const ownId = ownSessionId(exchange, requestedId);

@@ -1,6 +1,7 @@
 /**
  * /v1/cluster/settings: gets the replicated settings, or changes several of them atomically. Existing
- * sessions and claims keep the terms on which they were granted, even if those came from the old values.
+ * sessions and claims keep the terms on which they were granted, even if those terms were derived from the
+ * old settings.
  */
 import type { SettingsBody } from "../../../../api/schemas.ts";
 import { isSettingName, settingBounds, settingNames } from "../../../../core/locks/settings.ts";

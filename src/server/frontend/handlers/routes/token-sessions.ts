@@ -1,7 +1,7 @@
 /**
- * POST /v1/tokens/{name}:end-sessions kills all sessions of a token, including those of earlier tokens with
- * the same name. Each session is killed by its own log entry, so that no entry is slow to apply. The request
- * is safe to retry.
+ * POST /v1/tokens/{name}:end-sessions kills all sessions opened with a token, including those opened with
+ * earlier tokens that had the same name. Each session is killed by a separate log entry, so that no entry is
+ * slow to apply. The request is safe to retry.
  */
 import { firstToken } from "../../../../api/access.ts";
 import type { KillSessionBody } from "../../../../api/schemas.ts";
@@ -40,7 +40,7 @@ export function endTokenSessions(exchange: Exchange): void {
   });
 }
 
-/** Returns the refs of all live sessions of any token with this name. */
+/** Returns the refs of all live sessions opened with any token that has this name. */
 function sessionsOf({ sessions, shares }: View["state"], name: string): readonly string[] {
   const realms = new Set([...shares.keys()].filter((realm) => tokenNameIn(realm) === name));
   const refs: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * /v1/tokens: manages access tokens and their roles. A token's secret appears only in the response that
- * creates it; the cluster stores its hash.
+ * /v1/tokens: manages access tokens and their roles. A token's secret is returned only once, when it is
+ * created; the cluster stores only its hash.
  */
 import { createHash } from "node:crypto";
 import { type AccessRole, allNames, firstToken } from "../../../../api/access.ts";

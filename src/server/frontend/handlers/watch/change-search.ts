@@ -9,7 +9,7 @@ import { trimName } from "../../../../base/trim-name.ts";
 import type { Change, Changes } from "../../../node/change-feed.ts";
 import type { ChangeJsonCache } from "./change-json.ts";
 
-/** Once a response reaches this length, it ends after the current revision. */
+/** Once a response reaches this length, no further revisions are added to it. */
 const responseCharactersMax = 200_000;
 /** Once a scan has checked this many names, it stops after the current revision. */
 const scanNamesMax = 20_000;
@@ -83,7 +83,7 @@ class ScanPass {
   }
 }
 
-/** The revision after which a scan starts, and the node's last applied revision. */
+/** The range to scan: from the starting revision (exclusive) to the node's last applied revision. */
 export interface RevisionRange {
   readonly since: number;
   readonly now: number;

@@ -128,7 +128,7 @@ export class Watchers {
   }
 
   /**
-   * Subscribes to the next change. Call only if no watcher is idle, or all changes so far have been
+   * Subscribes to the next change. Call only if there are no idle watchers or all changes so far have been
    * processed.
    */
   #listen(): void {
