@@ -9,14 +9,14 @@ import { guardedNameOf } from "./names.ts";
 export const rankedRoles = ["none", "monitor", "read", "acquire", "operate", "admin"] as const;
 
 /**
- * `backup` grants `monitor` plus permission to take backups, which otherwise only `admin` has. Releases
- * before 0.3.0 do not recognize the `backup` role and grant no permissions for it.
+ * `backup` grants the `monitor` role plus permission to take backups, a permission that otherwise only
+ * `admin` has. Releases before 0.3.0 do not recognize the `backup` role and grant no permissions for it.
  */
 export const roles = [...rankedRoles, "backup"] as const;
 
 export type AccessRole = (typeof roles)[number];
 
-/** Returns true if the role `has` includes the role `needed`. */
+/** Returns true if the role passed as `has` includes the permissions of the role passed as `needed`. */
 export function isAllowed(has: AccessRole, needed: AccessRole): boolean {
   if (needed === "backup") return has === "backup" || has === "admin";
   return rankedRoles.indexOf(has === "backup" ? "monitor" : has) >= rankedRoles.indexOf(needed);
@@ -51,8 +51,8 @@ export interface Caller {
   /** Token expiry time. After expiry, the caller may still release what it holds. */
   readonly expiresWallMs?: number | undefined;
   /**
-   * Set if this node does not recognize the token, or has just become leader and cannot yet determine whether
-   * the token was deleted.
+   * Set if this node does not recognize the token, or if the node has just become leader and cannot yet
+   * determine whether the token was deleted.
    */
   readonly isUnsure?: true;
 }
@@ -70,8 +70,8 @@ export function hasRole({ grants }: Caller, needed: AccessRole, name?: string): 
 }
 
 /**
- * Returns a predicate that tests whether the caller has the role on a name. Its cost does not grow with the
- * number of grants.
+ * Returns a predicate that tests whether the caller has the role on a name. The cost of each test is
+ * independent of the number of grants.
  */
 export function createRoleFilter({ grants }: Caller, needed: AccessRole): (name: string) => boolean {
   const granted = grants.filter(({ role }) => isAllowed(role, needed));
@@ -96,8 +96,8 @@ function trimPattern(names: string): string {
 
 function covers(names: string, name: string): boolean {
   if (names === allNames || names === name) return true;
-  // A grant on one lock also covers its guard locks, which `--once` jobs need in order to run under a named
-  // holder.
+  // A grant on a single lock also covers that lock's guard locks, because a `--once` job that runs under a
+  // named holder must acquire them.
   return names.endsWith("/") ? name.startsWith(names) : names === guardedNameOf(name);
 }
 

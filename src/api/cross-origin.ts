@@ -7,7 +7,9 @@ import type { ErrorCode } from "./errors.ts";
 
 /** The parts of a request that identify its target host and the web page that sent it. */
 export interface OriginHeaders {
-  /** Target host and port, from an absolute URL or else the `Host` header. */
+  /**
+   * Target host and port, taken from the request URL if it is absolute, and otherwise from the `Host` header.
+   */
   readonly authority: string | undefined;
   readonly origin: string | undefined;
   /** The `Sec-Fetch-Site` header. */

@@ -122,7 +122,7 @@ export const errorCatalog = {
     status: 409,
     title: "Note mismatch",
     retryable: false,
-    cause: "The note differs from `replaces`, so it was not written.",
+    cause: "The current note differs from `replaces`, so the new note was not written.",
     remedy: "Check the current note in `claim`.",
   },
   "already-held": {
@@ -143,7 +143,7 @@ export const errorCatalog = {
     status: 409,
     title: "Deadlock detected",
     retryable: false,
-    cause: "Waiting would create the wait-for cycle in `blockedBy`. No lock was lost.",
+    cause: "Waiting would create the wait-for cycle listed in `blockedBy`. Existing holds are unaffected.",
     remedy: "Release the last claim listed, which is yours, and acquire again.",
   },
   superseded: {
@@ -164,7 +164,7 @@ export const errorCatalog = {
     status: 409,
     title: "Capacity mismatch",
     retryable: false,
-    cause: "The semaphore exists with the capacity given in `capacity`.",
+    cause: "The semaphore already exists with a different capacity; see `capacity`.",
     remedy: "Omit `capacity`, send the same value, or resize with `PUT`.",
   },
   "in-use": {
@@ -288,7 +288,7 @@ export const errorCatalog = {
     retryable: true,
     retryAfterMs: 500,
     cause: "An election is in progress, or quorum is lost.",
-    remedy: "Retry. If it persists, check the nodes.",
+    remedy: "Retry. If the error persists, check the nodes.",
   },
   indeterminate: {
     status: 503,

@@ -10,7 +10,7 @@ export const frameProtocol = "holdfast.1";
 export const queuedStatus = 102;
 
 /**
- * Close code sent by a node that is no longer the leader. The close reason is the new leader's URL. Requests
- * without a response at that point were not executed.
+ * Close code sent by a node that is no longer the leader. The close reason is the new leader's URL. Any
+ * request still awaiting a response when the connection closes was not executed.
  */
 export const movedCode = 4307;

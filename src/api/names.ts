@@ -1,7 +1,6 @@
 /**
- * Validation of lock names, session IDs and claim IDs, and URL encoding of names. Clients run the same checks
- * before sending, because URL libraries rewrite the characters that are not allowed here. Guarantees §10.
- * Pure.
+ * Validates lock names, session IDs and claim IDs, and URL-encodes names. Clients run the same checks before
+ * sending a request, because URL libraries would rewrite the disallowed characters (Guarantees §10). Pure.
  */
 
 export const lockNameBytesMax = 512;
@@ -36,8 +35,8 @@ export function isClaimId(text: string): boolean {
 }
 
 /**
- * Returns the validation error for a lock name, phrased to follow the field name, or undefined if the name is
- * valid.
+ * Returns the validation error for a lock name, or undefined if the name is valid. The message is worded so
+ * that it can be appended to a field name.
  */
 export function lockNameErrorOf(name: string): string | undefined {
   if (name === "") return "must not be empty";
@@ -101,8 +100,8 @@ export function utf8Length(text: string): number {
 
 /**
  * Decodes a percent-encoded path component. Returns undefined if it is not percent-encoded UTF-8. Raw
- * non-ASCII bytes are rejected: HTTP defines no encoding for them, and a wrong guess would turn one name into
- * two.
+ * non-ASCII bytes are rejected: HTTP defines no encoding for them, and guessing wrong could map the same name
+ * to two different locks.
  */
 export function decodePathPart(raw: string): string | undefined {
   if (!/^[\x21-\x7e]*$/.test(raw)) return undefined;

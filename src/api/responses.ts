@@ -27,11 +27,11 @@ const fence = {
 } as const satisfies Schema;
 const revision = {
   ...count,
-  description: "Log index of the change, or of the state shown.",
+  description: "Log index at which the change was made or the state was read.",
 } as const satisfies Schema;
 const availableInMs = {
   ...count,
-  description: "Time remaining in the lock-delay or hand-back.",
+  description: "Time remaining in the lock-delay or hand-back period.",
 } as const satisfies Schema;
 
 function literal<const Word extends string>(value: Word) {
@@ -273,7 +273,7 @@ export const responseSchemas = {
       note: text,
       noteAt: wallTime,
       keys: { ...count, description: "Number of retained `--once` keys." },
-      bytes: { ...count, description: "Size that counts toward the memory budget for notes." },
+      bytes: { ...count, description: "Size charged against the memory budget for notes." },
     },
     { token: { ...text, description: "Name of the access token that last wrote the note." } },
   ),
@@ -376,7 +376,7 @@ export const responseSchemas = {
       fetchedBytes: {
         ...count,
         description:
-          "Number of bytes received so far of the snapshot that the member is downloading to catch up.",
+          "Download progress, in bytes, of the snapshot that the member needs to catch up.",
       },
       lastContactMs: count,
       certificateExpiresAt: wallTime,
@@ -407,7 +407,7 @@ export const responseSchemas = {
     {
       more: {
         type: "boolean",
-        description: "A list was cut short of `limit` entries to keep the response small.",
+        description: "A list was truncated to fewer than `limit` entries to keep the response small.",
       },
     },
     {

@@ -10,7 +10,7 @@ import { type RouteId, routeOf } from "./routes.ts";
 
 export interface RouteResponses {
   readonly ok: Readonly<Record<number, ResponseName>>;
-  /** Error codes in addition to those that `codesOf` adds for this kind of route. */
+  /** Route-specific error codes. `codesOf` adds the codes shared by all routes of this kind. */
   readonly codes: readonly ErrorCode[];
   /**
    * How the request is served. `write` and `read`: by the leader, as a write or a linearizable read. `node`:
@@ -19,7 +19,7 @@ export interface RouteResponses {
   readonly by: "write" | "read" | "node" | "process";
   /**
    * `needed`: the request must identify a session, in the Holdfast-Session header or in the body. `taken`:
-   * the header is optional.
+   * the header is accepted but optional.
    */
   readonly session?: "needed" | "taken";
 }
@@ -176,7 +176,7 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
   "get-page-file": { ok: { 200: "PageFile" }, codes: ["not-found"], by: "process" },
 };
 
-/** Codes that any request can receive, because of an HTTP-level error or a server bug. */
+/** Codes that any route can return because of an HTTP-level error or a server bug. */
 const commonCodes = [
   "bad-request",
   "request-timeout",

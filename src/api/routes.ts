@@ -60,7 +60,7 @@ export interface Route {
   /** Absent if the route takes no body. */
   readonly body?: Schema;
   readonly summary: string;
-  /** The role that the caller needs. In a batch or on a WebSocket, it is checked per operation. */
+  /** The role that the caller needs. In a batch or on a WebSocket, the role is checked for each operation. */
   readonly needs: AccessRole;
   /**
    * The caller needs the role on all names. Implied for routes that need `admin`, and for routes that need
@@ -126,7 +126,7 @@ export const routes = {
     needs: "acquire",
     path: "/v1/sessions/{id}/claims",
     query: sessionClaimsQuery,
-    summary: "Long-poll for the claims of a session that changed after a revision",
+    summary: "Long-poll for changes to a session's claims since a given revision",
   },
   "acquire-lock": {
     method: "POST",
@@ -270,7 +270,7 @@ export const routes = {
     verb: "remove",
     query: noQuery,
     body: removeNotesBody,
-    summary: "Remove the notes that match all given filters, with their retained keys",
+    summary: "Remove the notes that match all given filters, along with their retained job keys",
   },
   "revoke-claim": {
     method: "POST",
@@ -450,7 +450,7 @@ export const routes = {
     needs: "none",
     path: "/",
     query: noQuery,
-    summary: "Get the status page, which shows what the caller may read",
+    summary: "Get the status page, limited to what the caller may read",
   },
   "get-page-file": {
     method: "GET",

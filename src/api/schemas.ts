@@ -57,7 +57,7 @@ const capacity = {
   type: "integer",
   minimum: 1,
   maximum: permitsMax,
-  description: "Creates the semaphore if it does not exist. Otherwise it must match the current capacity.",
+  description: "Creates the semaphore with this capacity if it does not exist. If it exists, the value must match its current capacity.",
 } as const;
 const slots = {
   type: "boolean",
@@ -137,7 +137,7 @@ export const reserveNoteBody = object(
 );
 
 const noteFilters = {
-  lock: { ...name, description: "Matches the note of this lock." },
+  lock: { ...name, description: "Matches only this lock's note." },
   prefix: {
     type: "string",
     maxLength: 512,
@@ -147,7 +147,7 @@ const noteFilters = {
     type: "string",
     minLength: 1,
     maxLength: 64,
-    description: "Matches notes last written by the token with this name, even if it has been deleted.",
+    description: "Matches notes last written by the token with this name, even if the token has been deleted.",
   },
 } as const;
 
@@ -158,7 +158,7 @@ export const removeNotesBody = object({
 
 export const revokeBody = object(
   {
-    inMs: duration("Grace period before a hold ends. Default: 0, which ends it immediately.", {
+    inMs: duration("Grace period before the hold ends. Default: 0, which ends the hold immediately.", {
       maximum: yearMs,
     }),
     reason: {
@@ -229,7 +229,7 @@ export const setTokenBody = object({
     minimum: 0,
     maximum: 86_400_000,
     description:
-      "How much longer the old secret is accepted. If omitted, a new secret invalidates the old one immediately.",
+      "How much longer the old secret is accepted. If omitted, generating a new secret invalidates the old one immediately.",
   },
   expiresAt: {
     type: "string",
@@ -310,7 +310,7 @@ const acquireFields = {
     minLength: 1,
     maxLength: 128,
     description:
-      "Coalescing key. Of the claims that wait for the same resources with the same key, only the newest is kept, and it inherits the queue position of the claim it replaces.",
+      "Coalescing key. If several claims with the same key wait for the same resources, only the newest is kept. It inherits the queue position of the claim it replaces.",
   },
   latestSince: duration(
     "When resubmitting a `latest` claim that lost its queue position, pass the `revision` of the original response. This prevents the resubmitted claim from displacing a newer one.",
@@ -509,7 +509,7 @@ export const changesQuery = object({
   since: {
     type: "string",
     pattern: "^[0-9]{1,15}$",
-    description: "The `revision` of the previous response. If omitted, starts from now.",
+    description: "The `revision` of the previous response. If omitted, only future changes are returned.",
   },
   pollMs: {
     type: "string",

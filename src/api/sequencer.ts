@@ -3,11 +3,11 @@
  * current holder from a stale one (Chubby §2.4; Guarantees §6). Opaque to clients, printable, and at most 1
  * KB.
  *
- *   hf1.<base64url of clusterId ␊ mode ␊ fence ␊ claimId ␊ name>.<CRC of the preceding part, 8 hex digits>
+ *    hf1.<base64url of clusterId ␊ mode ␊ fence ␊ claimId ␊ name>.<CRC of the preceding part, 8 hex digits>
  *
- * The CRC detects truncation and typos. It is not a signature, so a resource can trust a sequencer only as
- * far as it trusts the client that sends it. Signed sequencers begin with hf2 (certs/sequencers.ts); this
- * module parses their fields but does not verify them. Pure.
+ * The CRC detects truncation and typos. It is not a signature, so a sequencer is only as trustworthy as the
+ * client that sends it. Signed sequencers begin with hf2 (certs/sequencers.ts); this module parses their
+ * fields but does not verify their signatures. Pure.
  */
 import { crc32 } from "../base/hash.ts";
 

@@ -52,7 +52,7 @@ export type ResourceView = ResponseOf<"Resource">;
 export type BlockerView = ResponseOf<"Blocker">;
 /** What a holder is waiting for, and which claims block it. */
 export type WaitsForView = ResponseOf<"Wait">;
-/** The ended hold that still keeps a lock unavailable. */
+/** The ended hold that is still keeping a lock unavailable. */
 export type EndedHolderView = NonNullable<WaitingClaimView["delayedBy"]>;
 
 export type LockView = ResponseOf<"Lock">;

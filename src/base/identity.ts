@@ -12,13 +12,13 @@ export type Roster = Readonly<Record<string, string>>;
 /**
  * Lifecycle of a node's identity:
  *
- *   new ──all initial members present──▶ founded ──┐
- *                                                  ├─ removal committed ──▶ removed
- *   joining ──added to a configuration─▶ joined ───┘
+ *    new ──all initial members present──▶ founded ──┐
+ *                                                   ├─ removal committed ──▶ removed
+ *    joining ──added to a configuration─▶ joined ───┘
  *
- * `init` creates a node as `new` or `joining`; neither has voted or acknowledged anything. A `founded` or
- * `joined` node is permanently bound to one cluster, and votes once a configuration makes it a voter. A
- * `removed` node never participates again, because an incarnation is never reused.
+ * `init` creates a node as `new` or `joining`. In these states, the node has never voted or acknowledged
+ * anything. A `founded` or `joined` node is permanently bound to one cluster, and votes once a configuration
+ * makes it a voter. A `removed` node never participates again, because an incarnation is never reused.
  */
 export type IdentityState = "new" | "founded" | "joining" | "joined" | "removed";
 
@@ -58,7 +58,7 @@ export function identityMember({ name, incarnation }: Pick<Identity, "name" | "i
   return memberId(name, incarnation);
 }
 
-/** Returns `name@incarnation`, the only form in which votes and acknowledgments identify a node. */
+/** Returns `name@incarnation`. Votes and acknowledgments always identify a node in this form. */
 export function memberId(name: string, incarnation: string): string {
   return `${name}@${incarnation}`;
 }

@@ -1,7 +1,7 @@
 /**
- * A doubly linked list with constant-time removal by node. A `Map` also keeps insertion order, but finding
- * its first entry requires scanning past all deleted entries. With 500,000 ended claims, that scan takes
- * longer than the rest of the request.
+ * A doubly linked list with constant-time node removal. A `Map` also keeps insertion order, but finding its
+ * first entry requires scanning past all deleted entries. With 500,000 ended claims, that scan would dominate
+ * request latency.
  */
 import { assert } from "./assert.ts";
 
@@ -50,9 +50,9 @@ export class LinkedList<T> implements Iterable<T> {
   }
 
   /**
-   * Removes a node, which must be in this list. With `isIterating`, the node keeps its forward pointer so
-   * that an iterator positioned on it can continue. The caller must then drop its reference to the node,
-   * which would otherwise keep all later nodes from being garbage-collected.
+   * Removes a node, which must be in this list. If `isIterating` is true, the node keeps its forward pointer
+   * so that an iterator positioned on it can continue. The caller must then drop its reference to the node;
+   * otherwise none of the later nodes can be garbage-collected.
    */
   remove(node: ListNode<T>, isIterating = false): void {
     const { older, newer, isRemoved } = node;

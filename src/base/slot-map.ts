@@ -1,16 +1,17 @@
 /**
  * An insertion-ordered map for short-lived entries, such as requests waiting for a read.
  *
- * V8's `Map` allocates a new table whenever deleted entries fill the old one. For the sake of iterators, the
- * old table keeps its contents and a reference to the new one. Once such a table is in the old generation,
- * all later tables count as live until the next major collection, and so does every value that was in the map
- * when its table was replaced. Minor collections then copy those values, the heap grows, and major
- * collections become frequent. This class stores only keys and slot numbers in a `Map`, and keeps the values
- * in a separate array.
+ * V8's `Map` allocates a new table whenever deleted entries fill the old one. To support active iterators,
+ * the old table keeps its contents and a reference to the new one. Once such a table is promoted to the old
+ * generation, it keeps all later tables alive until the next major collection, along with every value that
+ * they contain. Minor collections then copy those values, the heap grows, and major collections become
+ * frequent. To avoid this, this class stores only keys and slot numbers in a `Map`, and keeps the values in a
+ * separate array.
  */
 
 /**
- * If the map has more slots than this when it becomes empty, for example after a burst, the slots are freed.
+ * When the map becomes empty, its slots are freed if there are more than this many (for example, after a
+ * burst).
  */
 const idleSlotsMax = 1_000;
 

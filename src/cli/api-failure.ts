@@ -104,7 +104,7 @@ function formatNotAcquired(body: ProblemBody): string {
   return `not acquired${inTime}${omitsReason ? "" : ` (${reason})`}`;
 }
 
-/** Returns the server's error message, without advice. */
+/** Returns the server's error message without the suggested fix. */
 export function detailOf(response: ApiResponse): string {
   const { detail, missing, name } = problemOf(response);
   // Replace the server's message, which tells the user to send a PUT request.

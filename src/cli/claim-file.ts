@@ -19,7 +19,7 @@ export interface ClaimRecord {
   readonly endpoints: readonly string[];
 }
 
-/** The claim file of one `acquire` command. */
+/** The claim file written by a single `acquire` command. */
 export class ClaimFile {
   readonly path: string;
   #isOurs = false;

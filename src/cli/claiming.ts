@@ -34,7 +34,10 @@ export interface CliSessionOptions {
   readonly ttlMs: number | undefined;
   readonly label: string | undefined;
   readonly signal: AbortSignal;
-  /** Defaults to a new clock. Deadlines of two sessions are comparable only if they share a clock. */
+  /**
+   * Defaults to a new clock. Deadlines from different sessions are comparable only if the sessions share a
+   * clock.
+   */
   readonly clock?: ElapsedClock;
 }
 
@@ -47,8 +50,9 @@ export function openSession(client: HttpClient, options: CliSessionOptions): Pro
 }
 
 /**
- * Joins the session of a named holder, opening it if necessary. Rejects like `openSession`, and with exit
- * code 90 if the previous session ended while holding a lock and that loss has not been acknowledged.
+ * Joins a named holder's session, opening it if necessary. Rejects in the same cases as `openSession`. Also
+ * rejects, with exit code 90, if the previous session ended while holding a lock and that loss has not been
+ * acknowledged.
  */
 export async function openNamed(
   client: HttpClient,
@@ -98,8 +102,8 @@ function withCliErrors<T>(opening: Promise<T>): Promise<T> {
 export const releaseMsMax = 5_000;
 
 /**
- * Releases the claim and closes the session on a best-effort basis. Call it only when nothing relies on them
- * anymore. `held` is undefined if no claim was granted.
+ * Releases the claim and closes the session on a best-effort basis. Call this only after all work that relies
+ * on them has stopped. `held` is undefined if no claim was granted.
  */
 export async function abandon(client: HttpClient, session: ClientSession, held?: HeldClaim): Promise<void> {
   if (held?.isCovered === false && !session.isOwn)
@@ -221,8 +225,8 @@ async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Pro
 }
 
 /**
- * Reports that the claim is waiting for a nested run of the same named holder. The client polls in that case,
- * so the server never reports the claim as waiting.
+ * Reports that the claim is blocked by a nested run of the same named holder. In that case the client polls
+ * instead of queueing, so the server never reports the claim as waiting.
  */
 function reportNestedHolder(request: ClaimRequest, claim: ClaimView | undefined): void {
   if (claim?.state !== "held" || !isScopedClaim(claim.claimId) || request.waitMs === 0) return;
@@ -250,7 +254,7 @@ function checkLive(session: ClientSession): ClientSession {
   return session;
 }
 
-/** User-facing message for each reason why the cluster may end a waiting claim. */
+/** User-facing messages, keyed by the reason the cluster ended a waiting claim. */
 const notAcquired: Readonly<Record<string, string>> = {
   "wait-timeout": "not acquired in time",
   refused: "not acquired in time",
@@ -284,7 +288,7 @@ function failureOf(error: HoldfastError, last: ApiResponse): CliError {
   return new CliError({ exitCode, code: reason, detail, body: last.text });
 }
 
-/** Builds the error for a lock that another command of the same named holder has lost. */
+/** Builds the error for a lock that was lost by another command using the same named holder. */
 function lossOf({ lock, reason }: LockLostError): CliError {
   const detail = `${printable(lock)} was lost (${reason}); other clients may have acquired it since`;
   return new CliError({ exitCode: exitCodes.lost, code: "hold-lost", detail });

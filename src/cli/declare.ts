@@ -43,7 +43,7 @@ interface Declaration {
   readonly usage?: string;
   readonly operands?: Readonly<Record<string, string>>;
   readonly options?: Options | undefined;
-  /** Omits the options shared by the other commands in the table. */
+  /** If set, the command does not get the options shared by the other commands in the table. */
   readonly isLocal?: true;
   readonly examples: Examples;
   /** Absent for a command that only groups subcommands, such as `semaphore`. */
@@ -147,7 +147,7 @@ const plannedCommands: ReadonlyMap<string, string> = new Map([
   ["unfreeze", "`holdfast semaphore set NAME --capacity N` allows new grants again."],
 ]);
 
-/** Command names used by other tools, keyed by command path, and their Holdfast equivalents. */
+/** Maps command names used by other tools to their Holdfast equivalents. Keyed by command path. */
 const commandSynonyms: ReadonlyMap<string, string> = new Map([
   ["start", "server"],
   ["lock", "run or acquire"],

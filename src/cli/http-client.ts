@@ -104,7 +104,7 @@ function unavailable(error: NoResponse): CliError {
     return failed("not-holdfast", "Pass a node's `http` address with --endpoint or HOLDFAST_ENDPOINTS.");
   if (failure.code === "tls-required") return failed(failure.code);
   if (kind === "responded") {
-    // The message from a node that has not joined yet already explains what it is waiting for.
+    // A node that has not joined yet explains in its own message what it is waiting for.
     const remedy =
       failure.isOutside === true
         ? ""

@@ -17,8 +17,8 @@ import type { LeaseEnd, LeaseOver } from "../clients/typescript/lease.ts";
 import { type ProblemBody } from "../clients/typescript/responses.ts";
 
 /**
- * The `sessionRef` shared by all Redis keys. This session cannot be inspected or ended. The client that holds
- * a key is identified by the key's value instead.
+ * The `sessionRef` shared by all Redis keys. This session cannot be inspected or ended. A key's holder is
+ * identified by the key's value rather than by a session.
  */
 const keysRef = "_keys";
 
@@ -34,7 +34,7 @@ export function age(ms: number | undefined): string | undefined {
 
 /**
  * Formats a blocking claim: `held by billing@host (session 3f9a…) for 25s, which is waiting for db/9 (20s),
- * held by …`. A waiting claim can also block.
+ * held by …`. The blocking claim may itself be a waiter rather than a holder.
  */
 function formatBlocker(one: HolderView | BlockerView, glue = ", "): string {
   const { label, sessionRef, heldMs, metadata, waitsFor } = one;
@@ -82,8 +82,8 @@ type Delay = Pick<LockView, "availableInMs" | "delayedBy">;
 const cleanEndReasons: ReadonlySet<string> = new Set(["released", "session-closed"]);
 
 /**
- * Formats `unavailable for another 57s (--at-least of billing@host)`. Returns undefined if the lock is
- * available, or if it is unavailable for another reason.
+ * Formats the remaining minimum hold time: `unavailable for another 57s (--at-least of billing@host)`.
+ * Returns undefined if the lock is available, or if it is unavailable for another reason.
  */
 export function formatAtLeast({ availableInMs, delayedBy }: Delay): string | undefined {
   if (availableInMs === undefined || delayedBy === undefined || !cleanEndReasons.has(delayedBy.reason))
@@ -120,7 +120,7 @@ export function formatLockState(lock: LockView, glue?: string): string {
   return `${words}${available}${waiting}`;
 }
 
-/** Formats `waiting for NAME at position 2, held by …`. */
+/** Formats a waiting claim: `waiting for NAME at position 2, held by …`. */
 export function formatWaiting(name: string, claim: Partial<WaitingClaimView>): string {
   const { position } = claim;
   const suffix = typeof position === "number" ? ` at position ${position}` : "";

@@ -19,7 +19,7 @@ export function lockNameOf(operand = ""): string {
   return name;
 }
 
-/** Parses a holder name (`--as`). A named holder's holds outlive the processes that use the name. */
+/** Parses a holder name (`--as`). Locks held under this name outlive the processes that acquired them. */
 export function holderOf(name: string): string {
   if (name === "")
     throw usageError("--as is empty: expected a name such as release-42 (is a variable unset?)");

@@ -96,7 +96,7 @@ export const formats: Options = {
   ],
 };
 
-/** Options of every command that connects to a cluster. */
+/** Options shared by all commands that connect to a cluster. */
 export interface ClientFlags {
   readonly endpoint?: readonly string[];
   /** In milliseconds. */
@@ -152,7 +152,7 @@ export const connection = grouped("Connection:", {
 const repeated: OptionSetup = (option) =>
   option.argParser((text, before: readonly string[] = []) => [...before, text]);
 
-/** Rejects 0, which means "no limit" in other tools but would make every request time out here. */
+/** Rejects 0. Other tools treat it as "no limit", but here it would make every request time out. */
 function timeoutArgument(text: string): number {
   const ms = durationArgument(text);
   if (ms > 0) return ms;

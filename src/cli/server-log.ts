@@ -35,8 +35,8 @@ export function createServerLog(
 }
 
 /**
- * Adds the fields of a log line to a `holdfast server` failure, so that log collectors classify it as an
- * error.
+ * Adds the standard log fields to a `holdfast server` failure, so that log collectors classify the failure as
+ * an error.
  */
 export function asLogLine(failure: CliFailure, node = ""): CliFailure {
   const time = new Date().toISOString();

@@ -42,9 +42,9 @@ function stop(controller: AbortController, signal: NodeJS.Signals): void {
 }
 
 /**
- * Returns a `signal` that is aborted with a StopReason on a termination signal. After `watchStdin`, EOF on
- * stdin has the same effect if stdin is a pipe. A file or /dev/null reaches EOF immediately, so it is
- * ignored.
+ * Returns a `signal` that is aborted with a StopReason when a termination signal arrives. After `watchStdin`
+ * is called, EOF on stdin has the same effect, but only if stdin is a pipe, because a file or /dev/null would
+ * reach EOF immediately.
  */
 export function watchForStop(): { readonly signal: AbortSignal; watchStdin(): void } {
   const controller = new AbortController();
@@ -73,7 +73,7 @@ function isPipe(descriptor: number): boolean {
   }
 }
 
-/** Receives signals while the command of a `run` is running. */
+/** Receives signals while `holdfast run` is running its command. */
 export interface SignalReceiver {
   forward(signal: ForwardedSignal): void;
   /** Called when this process is about to be suspended (TSTP). */
@@ -86,10 +86,10 @@ export type RunSignals = ReturnType<typeof watchRunSignals>;
 
 /**
  * Handles signals for `holdfast run`. Before the command starts, a signal cancels the wait for the lock.
- * While the command runs, signals are forwarded to it. After it exits, a signal aborts the release. All
- * handlers are installed up front, so that no default action terminates this process. Signals in `ignored`
- * never have any effect. Node.js does not expose whether a signal was ignored at startup, so `nohup` has no
- * effect here.
+ * While the command runs, signals are forwarded to it. After the command exits, a signal aborts the release.
+ * All handlers are installed up front, so that no default action terminates this process. Signals in
+ * `ignored` never have any effect. Node.js does not expose whether a signal was ignored at startup, so
+ * `nohup` has no effect here.
  */
 export function watchRunSignals(ignored: readonly ForwardedName[] = []) {
   let controller = new AbortController();

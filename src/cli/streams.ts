@@ -5,9 +5,8 @@ import type { Output } from "./output.ts";
 
 /**
  * Fails the command if its output cannot be written, because a script would otherwise continue with
- * incomplete output. Two cases are ignored: the process reading stdout has exited (`holdfast ls | head -1`),
- * or the error is on stderr. If `run` exited in those cases, its command would keep running while the lock
- * expired.
+ * incomplete output. Two kinds of error are ignored: a closed stdout pipe (`holdfast ls | head -1`), and any
+ * error on stderr. If `run` exited on these errors, its command would keep running while the lock expired.
  */
 export function guardStreams(output: Output): void {
   const fail = (error: NodeJS.ErrnoException): void => {

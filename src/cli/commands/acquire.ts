@@ -118,7 +118,7 @@ function checkOptions(options: AcquireOptions): void {
   if (session !== undefined && (ttl !== undefined || label !== undefined))
     throw usageError("--ttl and --label apply only to a new session and cannot be combined with --session");
   if (keep === true && claimFile !== undefined)
-    throw usageError("--keep cannot be combined with --claim-file: it releases the claim itself");
+    throw usageError("--keep cannot be combined with --claim-file: --keep releases the claim itself");
   if (session !== undefined) sessionIdOf(session, "pass it with --session");
 }
 
@@ -153,9 +153,10 @@ function reportTimeLeft(
 }
 
 /**
- * Holds a claim in the foreground. Returns 0 if it was released and 90 if it was lost. Throws CliError if no
- * node confirmed the release. After a loss, nothing is released or closed: work under the claim may still be
- * running, and only the lock-delay that follows an unclean end keeps other clients out.
+ * Holds a claim in the foreground. Returns 0 if the claim was released and 90 if it was lost. Throws CliError
+ * if no node confirmed the release. If the claim is lost, this function neither releases it nor closes the
+ * session: work under the claim may still be running, and only the lock-delay after an unclean end keeps
+ * other clients out.
  */
 async function keep(holding: {
   readonly client: HttpClient;
@@ -176,7 +177,7 @@ async function keep(holding: {
   const loss = hold.checkLoss();
   if (loss !== undefined) {
     const status = session.statusOf(claimId);
-    // The client detects that the maximum hold time has elapsed before the cluster reports it.
+    // The client detects expiry of the maximum hold time before the cluster reports it.
     const over =
       status.kind === "over" ? status.over : ({ kind: "claim-ended", reason: loss.reason } as const);
     const detail = `${name} was lost: ${formatLeaseLoss(over)}\nStop all work that relies on it immediately.`;

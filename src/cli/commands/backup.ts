@@ -47,7 +47,7 @@ export async function backup({
 }: Online<{ readonly force?: boolean }>): Promise<void> {
   const file = pathOf(operands[0], "file");
   checkFree(file, options.force);
-  // Probe for a reachable node, so that an outage fails with the usual message.
+  // Probe for a reachable node first, so that during an outage the command fails with the usual message.
   const client = connect(options);
   mustSucceed(await client.request({ method: "GET", path: "/v1/cluster" }));
   const { loaded, bytes, sha256 } = await downloadBackup(client.endpoints, file);
@@ -84,7 +84,9 @@ async function downloadBackup(endpoints: readonly string[], path: string): Promi
   throw failure ?? downloadFailure("no endpoints to try");
 }
 
-/** Builds the error for a file that cannot be written, or that this release cannot read. */
+/**
+ * Builds the error for a backup file that cannot be written or is in a format that this version cannot read.
+ */
 function unusableFileFailure(error: BackupError): CliError {
   if (error.kind === "newer") {
     const detail = `${error.message}\nRun this command with that release or a later one.`;
@@ -182,7 +184,7 @@ export async function restore({ operands, options, output }: Invocation<NodeComm
 
 /**
  * Builds a backup from the surviving data directories of a cluster that has permanently lost quorum. A new
- * cluster can be restored from it. Works offline and does not modify the directories.
+ * cluster can be restored from that backup. Works offline and does not modify the directories.
  */
 export async function recover({
   operands,
@@ -274,7 +276,7 @@ function checkOneCluster(examined: readonly Examination[]): void {
 }
 
 /**
- * Builds the error for a directory written by a newer release. The directory cannot be skipped, because it
+ * Builds the error for a directory written by a newer version. The directory cannot be skipped, because it
  * may contain entries that no other directory has.
  */
 function newerFormatFailure({ report }: Examination): CliError {

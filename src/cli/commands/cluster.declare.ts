@@ -50,7 +50,7 @@ export const accessCommands: CommandTable = {
       grant: "ROLE:NAMES, such as acquire:billing/ (default: keep the current grants)",
     },
     options: {
-      "--to <file>": "write a new secret to this file, readable only by its owner (default: stdout)",
+      "--to <file>": "write a new secret to this owner-only file (default: stdout)",
       "--expires <duration>":
         "expire after this long, such as 30d; an expired token can release but not acquire (0: never)",
       "--new-secret": "rotate the secret; the old one stays valid for 10 minutes",
@@ -62,7 +62,7 @@ export const accessCommands: CommandTable = {
       "--claims-max <count>": ["maximum number of held and waiting claims (same default)", limit],
     },
     examples: {
-      "holdfast token set ci acquire:ci/ read:*": "allow locking under ci/ and reading everything",
+      "holdfast token set ci acquire:ci/ read:*": "allow locking under ci/ and read access to all names",
       "holdfast token set nightly backup": "allow backups without the admin role",
       "holdfast token set ci --new-secret --now": "replace a leaked secret",
       "holdfast token set ci --sessions-max 50": "limit the token to 50 sessions",

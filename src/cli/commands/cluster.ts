@@ -84,8 +84,7 @@ const countsTimeoutMs = 1_000;
 
 /**
  * Returns false if the counts in the view are not valid. This happens after a restart, because the node does
- * not know its commit index until it receives one from a leader. Until then, the node also rejects stale
- * reads.
+ * not know the commit index until a leader sends it. Until then, the node also rejects stale reads.
  */
 export async function hasCounts({ leader, revision, node, members }: ClusterView): Promise<boolean> {
   if (leader !== undefined) return true;
@@ -156,7 +155,8 @@ export async function setSetting({ operands, options, output }: Online): Promise
     path: settingsPath,
     body: { [name]: parseSettingValue(name, text) },
   } as const;
-  // Report errors under the setting's field name, even if another command has a flag for that field.
+  // Errors must use the setting's field name, not the name of the flag that another command has for the same
+  // field.
   const response = await callApi<SettingsView>(options, request, (field) => field.replace(/^\//, ""));
   output.data(response, `${name} set to ${response.body.settings[name]}`);
 }

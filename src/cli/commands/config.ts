@@ -1,7 +1,6 @@
 /**
- * `holdfast config check`, `show` and `schema`. Respectively, they validate a cluster file, print the
- * effective configuration (with defaults, environment variables and flags applied), and print the JSON
- * Schema.
+ * The `holdfast config` commands. `check` validates a cluster file, `show` prints the effective configuration
+ * (with defaults, environment variables and flags applied), and `schema` prints the JSON Schema.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";

@@ -35,7 +35,7 @@ export async function dev({ options, output }: Invocation<DevDirectoryOptions>):
   return new DevCluster(directory, output).run();
 }
 
-/** The most recent leader (by term) that any node knows about. */
+/** The leader with the highest term known to any node. */
 interface Leadership {
   readonly leader: string;
   readonly term: number;
@@ -107,8 +107,8 @@ class DevCluster {
   async #watch(sinceMs: number): Promise<void> {
     const views = await Promise.all(this.#running().map((running) => running.pollStatus()));
     if (this.#isStopping) return;
-    // npm forwards a termination signal only to the shell that it spawned, so exit when this process is
-    // reparented.
+    // npm forwards termination signals only to the shell that it spawned, not to this process. Detect the
+    // shell's exit by watching for a change of parent process, and then exit too.
     if (process.env["npm_lifecycle_event"] !== undefined && process.ppid !== this.#parent)
       return this.#end(exitCodes.ok);
     const known = views.flatMap(({ leader, term }): readonly Leadership[] =>
@@ -127,7 +127,7 @@ class DevCluster {
       }
       this.#leader = leader;
     } else if (this.#leader !== undefined && 2 * views.length <= this.#directory.nodes.length) {
-      // Forget the leader so that the next one is announced even if it is the same node.
+      // Clear the cached leader so that the next leader is announced even if the same node is reelected.
       this.#leader = undefined;
       const remedy = hasKeys() ? "press r to restart the stopped nodes" : "restart `holdfast dev`";
       const text = `${paint("red", "quorum lost")}: locks cannot be acquired or renewed; ${remedy}`;

@@ -64,7 +64,7 @@ function section(name: string, body: string): readonly string[] {
 function refusedLines({ text, without }: NonNullable<DoctorReport["refused"]>): readonly string[] {
   const now =
     without.exitCode === 0
-      ? "The problem is no longer detectable, but that proves nothing: the startup that found it may have erased the evidence."
+      ? "The problem is no longer detectable, but it may still exist: the node may have erased the evidence when it detected the problem at startup."
       : `The problem is still present: ${printable(without.text.split("\n")[0] ?? "")}`;
   return ["", paint("bold", "REFUSED"), `  ${printable(text)}`, `  ${now}`];
 }

@@ -80,7 +80,7 @@ export const lockCommands: CommandTable = {
         "--at-least <duration>":
           "keep the lock unavailable for at least this long, even if the command finishes sooner (for cron on hosts with clock skew)",
         "--once <key>":
-          "skip the command and exit with 0 if this key is among the last 400 keys of successful runs on any host",
+          "skip the command and exit with 0 if one of the last 400 successful runs, on any host, used this key",
         "--newer <number>": [
           "run only if no run with this or a higher number (such as a build number) has succeeded; with --latest, the waiter with the highest number is kept",
           integerRange(0, Number.MAX_SAFE_INTEGER),
@@ -94,7 +94,7 @@ export const lockCommands: CommandTable = {
       "holdfast run nightly/backup --if-held skip --at-least 1m -- ./backup.sh":
         "cron job that runs on only one host",
       'holdfast run nightly/backup --once "$(date +%F)" -- ./backup.sh':
-        "cron job installed on every host that succeeds once a day, even if a host dies partway through",
+        "cron job installed on every host: succeeds once a day, even if a host dies mid-run",
       "holdfast run gpu --permits 1 --capacity 4 -- python3 train.py": "allow at most four concurrent runs",
       "holdfast run acct/1 --also acct/2 -- ./move-money": "acquire two locks atomically",
       "holdfast run deploy -w 10m -v -c 'make && make install'": "run a shell command line",
@@ -157,7 +157,7 @@ export const lockCommands: CommandTable = {
     summary: "release (unlock) a claim; exits with 90 if it had already been lost",
     operands: { claim: "claim ID, as printed by acquire" },
     options: {
-      "--as <holder>": "release everything that this named holder holds, instead of one claim",
+      "--as <holder>": "release all of this named holder's locks instead of one claim",
       "--session <id>": ["the session that holds the claim", env("HOLDFAST_SESSION")],
       "--claim-file <file>":
         "file written by acquire --claim-file; also closes the session that acquire opened and deletes the file",
@@ -267,7 +267,7 @@ export const agentCommands: CommandTable = {
     ],
     options: {
       "--hook [pre-commit]": [
-        "run as an agent's pre-tool hook and block edits to files locked by others; with pre-commit, run as a git hook and block such commits",
+        "run as an agent's pre-tool hook and block edits to files locked by others; with pre-commit, run as a git hook and block commits of those files",
         (option) => option.choices(["pre-commit"]),
       ],
       "--root <dir>": ["a directory inside the repository (default: the working directory)", nonEmpty],

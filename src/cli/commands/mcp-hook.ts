@@ -34,9 +34,7 @@ type HookInvocation = Online<McpCommandOptions>;
 
 /** On this exit code, every supported agent client blocks the tool call and passes stderr to the agent. */
 const blockExitCode = 2;
-/**
- * Maximum time for which an unresponsive cluster may delay an edit. Most elections finish within this time.
- */
+/** Maximum time that an unresponsive cluster may delay an edit. Most elections finish within this time. */
 const editMsMax = 1_800;
 /** Claude Code kills a session-end hook after 1.5 s. */
 const endMsMax = 1_000;
@@ -86,8 +84,8 @@ function block(text: string): number {
 }
 
 /**
- * The MCP tools identify an agent by the name that the agent passes, whereas the hook identifies it by its
- * session. The name must therefore match the one that the hook uses.
+ * The MCP tools identify an agent by the name that it passes, whereas the hook derives the name from the
+ * agent's session. This hint makes the agent pass the same name as the hook.
  */
 function formatNameHint(name: string): string {
   return `Call this tool again with \`agent\`: ${JSON.stringify(name)}, and use that name in every call. Under any other name, your own locks would block your edits.`;
@@ -245,8 +243,8 @@ interface Requester {
 }
 
 /**
- * Returns a request function with a per-request timeout of `limitMs`, or of `--timeout` if given. A large
- * patch needs several requests, so it may take longer in total.
+ * Returns a request function whose per-request timeout is `--timeout` if given, and `limitMs` otherwise. A
+ * large patch needs several requests, so the total time may exceed the timeout.
  */
 function createRequester({ options }: HookInvocation, limitMs: number): Requester {
   // Agents edit often, so fail fast if no cluster is running.
@@ -258,8 +256,8 @@ function createRequester({ options }: HookInvocation, limitMs: number): Requeste
 }
 
 /**
- * Returns a view of the locks held by others, from the perspective of `agents`. If there are no agents, the
- * caller is a human, who may commit files that agents changed in this clone. Locks held by an enclosing
+ * Returns a view of the locks held by anyone other than `agents`. If `agents` is empty, the caller is a
+ * human, who is allowed to commit files that agents changed in this clone. Locks held by an enclosing
  * `holdfast run` count as the caller's own.
  */
 async function othersFor(

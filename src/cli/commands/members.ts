@@ -41,7 +41,7 @@ const pollIntervalMs = 250;
 /** How long to retry while a new leader is not yet accepting membership changes. */
 const notReadyMsMax = 10_000;
 /**
- * If the configuration stays stable for this long with members other than the requested ones, the change is
+ * If the configuration stays stable for this long and does not match the requested membership, the change is
  * considered rolled back.
  */
 const stableMsMax = 3_000;
@@ -122,8 +122,8 @@ class MembershipChange {
   readonly #requested: RequestedChange;
   readonly #before: ClusterView;
   /**
-   * The incarnation of the joining node, if that node is already waiting to join. Only the incarnation
-   * distinguishes it from an old node with the same ID.
+   * The incarnation of the joining node, if that node is already waiting to join. The incarnation is the only
+   * way to distinguish the new node from an old one with the same ID.
    */
   readonly #incarnation: string | undefined;
 
@@ -164,13 +164,14 @@ class MembershipChange {
 
   /**
    * Returns true if the membership has changed, or is changing, as requested. Returns false if the request
-   * adds an existing member, because such a request may change only the member's addresses.
+   * adds an existing member, because such a request can change the member's addresses but not the membership.
    */
   #isApplied(now: ClusterView): boolean {
     const { joiningId, leavingId } = this.#requested;
     const names = new Set(namesOf(this.#before).filter((name) => name !== leavingId));
     if (joiningId !== undefined) {
-      // If the new node reuses the old node's ID, the IDs alone do not show that it was replaced.
+      // If the new node reuses the old node's ID, the IDs alone do not show whether the old node was
+      // replaced.
       if (names.has(joiningId) || (joiningId === leavingId && this.#incarnation === undefined)) return false;
       names.add(joiningId);
     }
@@ -209,7 +210,7 @@ class MembershipChange {
   }
 }
 
-/** Synthesizes a response from the current membership, to replace a response that was lost. */
+/** Synthesizes a response from the current membership when the original response was lost. */
 function synthesizeResponse(before: ClusterView, now: ClusterView): TypedResponse<MembersChange> {
   const { index, phase, committed } = now.configuration;
   const state = phase === "at-rest" && committed ? "done" : "started";

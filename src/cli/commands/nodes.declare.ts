@@ -50,7 +50,7 @@ export const nodeCommands: CommandTable = {
       ...ownNode,
       "--join": "join an existing cluster instead of bootstrapping a new one",
       "--if-needed":
-        "for containers that run init on every start: keep an existing data directory, but switch it to join mode if the cluster rejected it as new",
+        "for containers that run init on every start: keep an existing data directory, but switch it to join mode if bootstrap failed because the cluster already exists",
       ...overrides,
     },
     examples: {
@@ -95,7 +95,7 @@ export const nodeCommands: CommandTable = {
       "--renew": "renew all member certificates, even if they are not due",
       "--rotate": "rotate the CA without downtime: run three times, copying the directories after each run",
       "--new-admin":
-        "replace the initial admin token; each node rejects the old token once it has its updated directory",
+        "replace the initial admin token; a node rejects the old token once its updated directory has been copied to it",
       ...overrides,
     },
     examples: {

@@ -38,8 +38,8 @@ export async function note({ operands, options, output }: Online<NoteOptions>): 
     claimId: outer ?? claimIdOf(claimId),
     lock: lock === undefined ? undefined : lockNameOf(lock),
     note: text,
-    // This process does not know the claim's revision, so send 0. The server rejects it and returns the
-    // current revision.
+    // This process does not know the claim's revision, so send 0. The server rejects the request and returns
+    // the current revision.
     seen: 0,
   });
   if (isInvalidField(problemOf(response), "/lock"))
@@ -54,7 +54,7 @@ export async function note({ operands, options, output }: Online<NoteOptions>): 
   output.data(response, process.stdout.isTTY ? message : "");
 }
 
-/** Returns the ID of the claim through which an enclosing run, at any depth, holds this lock. */
+/** Returns the ID of the claim that holds this lock for an enclosing run, at any nesting depth. */
 async function holdOf(client: HttpClient, lock: string): Promise<string | undefined> {
   const name = trimName(lockNameOf(lock));
   return (await enclosingHolds(client)).find((hold) => lockNamesOf(hold).includes(name))?.claimId;

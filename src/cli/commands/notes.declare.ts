@@ -3,7 +3,7 @@ import type { CommandTable } from "../declare.ts";
 import { env, nonEmpty, type Options, page } from "../options.ts";
 
 const filters: Options = {
-  "--lock <name>": ["match only the note of this lock", nonEmpty],
+  "--lock <name>": ["match only this lock's note", nonEmpty],
   "--of-token <name>": ["match only notes last written with this token (even a deleted one)", nonEmpty],
   "--older-than <duration>": "match only notes written at least this long ago",
 };

@@ -56,8 +56,8 @@ export async function release({ operands, options, output }: Online<ReleaseOptio
     response,
     properties({ lock: record?.lock, claim: claimId, state: `ended (${String(reason)})` }),
   );
-  // The cluster also responds with `cancelled` for an unknown claim ID, so that a delayed acquire request
-  // with that ID is never granted.
+  // The cluster also responds with `cancelled` for an unknown claim ID. It treats that ID as cancelled so
+  // that a delayed acquire request is never granted.
   if (reason === "cancelled") {
     const text = `not held, so nothing was released; \`holdfast show NAME\` lists the claim that holds a lock`;
     output.note("not-held", `${claimId}: ${text}`, { claimId });
@@ -68,8 +68,8 @@ export async function release({ operands, options, output }: Online<ReleaseOptio
 const usualClaimId = /^[0-9a-f]+_[0-9]+$|^c_[0-9a-f]{32}$/;
 
 /**
- * Returns true if the operand is probably a lock name. Applications may use claim IDs of any format, but a
- * caller with such an ID also passes the session.
+ * Returns true if the operand is probably a lock name. Applications may use claim IDs in any format, but a
+ * caller that uses a custom ID also passes the session, which distinguishes the two cases.
  */
 function isLockName(operand: string, session = process.env["HOLDFAST_SESSION"] ?? ""): boolean {
   const isClaim = usualClaimId.test(operand) || (session !== "" && isClaimId(operand));

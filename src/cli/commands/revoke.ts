@@ -1,6 +1,6 @@
 /**
- * `holdfast revoke`: force-unlocks one of another client's holds, immediately or after a grace period. The
- * session's other holds are not affected.
+ * `holdfast revoke`: force-unlocks a single hold that belongs to another client, immediately or after a grace
+ * period. The session's other holds are not affected.
  */
 
 import type { HeldClaimView, LockView, SemaphoreView } from "../../api/types.ts";
@@ -57,7 +57,7 @@ async function holdersOf(client: HttpClient, name: string): Promise<readonly Hol
     .holders;
 }
 
-/** Selects the holder whose claim to revoke. A shared lock or a semaphore can have several holders. */
+/** Selects which holder's claim to revoke. A shared lock or a semaphore can have several holders. */
 function selectHolder(name: string, holders: readonly Holder[], claimId: string | undefined): Holder {
   const [first, ...more] = claimId === undefined ? holders : holders.filter((one) => one.claimId === claimId);
   if (first !== undefined && more.length === 0) return first;

@@ -1,7 +1,7 @@
 /**
  * `holdfast run`: runs a command under a lock or semaphore. Waits for the claim, starts and supervises the
- * command, and releases the claim when the last process of its group has exited. docs/reference/run.md has
- * the rules and their rationale.
+ * command, and releases the claim once every process in the command's process group has exited. See
+ * docs/reference/run.md for the rules and their rationale.
  */
 
 import { printable } from "../../base/printable.ts";
@@ -72,7 +72,7 @@ async function runUnder(
 ): Promise<number> {
   const words = operands.filter((word) => word !== undefined);
   const report = createRunReport(output, options);
-  // From here on, signals do not terminate this process until the claim is released.
+  // From this point until the claim is released, signals do not terminate this process.
   const signals = watchRunSignals(options.ignore);
   let plan: RunPlan | undefined;
   try {
@@ -102,7 +102,7 @@ const acknowledgeMsMax = 2_000;
  */
 const verifyIntervalMs = 5_000;
 
-/** How often a run that is covered by an outer hold checks whether the outer hold was released. */
+/** How often a run that is covered by an outer hold checks whether that hold has been released. */
 const coveredPollIntervalMs = 1_000;
 
 class Run {
@@ -123,8 +123,8 @@ class Run {
 
   async execute(): Promise<number> {
     const { plan, signals, report } = this.#parts;
-    // With a minimum hold time, check the command first. If it cannot run on this host, the lock must stay
-    // available to a host that can run it.
+    // If a minimum hold time is set, check that the command is runnable before acquiring. Otherwise a host
+    // that cannot run the command would keep the lock from hosts that can.
     if (plan.minHoldMs !== undefined) checkCommand(plan.file);
     const stopped = signals.untilStopped();
     try {
@@ -228,7 +228,7 @@ class Run {
     session.remove(hold);
     if (cause?.kind === "lost") {
       // The process group has exited. Only now is it safe to acknowledge that the hold has ended, which lets
-      // the next client acquire the lock. Guarantees §4.
+      // the next client acquire the lock (Guarantees §4).
       if (cause.over.kind !== "lapsed" || !cause.isOwnLease) {
         if (session.isOwn) await session.verify(acknowledgeMsMax);
         await session.close();
@@ -308,7 +308,7 @@ class Run {
   }
 
   /**
-   * Reports that the claim remains held. Another command of the same named holder may be working under the
+   * Reports that the claim remains held. Another command using the same named holder may be working under the
    * claim, so only `holdfast release --as` releases it.
    */
   #reportKept(name: string, session: ClientSession): void {

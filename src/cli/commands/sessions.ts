@@ -130,7 +130,7 @@ async function killOfToken({ options, output }: Online<KillOptions>, name: strin
 
 /**
  * Describes when a killed session's locks become available. They stay unavailable as long as the holder may
- * still rely on an earlier renewal.
+ * still consider its lease valid from an earlier renewal.
  */
 function formatAvailability(response: ApiResponse): string {
   const { claims = [], expiresInMs = 0 } = viewOf<SessionView>(response) ?? {};

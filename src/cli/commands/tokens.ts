@@ -80,8 +80,8 @@ const oldSecretMsDefault = 10 * 60_000;
 
 /**
  * Validates the output file before changing anything in the cluster. Throws if the file is not writable or
- * contains another token's secret. That includes a secret that this cluster does not recognize, which may be
- * the only copy of another cluster's token.
+ * contains another token's secret. A secret that this cluster does not recognize also counts, because it may
+ * be the only copy of another cluster's token.
  */
 async function checkFile(file: string, name: string, client: HttpClient): Promise<void> {
   const before = contentToReplace(file);
@@ -93,7 +93,7 @@ async function checkFile(file: string, name: string, client: HttpClient): Promis
   if (other === name) return;
   const [whose, orRemove] =
     other === undefined
-      ? ["a token that this cluster does not recognize", ", or delete this one if its token was deleted"]
+      ? ["a token that this cluster does not recognize", ", or delete this file if its token was deleted"]
       : [`token ${other}, not ${name}`, ""];
   throw fileError(
     `${file} contains ${whose}; nothing was changed\nChoose another file with --to${orRemove}.`,

@@ -83,8 +83,8 @@ async function watch(collect: Collector, client: HttpClient, intervalMs: number)
       draw();
       const isHealthy =
         failure === undefined && sample?.nodes.every(({ answers: isReachable }) => isReachable) === true;
-      // Long-poll only while the cluster is healthy. The state of an unhealthy cluster can change without any
-      // lock changing.
+      // Long-poll only while the cluster is healthy. The long poll reports only lock changes, so it would
+      // miss changes in an unhealthy cluster's status.
       const changed = isHealthy && sample !== undefined && awaitChange(poll, sample).catch(() => undefined);
       await Promise.all([changed, sleep(intervalMs, signal)]);
     }

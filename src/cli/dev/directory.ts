@@ -96,8 +96,8 @@ export async function prepareDevDirectory(options: DevDirectoryOptions) {
 }
 
 /**
- * A node with an unreadable identity file counts as bootstrapped; `server` will reject the file with an
- * explanation.
+ * A node with an unreadable identity file counts as bootstrapped; `server` will reject the file and explain
+ * why.
  */
 function isBootstrapped(dataPath: string): boolean {
   try {

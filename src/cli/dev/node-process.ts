@@ -22,7 +22,7 @@ const program = fileURLToPath(new URL("../../../bin/holdfast.js", import.meta.ur
 const stopMsMax = 12_000;
 const requestMsMax = 1000;
 
-/** Returns the environment without the variables that configure a single node. */
+/** Returns the environment with the node-specific variables removed. */
 function childEnvironment(): NodeJS.ProcessEnv {
   const own = /^HOLDFAST_(LISTEN_.*|CLUSTER_NAME|CONFIG|ID|DATA|OUTPUT)$/;
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !own.test(name)));

@@ -2,9 +2,9 @@
  * Copies a data directory so that the copy can be opened, and checks whether a process has the original open.
  * Never modifies the original.
  *
- * Opening a LevelDB store modifies it: LevelDB renames its own log (`LOG`) before trying to take the lock.
- * The lock is therefore probed from an empty directory in which `LOCK` is a symlink to the real file. This
- * works because a file lock applies to the file itself, regardless of the path used to open it.
+ * Opening a LevelDB store modifies it: LevelDB renames its own log (`LOG`) before trying to take the lock. To
+ * probe the lock, this module therefore opens an empty directory in which `LOCK` is a symlink to the real
+ * file. This works because a file lock applies to the file itself, regardless of the path used to open it.
  */
 import {
   constants,
@@ -106,8 +106,8 @@ export async function checkNotHeld(path: string, tempDir: TempDirectory): Promis
     await db.close();
   } catch (error) {
     if (isLocked(error)) throw failure("in-use", path, `${path} is in use by another process`, error);
-    // On a read-only file system, no process can hold the lock. Any error that is not caused by the
-    // environment comes from opening the empty directory, which means that the lock was free.
+    // On a read-only file system, no process can hold the lock. An error that is not environmental means that
+    // LevelDB took the lock and then failed on the empty probe directory, so the lock was free.
     const text = formatStorageError(error).replaceAll(probe, join(path, storeDirectoryName));
     if (isEnvironmentError(error) && !text.includes("Read-only file system"))
       throw failure("unusable", path, `cannot use ${path}: ${text}`, error);

@@ -113,16 +113,16 @@ export function shownConfiguration({ voters, outgoing, wished }: Configuration):
 }
 
 /**
- * Redacts anything that may be a session ID, because a decoding error may quote the entry's contents. All
- * other words in these messages are shorter than the shortest session ID, so they are not affected.
+ * Redacts anything that may be a session ID, because a decoding error may quote the entry's contents.
+ * Ordinary words in these messages are shorter than the minimum session ID length, so they are not redacted.
  */
 function redactIds(text: string): string {
   return text.replace(/[A-Za-z0-9._~-]{16,}/g, "…");
 }
 
 /**
- * Removes secrets from a command. The exhaustive switch forces every new command kind to declare whether it
- * carries any.
+ * Removes secrets from a command. The switch is exhaustive, so every new command kind must be checked for
+ * secrets here.
  */
 function redactCommand(command: Command): object {
   switch (command.kind) {

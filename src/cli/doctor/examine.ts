@@ -69,7 +69,7 @@ export async function examineDirectory(dataPath: string, tempDir: TempDirectory)
     await checkNotHeld(path, tempDir);
     const copy = copyDirectory(path, tempDir);
     const examination = await examineCopy(path, copy);
-    // Check again: a node that started in the meantime would have changed the files during the copy.
+    // Check again, in case a node started during the copy and changed the files.
     await checkNotHeld(path, tempDir);
     return examination;
   } catch (error) {
@@ -165,8 +165,8 @@ function describeSnapshot(
 }
 
 /**
- * Returns true if the snapshot belongs to this log, or if the log is corrupt and the entry needed for the
- * check is missing.
+ * Returns true if the snapshot belongs to this log. Also returns true if corruption has removed the log entry
+ * needed for the check.
  */
 function isOfLog(last: LogBoundary, { positions, summary: details }: Survey): boolean {
   const held = positions.find(({ index }) => index === last.index);
@@ -202,8 +202,8 @@ function unwritable(path: string): readonly string[] {
 }
 
 /**
- * Warns about corruption that the trial start did not encounter. At startup, a node reads very little of the
- * log that precedes the latest snapshot.
+ * Warns about corruption that the trial start did not encounter. This can happen because a node reads very
+ * little of the log before the latest snapshot at startup.
  */
 function latentCorruption({ kind }: DoctorVerdict, survey: Survey | undefined): readonly string[] {
   if (kind !== "sound" || survey === undefined || survey.summary.faults.length === 0) return [];
@@ -232,8 +232,8 @@ async function tryStart(path: string, task: StoreTask) {
 }
 
 /**
- * Returns a function that rewrites a message, replacing paths in the copies with the corresponding paths in
- * the original directory.
+ * Returns a function that rewrites the paths in a message to point to the original directory instead of the
+ * copies.
  */
 function restorePaths(path: string, { copy, store }: StoreTask): (text: string) => string {
   return (text) => {

@@ -17,14 +17,11 @@ export interface DoctorReport {
   /** The complete snapshot files in index order, including corrupt ones. */
   readonly snapshots: readonly SnapshotReport[];
   /**
-   * Partial files from a snapshot transfer or from snapshot creation. Startup resumes the former and deletes
-   * the latter.
+   * Partial files left by a snapshot transfer or by snapshot creation. At startup, a partial transfer is
+   * resumed and a partially created snapshot is deleted.
    */
   readonly unfinished: readonly { readonly file: string; readonly bytes: number }[];
-  /**
-   * The REFUSED file, in which the node recorded why it considered the directory corrupt at an earlier
-   * startup.
-   */
+  /** The REFUSED file, which records why the node found the directory corrupt at an earlier startup. */
   readonly refused?: RefusedFileReport | undefined;
 }
 
@@ -93,8 +90,8 @@ export interface SnapshotReport {
   readonly index: number;
   readonly bytes: number;
   /**
-   * `newest`: loaded on startup. `older`: loaded if the newest is unreadable. `unknown`: not recorded in the
-   * store, and removed on startup. Absent if the store is unreadable.
+   * `newest`: loaded at startup. `older`: loaded if the newest is unreadable. `unknown`: not recorded in the
+   * store, and removed at startup. Absent if the store is unreadable.
    */
   readonly place?: "newest" | "older" | "unknown" | undefined;
   readonly whole: boolean;

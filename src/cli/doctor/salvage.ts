@@ -34,13 +34,16 @@ import { recordsOf } from "./survey.ts";
 export interface RecoverySource extends Examination {
   /** The last recoverable entry. Undefined if nothing can be recovered. */
   readonly last: Pick<LogBoundary, "index" | "term"> | undefined;
-  /** The part that could be verified, if the directory is one that a node would refuse to start from. */
+  /**
+   * The part of the state that could be verified. Set only if a node would refuse to start from this
+   * directory.
+   */
   readonly remains: Replay | undefined;
 }
 
 /**
- * Determines what can be recovered from a directory. Rejects with BackupError if only a newer release can
- * read it.
+ * Determines what can be recovered from a directory. Rejects with BackupError if reading the directory
+ * requires a newer version.
  */
 export async function findRecoverable(examination: Examination): Promise<RecoverySource> {
   const { verdict, store } = examination.report;
@@ -83,8 +86,8 @@ export async function salvage(best: RecoverySource, found: readonly RecoverySour
     backup: await receiveBackup(chunks, path),
     // Voters for which no usable directory was given.
     missing: votersOf(configuration.configuration).filter((voter) => !present.has(voter)),
-    // If the directories cover a quorum, the backup contains every acknowledged write, unless one of them is
-    // an outdated copy.
+    // If the directories cover a quorum, the backup contains every acknowledged write, unless one of the
+    // directories is an outdated copy.
     isWhole: isQuorum(configuration.configuration, (voter) => present.has(voter)),
   };
 }
@@ -139,18 +142,18 @@ function applyNext(replay: Replay, { index, term, time, chain, kind, data }: Ent
 }
 
 /**
- * Reads the verifiable part of a directory that a node would refuse to start from: its latest complete
- * snapshot, plus the log up to the first entry that is missing, unreadable or inconsistent. A node must not
- * start from this state, because it may lack entries that the node had acknowledged. Reads from the copy of
- * the store, because opening a store modifies it. Returns undefined if nothing is recoverable, and rejects
- * with NewerVersionError if only a newer release can read the directory.
+ * Reads the verifiable part of a directory that would be rejected at startup: its latest complete snapshot,
+ * plus the log up to the first entry that is missing, unreadable or inconsistent. A node must not start from
+ * this state, because the state may lack entries that the node had acknowledged. Reads from a copy of the
+ * store, because opening a store modifies it. Returns undefined if nothing is recoverable, and rejects with
+ * NewerVersionError if reading the directory requires a newer version.
  */
 async function readVerifiedPrefix({ report, storeCopy }: Examination): Promise<Replay | undefined> {
   const { path, identity, snapshots, store } = report;
   if (identity?.readable !== true || identity.clusterId === undefined) return undefined;
   const { clusterId, founders: initialMembers = {} } = identity;
   let remains: Replay;
-  // This snapshot was just read in full, so it is known to load.
+  // This snapshot was just read in full, so it is known to be readable.
   const newest = snapshots.findLast(({ stateHash: hash }) => hash !== undefined);
   if (newest !== undefined) {
     const snapshot = join(path, snapshotsDirectoryName, newest.file);

@@ -22,8 +22,8 @@ export type ExaminedSnapshot = Omit<SnapshotReport, "place"> & {
 const readOptions = { highWaterMark: 256 * 1024 };
 
 /**
- * Examines all snapshots in a directory. `scope` is the cluster that they should belong to; if it is
- * undefined, each file's own header is used.
+ * Examines all snapshots in a directory. `scope` identifies the cluster that they should belong to. If
+ * `scope` is undefined, it is taken from each file's header.
  */
 export async function examineSnapshots(path: string, scope: SnapshotScope | undefined) {
   const names = namesIn(path);

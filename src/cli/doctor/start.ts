@@ -1,6 +1,6 @@
 /**
- * Opens a directory and loads its state as startup does, without running a node. Opening modifies the
- * directory, so use only on copies.
+ * Opens a directory and loads its state the way a node does at startup, but without running the node. Opening
+ * modifies the directory, so use this only on copies.
  */
 import { existsSync } from "node:fs";
 import { NewerFormatError } from "../../core/codec/entry.ts";
@@ -24,8 +24,8 @@ export type TrialStart =
   | { readonly directory: FoundedDirectory; readonly start: StartState };
 
 /**
- * Resolves once the directory is open, or rejects with the error that would fail startup. `snapshotsPath` is
- * the original snapshot directory, which is only read.
+ * Resolves once the directory is open, or rejects with the error that a real startup would fail with.
+ * `snapshotsPath` is the original snapshot directory, which is never modified.
  */
 export async function startAs(
   target: Pick<Parameters<typeof openDataDirectory>[0], "path" | "expect">,

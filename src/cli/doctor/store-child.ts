@@ -15,10 +15,10 @@ import { startAs } from "./start.ts";
 import { type Survey, surveyStore } from "./survey.ts";
 
 export interface StoreTask {
-  /** Copies of the directory and, if it has one, of its store. Both are opened and modified. */
+  /** Copies of the directory and of its store, if any. Both copies are opened and modified. */
   readonly copy: string;
   readonly store: string | undefined;
-  /** The original snapshot directory, which is only read. */
+  /** The original snapshot directory, which is never modified. */
   readonly snapshotsPath: string;
   /** The snapshot indexes to check against the log. */
   readonly indexes: readonly LogIndex[];

@@ -29,7 +29,7 @@ export type SeenRecord =
   | { readonly kind: "head"; readonly head: AnchorSlotReport }
   | { readonly kind: "start"; readonly start: LogStart }
   | { readonly kind: "entry"; readonly entry: Entry; readonly bytes: number }
-  /** An entry that was not requested or has been compacted. It is not decoded. */
+  /** An entry that was not requested or has been compacted, and is therefore not decoded. */
   | { readonly kind: "ignored" }
   | {
       readonly kind: "unreadable";

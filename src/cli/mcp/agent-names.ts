@@ -1,15 +1,15 @@
 /**
  * The names that the hook assigns to agents. A main agent is named after its session. Each subagent has its
- * own name, so that the tools can tell subagents apart. All edit locks of a session share one holder, so that
- * an agent can hand a file to a subagent and back.
+ * own name, so that the tools can distinguish subagents. All of a session's edit locks share one holder, so
+ * that a file can pass between an agent and its subagents.
  */
 import { createHash } from "node:crypto";
 
 const subagentSuffix = /\/sub-[0-9a-f]{8}$/;
 
 /**
- * Returns an agent's name. `subagentId` is empty for the main agent, and is shortened to a hash because the
- * model has to repeat the name in every call.
+ * Returns an agent's name. `subagentId` is empty for the main agent. A subagent's ID is shortened to a hash,
+ * because the model has to repeat the name in every call.
  */
 export function agentName(session: string, subagentId: string): string {
   if (subagentId === "") return session;

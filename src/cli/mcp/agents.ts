@@ -19,7 +19,7 @@ export interface AgentsOptions extends Pick<Agent, "explain">, Omit<HoldingsOpti
   readonly read: ClusterRead;
 }
 
-/** Maximum time that a response is delayed while the cluster's name is fetched. */
+/** Maximum time to delay a response while fetching the cluster name. */
 const clusterTimeoutMs = 2_000;
 
 export class Agents {

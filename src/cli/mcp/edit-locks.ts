@@ -1,6 +1,7 @@
 /**
- * The locks that a coding agent acquires implicitly by editing. They belong to a named holder, because each
- * edit runs in a separate process and must find the locks of earlier edits. Guarantees §9.
+ * The locks that a coding agent acquires implicitly by editing files. They belong to a named holder, because
+ * the hook runs in a separate process for each edit and must find the locks acquired for earlier edits
+ * (Guarantees §9).
  */
 
 import type { SessionView } from "../../api/types.ts";
@@ -44,8 +45,8 @@ export type EditRejection =
   | { readonly kind: "ended"; readonly note: string };
 
 /**
- * Maximum number of attempts. An attempt is retried if the holder releases a file between the conflict and
- * the lookup of that holder.
+ * Maximum number of attempts. A retry is needed if the conflicting holder releases the file before it can be
+ * looked up.
  */
 const triesMax = 3;
 /** The maximum number of resources in one claim, including directories. */
@@ -117,8 +118,8 @@ export class EditLocks {
   }
 
   /**
-   * After a conflict, reports the holder, or retries with the files that the agent has not already locked
-   * through a tool.
+   * Handles a conflict by either reporting the holder or retrying without the files that the agent has
+   * already locked through a tool.
    */
   async #takeRest(
     files: readonly AgentResource[],
@@ -174,8 +175,8 @@ export class EditLocks {
   }
 
   /**
-   * Releases all locks, and returns the reason that an operator gave for revoking one of them. Until this
-   * release, the cluster keeps the revoked lock unavailable, because the agent might still be using it.
+   * Releases all locks, and returns the operator's reason for revoking one of them. The cluster keeps a
+   * revoked lock unavailable until this call, because the agent might still be using the file.
    */
   async #releaseAll(): Promise<string> {
     const { send, name } = this.#options;
@@ -186,7 +187,7 @@ export class EditLocks {
   }
 }
 
-/** Splits the files into batches that each fit into one claim, together with their parent directories. */
+/** Splits the files into batches, so that each batch and its parent directories fit in one claim. */
 function batchesOf(files: readonly AgentResource[]): readonly (readonly AgentResource[])[] {
   const batches: AgentResource[][] = [];
   let locks = new Set<string>();

@@ -22,16 +22,18 @@ export interface OtherHolder {
   readonly seconds: number;
   /** The reason that the holder gave. */
   readonly why?: string;
-  /** The client does not hold the resource yet, but is first in the queue. */
+  /** Set if the client does not hold the resource yet but is first in the queue. */
   readonly isWaiting?: true;
-  /** The holder is the calling agent, which locked the resource by editing it (`holdfast mcp --hook`). */
+  /**
+   * Set if the holder is the calling agent, which locked the resource by editing it (`holdfast mcp --hook`).
+   */
   readonly isByEdit?: true;
 }
 
 export interface ResourceStatus {
-  /** The caller holds the resource or a parent directory. */
+  /** True if the caller holds the resource or a parent directory. */
   readonly isOwn: boolean;
-  /** The resource is a directory, and all locked files inside it are held by the caller. */
+  /** True if the resource is a directory and the caller holds every file lock inside it. */
   readonly isOwnInside?: boolean;
   readonly others: readonly OtherHolder[];
   /** The number of waiters for the resource itself. */
@@ -124,8 +126,8 @@ export class HolderLookup {
   async ofFiles(paths: readonly string[]): Promise<readonly OtherHolder[]> {
     const { resolver } = this.#options;
     const { lock: root, above } = resolver.exactly(resolver.root);
-    // The list request silently omits locks that the caller may not read. Get the root's lock first, so that
-    // missing permissions cause an error.
+    // The list request silently omits locks that the caller may not read. Fetch the root directory's lock
+    // first, so that missing permissions cause an error.
     const around = await Promise.all([...above, root].map((name) => this.#view(name)));
     const held = around.filter(({ mode }) => mode === "exclusive");
     let cursor: string | undefined;

@@ -57,7 +57,7 @@ export interface LostHolding {
 }
 
 export interface HoldingsOptions {
-  /** The agent's name among the agents of its MCP client. */
+  /** The name that distinguishes this agent from the other agents of the same MCP client. */
   readonly agent: string;
   /** The clone that the agent works in, shown to other clients. */
   readonly clone?: string;
@@ -88,8 +88,8 @@ export class Holdings {
   }
 
   /**
-   * Resources that were granted while no tool call was waiting. They stay held until the next call picks them
-   * up.
+   * Resources that were granted while no tool call was waiting. They stay held so that the next call can
+   * return them.
    */
   get granted(): readonly Holding[] {
     const granted = [...this.#pending.values()].flatMap((pending) => pending.granted ?? []);
@@ -227,7 +227,7 @@ export class Holdings {
         metadata: { why, ...(agent === "" ? {} : { agent }), ...(clone === undefined ? {} : { clone }) },
         signal,
         // A client that is waiting for a whole directory is blocked until this agent releases everything
-        // inside it. The agent must not queue behind that client, or the two would deadlock.
+        // inside that directory. The agent must not queue behind that client, or the two would deadlock.
         beside: [...this.held, ...this.granted][0]?.lock,
         ...(waits ? {} : { waitMs: 0 }),
         ...(maxHoldMs === undefined ? {} : { maxHoldMs }),

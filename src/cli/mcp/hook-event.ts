@@ -51,7 +51,7 @@ export function parseHookEvent(text: string): HookEvent | undefined {
 }
 
 /**
- * Types of Claude Code background tasks that never edit files through this session's hook. Any other type,
+ * Claude Code background task types that never edit files through this session's hook. Any other type,
  * including future ones, is assumed to edit files.
  */
 const passiveTasks: ReadonlySet<unknown> = new Set(["shell", "monitor", "MCP task", "cloud session"]);
@@ -73,7 +73,7 @@ function tryParseJson(text: string): unknown {
 }
 
 const pathNames = /^(?:(?:file_?|notebook_?)?path|files)$/i;
-/** Matches the lines in a Codex patch that contain a file name. */
+/** Matches the file name lines in a Codex patch. */
 const patched = /^[ \t]*\*\*\* (?:(?:Add|Update|Delete) File|Move to): *(.*?)\s*$/gm;
 
 /**

@@ -16,7 +16,7 @@ export interface AgentResource {
   readonly lock: string;
   /** The locks of the parent directories, outermost first. */
   readonly above: readonly string[];
-  /** A warning sent with the grant if the agent may have meant a different resource. */
+  /** A warning to include with the grant, set if the agent may have meant a different resource. */
   readonly warning?: string;
 }
 
@@ -25,7 +25,7 @@ export interface ResourceResolverOptions {
   readonly root: string;
   /** The repository's name. */
   readonly prefix: string;
-  /** The base directory for relative paths, provided that it is inside the root. */
+  /** The base directory for relative paths. Used only if it is inside the root. */
   readonly folder: string;
   /** The locks of the root's parent directories, outermost first. */
   readonly above?: readonly string[];
@@ -131,8 +131,8 @@ export class ResourceResolver {
   }
 
   /**
-   * Returns the checkout that contains `absolute`, and the path relative to it. All worktrees and clones of a
-   * repository share their locks.
+   * Returns the checkout that contains `absolute`, and the path relative to that checkout. All worktrees and
+   * clones of a repository share the same locks.
    */
   #locate(given: string, absolute: string): { readonly root: string; readonly path: string } {
     const own = inside(this.root, absolute) ?? inside(this.root, physical(absolute));

@@ -1,6 +1,6 @@
 /**
- * Parses the forms in which models write a path: quoted, as a URL, or with a line number. Unambiguous input
- * is accepted. Anything else is rejected with a suggested correction, because a lock on a misread path would
+ * Parses paths as models tend to write them: quoted, as a URL, or with a line number. Unambiguous input is
+ * accepted. Anything else is rejected with a suggested correction, because a lock on a misread path would
  * protect nothing.
  */
 import { readdirSync } from "node:fs";
@@ -58,8 +58,8 @@ function pathOfUrl(url: string): string {
 }
 
 /**
- * Returns the segments of a path under `root`, in the letter case that they have on disk. Used on
- * case-insensitive file systems.
+ * Returns the segments of a path under `root`, using their on-disk letter case. Needed on case-insensitive
+ * file systems.
  */
 export function asStored(root: string, parts: readonly string[]): readonly string[] {
   let folder = root;

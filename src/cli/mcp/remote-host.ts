@@ -1,6 +1,7 @@
 /**
- * Resolves SSH host aliases in a git remote URL. Users with two accounts on one host often define an alias in
- * their SSH config, and other users do not share that alias. Reads the SSH config files without running ssh.
+ * Resolves SSH host aliases in a git remote URL. Users with two accounts on one host often define a personal
+ * alias in their SSH config, which would give them a different repository name from other users. Reads the
+ * SSH config files without running ssh.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";

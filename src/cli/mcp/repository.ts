@@ -29,8 +29,8 @@ export function cloneName(root: string): string {
 }
 
 /**
- * If `address` is this machine's host name followed by a path, returns the lock names of its parent
- * directories, starting with the host name. Returns an empty list for a name derived from a remote URL.
+ * If `address` is this machine's host name followed by a path, returns the lock names of the path's parent
+ * directories, starting with the host name. Returns an empty list if `address` was derived from a remote URL.
  */
 export function foldersAbove(address: string): readonly string[] {
   const parts = address.split("/");
@@ -104,7 +104,8 @@ function originIn(config: string): string | undefined {
 
 /**
  * Applies git's `insteadOf` rules, turning `gh:acme/shop` into `git@github.com:acme/shop`. URLs that already
- * contain a domain are not rewritten, because such rules point to mirrors that other users do not share.
+ * contain a domain are not rewritten, because rules for such URLs point to mirrors that other users may not
+ * use.
  */
 function longForm(url: string, config: string): string {
   if (!/^[\w-]+:(?![\\/])/.test(url)) return url;

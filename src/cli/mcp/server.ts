@@ -22,7 +22,7 @@ export const perRequestVersions = ["2026-07-28"] as const;
 const structuredSince = "2025-06-18";
 
 const unsupportedVersion = -32022;
-/** The prefix of the `_meta` keys that MCP itself defines. */
+/** Prefix for the `_meta` keys defined by the MCP specification. */
 const metaPrefix = "io.modelcontextprotocol/";
 /** Clients may cache the tool list, because it changes only between Holdfast releases. */
 const cached = { ttlMs: 3_600_000, cacheScope: "public" } as const;
@@ -78,8 +78,8 @@ export class McpServer {
   }
 
   /**
-   * Notifies the client of lost locks immediately; the next tool result reports them too. Newer protocol
-   * versions have no notification for this.
+   * Notifies the client of lost locks immediately. The next tool result also reports them. Newer protocol
+   * versions do not support this notification.
    */
   notifyLoss(losses: readonly LostHolding[]): void {
     if (this.#client === undefined || levels.indexOf("error") < this.#level) return;

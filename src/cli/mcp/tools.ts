@@ -17,7 +17,7 @@ import type { Params } from "./rpc.ts";
 export interface ToolResult {
   readonly text: string;
   readonly fields: Params;
-  /** The call itself failed. A denied lock is not an error. */
+  /** Set if the call itself failed. A denied lock is not an error. */
   readonly isError?: true;
 }
 
@@ -41,7 +41,8 @@ export interface Agent {
   /** Formats a library or cluster error, with a suggested fix. */
   readonly explain: (error: unknown) => string;
   /**
-   * Returns the address of the cluster that manages the locks on the first call, and undefined after that.
+   * On the first call, returns the address of the cluster that manages the locks. Later calls return
+   * undefined.
    */
   readonly cluster: () => Promise<ClusterAddress | undefined>;
   /** Present if the call did not identify its agent. */
@@ -57,7 +58,7 @@ export interface ClusterAddress {
 interface UnnamedCaller {
   /** The name that the caller must pass in later calls. */
   readonly name: string;
-  /** Returns true if other agents of the same client hold or are waiting for any lock. */
+  /** Returns true if another agent of the same client holds or is waiting for a lock. */
   readonly hasCompany: () => boolean;
   /** Releases all of the caller's locks and invalidates its name. */
   readonly leave: () => Promise<void>;
@@ -194,8 +195,8 @@ export function holdsOrAwaits({ holdings }: Pick<Agent, "holdings">): boolean {
 }
 
 /**
- * If the caller passed no agent name, appends either the name assigned to it or an explanation of why no lock
- * is recognized as its own.
+ * If the caller passed no agent name, appends a hint to the result: either the caller's newly assigned name,
+ * or an explanation of why the caller is not recognized as holding any lock.
  */
 function withName(agent: Agent, result: ToolResult): ToolResult {
   const { newcomer } = agent;
@@ -328,7 +329,7 @@ async function editedBefore({ others }: Agent, resource: AgentResource): Promise
 
 /**
  * Returns the result for a resource that is blocked by the agent's own edit locks. The agent keeps those
- * locks until it finishes, so it would wait forever.
+ * locks until it finishes, so waiting for the resource would deadlock.
  */
 function ownEditResult({ shown }: AgentResource, others: readonly OtherHolder[]): ToolResult | undefined {
   const files = others.flatMap(({ what, isByEdit }) => (isByEdit ? what : []));
@@ -366,8 +367,8 @@ async function deniedResult(agent: Agent, resource: AgentResource, untilMs: numb
 }
 
 /**
- * Looks up why a lock was denied, if the cluster responds in time. The lock is reported as denied even if the
- * lookup fails.
+ * Looks up why a lock was denied, on a best-effort basis. The lock is reported as denied even if the lookup
+ * fails or times out.
  */
 async function reasonsFor(
   { holdings, others, explain }: Agent,

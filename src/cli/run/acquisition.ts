@@ -37,7 +37,7 @@ export function isKeptByNamedHolder({ plan, options }: RunParts): boolean {
   return options.as !== undefined && !isOnlyPermits(plan.wanted);
 }
 
-/** Describes the holder of a lock that this run does not hold itself. */
+/** Describes the holder of a lock that is held on this run's behalf rather than by the run itself. */
 export function enclosingHolder({ options: { as } }: RunParts): string {
   return as === undefined ? "the enclosing run" : printable(as);
 }
@@ -51,7 +51,7 @@ export class Acquisition {
   /** When the first claim was sent. `--wait` is measured from this time. */
   #waitingSinceMs: number | undefined;
   #session: ClientSession | undefined;
-  /** The start time of the most recent replacement session's lease, on that session's clock. */
+  /** When the lease of the latest replacement session started, on that session's clock. */
   #replacedAtMs: number | undefined;
   #held: HeldClaim | undefined;
   #guardSession: ClientSession | undefined;
@@ -175,7 +175,10 @@ export class Acquisition {
     return { ...acquired, claimIds: [...claimIds, claimId], guard: () => session.statusOf(claimId) };
   }
 
-  /** Sends a claim that waits for the remaining `--wait` time, and reports progress while it is queued. */
+  /**
+   * Sends a claim with the remaining `--wait` time as its timeout, and reports progress while the claim is
+   * queued.
+   */
   #wait<T>(name: string, send: (waiting: Waiting) => Promise<T>): Promise<T> {
     const { plan, client, options, report } = this.#parts;
     let lastReported = "";
@@ -183,8 +186,8 @@ export class Acquisition {
     const stopReminders = remind((passedMs) => {
       const aged = agedBy(last.claim, performance.now() - last.atMs);
       const text = `${formatWaiting(name, aged)}; waited ${age(passedMs)} so far`;
-      // With --once, waiting is normal on every host but one, and cron would email the output from each of
-      // them.
+      // With --once, all hosts but one normally wait. Do not warn in that case, because cron would email the
+      // output from every host.
       const log = options.once === undefined ? report.warn : report.hint;
       log("still-waiting", text, aged);
     });

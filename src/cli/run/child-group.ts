@@ -52,7 +52,7 @@ export function isOnTerminal(): boolean {
   return isatty(0) || isatty(1) || isatty(2);
 }
 
-/** Throws the CliError (126 or 127) that spawning this command would produce, if any. */
+/** If spawning this command would fail, throws the corresponding CliError (126 or 127). */
 export function checkCommand(file: string): void {
   const candidates = file.includes("/")
     ? [file]
@@ -85,7 +85,7 @@ export async function startGroup(launch: Launch): Promise<ChildGroup> {
   const ended = new Promise<ChildEnd>((resolve) => {
     child.once("exit", (code, signal) => resolve({ code, signal }));
   });
-  // Ignore later errors, which mean that a signal could not be sent, not that the spawn failed.
+  // Ignore errors after the spawn. They only mean that a signal could not be sent.
   child.on("error", () => {});
   return before === undefined ? ownGroup(pid, ended) : sharedGroup(pid, ended, child, before);
 }
@@ -158,8 +158,8 @@ function sharedGroup(
     const rows = readProcesses() ?? [];
     const found = membersOf(rows, { child: pid, pgid, self: process.pid, before: members });
     const hasEnded = child.exitCode !== null || child.signalCode !== null;
-    // The process table may hide the command itself, but the child process handle shows whether it has
-    // exited.
+    // The command itself may be hidden from the process table, so use the child process handle to determine
+    // whether it has exited.
     return hasEnded || found.includes(pid) ? found : [pid, ...found];
   };
   return {
@@ -215,7 +215,7 @@ export function startWitness() {
      * `pids` too.
      */
     async hasGot(pids: readonly number[]): Promise<boolean> {
-      // A witness that had already exited when this signal was sent cannot show whether it was broadcast, so
+      // A witness that exited before this signal was sent cannot show whether the signal was broadcast, so
       // start a new witness.
       if (performance.now() - (witness.endedAtMs ?? Infinity) > exitEventMsMax) witness = spawnWitness();
       const current = witness;
@@ -269,8 +269,8 @@ function spawnWitness(): WitnessProcess {
 }
 
 /**
- * Returns true if the process has a pending signal. On a busy host, the process may not be scheduled to
- * handle the signal for a long time.
+ * Returns true if the process has a pending signal. On a busy host, it can take a long time before the
+ * process is scheduled and handles the signal.
  */
 function hasPendingSignal(pid: number | undefined): boolean {
   try {

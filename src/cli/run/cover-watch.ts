@@ -1,6 +1,6 @@
 /**
- * Watches the hold that covers a command when another process is responsible for releasing that hold. Session
- * renewals do not report releases, so the run polls the claim.
+ * Watches a hold that covers the command but will be released by another process. Session renewals do not
+ * report releases, so the run polls the claim.
  */
 
 import type { ClaimView } from "../../api/types.ts";

@@ -1,7 +1,7 @@
 /**
- * Nested runs. They share the session and owner of the outermost run, so that the cluster can detect
- * deadlocks among them. However, a command is covered only by the hold of a run that encloses it. Sibling
- * runs, for example under `make -j`, exclude each other like any two clients.
+ * Nested runs share the session and owner of the outermost run, so that the cluster can detect deadlocks
+ * among them. However, a hold covers only the commands nested inside the run that acquired it. Sibling runs,
+ * for example under `make -j`, exclude each other like any two clients.
  */
 
 import { isClaimId } from "../../api/names.ts";
@@ -70,8 +70,8 @@ export async function claimNested(
 }
 
 /**
- * Finds an enclosing hold that covers the request. This is decided locally, because an enclosing run may have
- * a different owner. For a named holder's own holds, the cluster decides instead.
+ * Finds an enclosing hold that covers the request. The check is done client-side because an enclosing run may
+ * have a different owner. For a named holder's own holds, the cluster does the check instead.
  */
 function coverOf({ session, wanted }: ClaimRequest, { holds, sentAtMs }: Enclosing): HeldClaim | undefined {
   const locks = resourcesIn(wanted).filter((resource) => "lock" in resource);
@@ -88,8 +88,8 @@ function coverOf({ session, wanted }: ClaimRequest, { holds, sentAtMs }: Enclosi
 }
 
 /**
- * Returns true if the claim was rejected only because the cluster treats a sibling run as the same thread of
- * control.
+ * Returns true if the claim was rejected only because the cluster treats this run and a sibling run as the
+ * same thread of control.
  */
 function isCausedBySibling(error: unknown, enclosing: readonly HeldClaimView[]): boolean {
   if (!(error instanceof CliError)) return false;

@@ -26,7 +26,7 @@ export function freeGuardOf(lock: string, enclosing: readonly HeldClaimView[]): 
 
 /**
  * Returns true if the command must run, and false if the job is already done. Rejects with CliError if the
- * job is superseded, or if it would not be possible to record its success.
+ * job is superseded, or if the cluster would be unable to record the job as done.
  */
 export async function isDue(check: {
   readonly request: HttpClient["request"];
@@ -34,8 +34,8 @@ export async function isDue(check: {
   readonly hold: JobHold;
   readonly job: Job;
   /**
-   * True if other steps share the hold. Another step may already have done the job, which is expected under
-   * cron but may be surprising in a pipeline.
+   * True if other steps share the hold. In that case, another step may already have completed the job. That
+   * is expected under cron, but may be surprising in a pipeline.
    */
   readonly isShared: boolean;
 }): Promise<boolean> {

@@ -54,7 +54,7 @@ export interface RunPlan {
   readonly once: Job | undefined;
 }
 
-/** The exit codes that replace 75 if the claim is not acquired. */
+/** The exit codes used instead of 75 if the claim is not acquired. */
 export interface NotAcquiredCodes {
   /** Another client holds the lock or the permits. */
   readonly held: number;
@@ -191,8 +191,8 @@ export function killAtMs(
       return knownUntilMs + clipGrace(graceMs, lockDelayMs);
     case "claim-ended":
     case "session-ended":
-      // The hand-back period ends at the client's last lease deadline from before it learned that the hold
-      // had ended (Guarantees §4).
+      // The hand-back period ends at the lease deadline that was in effect before the client learned that the
+      // hold had ended (Guarantees §4).
       return Math.min(nowMs + graceMs, knownUntilMs);
     default:
       return unreachable(over);
@@ -200,9 +200,9 @@ export function killAtMs(
 }
 
 /**
- * Returns when to signal and when to kill a group whose maximum hold time ends at `untilMs`. The signal is
- * sent `graceMs` before KILL, or half the maximum hold time before it if that is shorter. KILL is sent
- * slightly early, because it does not take effect instantly.
+ * Returns when to signal and when to kill a group whose maximum hold time ends at `untilMs`. The signal
+ * precedes KILL by `graceMs` or by half the maximum hold time, whichever is shorter. KILL is sent slightly
+ * early, because it does not take effect instantly.
  */
 export function maxHoldTimes(options: {
   readonly untilMs: number;

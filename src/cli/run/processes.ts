@@ -120,8 +120,8 @@ export function isGroupGone(
 }
 
 /**
- * Returns true if a zombie's parent is not in the table. Such a parent is alive and may be a hidden member of
- * the same group. Process 1 does not count, because it adopts all orphans.
+ * Returns true if a zombie's parent is missing from the table. Such a parent is alive and may be a hidden
+ * member of the same group. PID 1 is excluded, because it adopts all orphans.
  */
 function hasHiddenParent({ ppid }: ProcessRow, rows: readonly ProcessRow[]): boolean {
   return ppid > 1 && !rows.some(({ pid }) => pid === ppid);

@@ -60,7 +60,7 @@ export function remind(log: (passedMs: number) => void): () => void {
 
 /**
  * Returns the last response for a waiting claim, with its elapsed and remaining times adjusted by `passedMs`.
- * Everything else is assumed unchanged.
+ * All other fields are assumed to be unchanged.
  */
 export function agedBy<View extends object>(view: View, passedMs: number): View {
   const moved = Object.entries(view).map(([key, value]) => {

@@ -27,14 +27,14 @@ export interface RetryLimits {
 
 const retryEveryMs = 250;
 /**
- * The minimum time to keep retrying, even if the session has probably expired. The response is still useful,
- * because it shows whether the lock was held until the command exited.
+ * The minimum time to keep retrying, even if the session has probably expired. A late response is still
+ * useful, because it shows whether the lock was held until the command exited.
  */
 const tryMsMin = 2000;
 
 /**
- * How long retries continue after a stop signal. Without a release, the next holder has to wait for the lease
- * to expire.
+ * How long to keep retrying after a stop signal. Retrying is worthwhile because, without a release, the next
+ * holder has to wait for the lease to expire.
  */
 const lastTryMs = 1_000;
 
@@ -48,7 +48,7 @@ function soonAfter(stopped: AbortSignal): AbortSignal {
 
 /**
  * Retries the request until a node returns a definite result or the session expires. Also gives up shortly
- * after `stopped` is aborted. Guarantees §3.
+ * after `stopped` is aborted. See Guarantees §3.
  */
 export async function retryUntilDecided(
   session: ClientSession,

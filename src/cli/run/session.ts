@@ -1,6 +1,7 @@
 /**
- * Selects a run's session: either a new one or the enclosing run's. Also determines the claim's lock-delay,
- * and builds the command's environment, which is how a nested run finds the session. Guarantees §3 (`owner`).
+ * Selects a run's session: either a new one or the enclosing run's. Also determines the claim's lock-delay
+ * and builds the command's environment, through which a nested run finds the session. See `owner` in
+ * Guarantees §3.
  */
 
 import { randomBytes } from "node:crypto";
@@ -125,8 +126,9 @@ async function borrow(from: {
 /**
  * Returns true if the enclosing run has ended. A run closes its session when its command's last process
  * exits. Only a process that left the group, such as a daemon, can still see the closed session, and such a
- * process is not part of the run. A session that the cluster has forgotten also counts as ended: that takes
- * an hour, and a run that lost its lock terminates its command long before then.
+ * process is not part of the run. The run also counts as ended if the cluster no longer has a record of its
+ * session: records are kept for an hour, and a run that lost its lock terminates its command long before
+ * then.
  */
 export function isOfEndedRun({ code, body }: CliFailure): boolean {
   if (code === "not-found") return true;

@@ -23,8 +23,8 @@ import { type RunReport, remind } from "./report.ts";
 /** Why `run` terminated the group. */
 type EndCause =
   /**
-   * `isOwnLease` is true if the run's own session or hold ended, and false if a dependency in `alsoNeeds`
-   * did.
+   * `isOwnLease` is true if the run's own session or hold ended, and false if one of the dependencies in
+   * `alsoNeeds` ended.
    */
   | { readonly kind: "lost"; readonly over: LeaseOver; readonly isOwnLease: boolean }
   | { readonly kind: "max-hold" }
@@ -37,14 +37,17 @@ export interface Supervised {
   /** The hold that protects the command. */
   readonly hold: Hold;
   /**
-   * The status of everything else that the command relies on, on the session's clock. Undefined counts as
-   * held.
+   * The status of the command's other dependencies, with times on the session's clock. An undefined status
+   * counts as held.
    */
   readonly alsoNeeds?: readonly (() => ClaimStatus | undefined)[];
   readonly plan: RunPlan;
   /** The lock-delay that applies to this claim. */
   readonly lockDelayMs: number;
-  /** When the max-hold expires, on the session's clock. Used only if the plan has a max-hold. */
+  /**
+   * When the maximum hold time expires, on the session's clock. Used only if the plan sets a maximum hold
+   * time.
+   */
   readonly maxHoldUntilMs: number;
   /** True if running on a terminal, which sends INT and QUIT directly to its foreground group. */
   readonly isOnTerminal: boolean;
@@ -171,7 +174,10 @@ class Supervision {
     return (this.#parts.alsoNeeds ?? []).flatMap((status) => status() ?? []);
   }
 
-  /** Handles a revocation deadline like the maximum hold time, if the revocation deadline is earlier. */
+  /**
+   * If a revocation deadline is earlier than the end of the maximum hold time, enforces that deadline in the
+   * same way.
+   */
   #noteRevoke(nowMs: number): void {
     const { hold, plan, report } = this.#parts;
     const revoke = this.#session.revokeOf(hold.claimId);
@@ -202,14 +208,14 @@ class Supervision {
       session.add(hold);
       this.#session = session;
       const { signalAtMs, killAtMs: killAt } = this.#maxHold ?? {};
-      // The maximum hold time is measured in elapsed time, so the clock jump does not count toward it. If
-      // that much time really passed, the cluster ends the hold itself.
+      // The maximum hold time is measured in elapsed time, so the clock jump does not count toward it. If the
+      // jump reflects time that really passed, the cluster ends the hold itself.
       if (signalAtMs !== undefined && killAt !== undefined)
         this.#maxHold = { signalAtMs: signalAtMs + jumpedMs, killAtMs: killAt + jumpedMs };
       const text = `${formatClockJump(jumpedMs)}; the session holding ${hold.name} is still live`;
       report.info("clock-jumped", text, { lock: hold.name, jumpedMs: Math.round(jumpedMs) });
     } catch {
-      // Whatever the cause, no node confirmed that the session is live.
+      // Regardless of why the request failed, no node has confirmed that the session is live.
       this.#fatalJumpMs = jumpedMs;
     }
     this.#isResuming = false;
@@ -386,7 +392,10 @@ export function formatClockJump(jumpedMs: number): string {
   return `the system clock jumped by ${age(1000 * Math.round(jumpedMs / 1000))}`;
 }
 
-/** A smaller jump is a rounding error, or a correction too small to end a lease on its own. */
+/**
+ * Smaller jumps are ignored: they are rounding errors, or clock corrections too small to expire a lease on
+ * their own.
+ */
 const jumpMsMin = 1000;
 
 /** Returns true if the deadline has passed only because of the clock jump. */

@@ -1,8 +1,8 @@
 /**
- * Collects one sample of a cluster for `top`, from `GET /v1/cluster`, the list endpoints and each node's
- * `/metrics`. If a part is unavailable, the sample omits it and records the reason. Throws only if no node
- * responds. None of these requests needs a quorum, so sampling works without a leader, and each sample costs
- * the leader only one response.
+ * Collects one cluster sample for `top`, from `GET /v1/cluster`, the list endpoints and each node's
+ * `/metrics`. If a source is unavailable, the sample omits it and records the reason. Throws only if no node
+ * responds. None of these requests needs a quorum, so sampling works without a leader, and the leader serves
+ * only one request per sample.
  */
 import { setMaxListeners } from "node:events";
 import type { ClusterView, ListView, LockView, MemberView, SemaphoreView } from "../../api/types.ts";
@@ -37,8 +37,8 @@ interface Contention {
 }
 
 /**
- * The node scans all names to produce each page, so read only a few pages, and none if there are too many
- * names.
+ * The node scans all names to produce each page, so limit the number of pages, and skip the scan entirely if
+ * there are too many names.
  */
 const pagesMax = 5;
 const pageItems = 1_000;
@@ -107,9 +107,9 @@ function nodeSampleOf(
   return {
     id,
     http,
-    /** The node's self-reported role if it responds, and otherwise its role in the cluster view. */
+    /** The node's self-reported role or, if the node did not respond, its role in the cluster view. */
     role: leads === 1 ? "leader" : leads === 0 && role === "leader" ? "follower" : role,
-    /** Whether the queried node is connected to this node. */
+    /** Whether the node that served the cluster view is connected to this member. */
     state,
     /**
      * True if the node's `/metrics` could be read. The values below come from those metrics, except for the

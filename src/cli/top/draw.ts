@@ -43,8 +43,8 @@ function withHeader(rows: readonly TableRow[], width: number): readonly string[]
 }
 
 /**
- * Truncates by character count. A character may be two columns wide, but the terminal then clips the line,
- * because wrapping is off while `top` runs.
+ * Truncates by character count. Double-width characters can still make the line too wide, but the terminal
+ * then clips it, because wrapping is off while `top` runs.
  */
 export function cut(line: string, width: number): string {
   if (line.length <= width) return line;
@@ -114,7 +114,7 @@ function contended(
 /** The minimum width reserved for the holder and duration columns when a name is long. */
 const shownMin = 45;
 
-/** Elides the middle of a string that is too long, because its start and end are the most informative. */
+/** Elides the middle of an overlong string, because the start and end are the most informative parts. */
 function elideMiddle(text: string, length: number): string {
   const characters = [...text];
   const half = Math.floor((Math.max(length, 16) - 1) / 2);

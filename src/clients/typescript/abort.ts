@@ -56,7 +56,7 @@ export class WakeableSleep {
 
 /**
  * Waits for `work`, or rejects with the signal's reason if the signal is aborted first. The work is not
- * cancelled, so the caller must undo any effect that it has later.
+ * cancelled, so the caller must undo its effects if it completes later.
  */
 export function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return work;

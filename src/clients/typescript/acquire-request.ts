@@ -13,7 +13,7 @@ export interface AcquireRequest {
   readonly maxHoldMs: number | undefined;
   readonly minHoldMs?: number | undefined;
   readonly lockDelayMs: number | undefined;
-  /** The ID of a held claim of the same session (Guarantees §7). */
+  /** The ID of a claim that the same session already holds (Guarantees §7). */
   readonly beside?: string | undefined;
   readonly latest?: string | undefined;
   readonly latestNumber?: number | undefined;
@@ -25,12 +25,13 @@ export interface AcquireRequest {
    */
   readonly isOneOfMany?: boolean;
   /**
-   * True for permits that one process of a named holder acquires for its own work. They are returned when
+   * True if one process of a named holder is acquiring permits for its own work. Such permits are freed when
    * that process releases them, rather than kept until the named holder's session ends.
    */
   readonly isForWork?: boolean;
   /**
-   * True for a claim in a borrowed session that the caller releases when its work ends (see `isScopedClaim`).
+   * True if the claim is in a borrowed session and the caller releases the claim when its work ends (see
+   * `isScopedClaim`).
    */
   readonly isScoped?: boolean | undefined;
   /** Lets a caller that retries `acquire` preserve the time at which it first started waiting. */
@@ -53,6 +54,6 @@ export interface AcquireContext {
   readonly queueing: Queueing;
   /** Returns the live session, opening a new one if the last one has ended. Rejects if that fails. */
   session(): Promise<ClientSession>;
-  /** Returns the cluster's maximum wait for one claim. */
+  /** Returns the cluster's maximum wait time per claim. */
   waitMsMax(): Promise<number>;
 }

@@ -1,7 +1,7 @@
 /**
  * Acquires a lock or permits: sends a claim under a live session and waits in the queue. If the session ends
- * while waiting, retries under a new session. If the caller gives up, the claim is released, so that a late
- * grant does not leave the lock held. Guarantees §3.
+ * during the wait, retries under a new session. If the caller gives up, the claim is released, so that a late
+ * grant does not leave the lock held. See Guarantees §3.
  */
 import type { ClusterView, HeldClaimView } from "../../api/types.ts";
 import { unreachable } from "../../base/assert.ts";
@@ -33,7 +33,7 @@ export function waitMsMaxIn(response: RawResponse): number {
   return viewOf<ClusterView>(response)?.settings?.["waitMsMax"] ?? fallbackWaitMs;
 }
 
-/** One call of `acquire`, which may send many claims. */
+/** The state of one `acquire` call, which may send many claims. */
 interface Call {
   readonly context: AcquireContext;
   readonly request: AcquireRequest;
@@ -42,7 +42,9 @@ interface Call {
   limitMs: number;
 }
 
-/** What to do after a claim is denied. A `Hold` value means that the same owner already has this hold. */
+/**
+ * What to do after a claim is denied. A `Hold` value is the owner's existing hold on the requested resources.
+ */
 type Next = "retry" | "fail" | Hold;
 
 /**
@@ -89,7 +91,7 @@ async function afterDenial(
   const { context, request } = call;
   switch (denial.kind) {
     case "not-found":
-      // Renew the session to find out which one is missing: the session or the semaphore.
+      // Renew the session to find out whether the session or the semaphore is missing.
       await untilAborted(session.verify(), request.signal);
       checkClosed(session, request);
       return session.isOver ? "retry" : "fail";

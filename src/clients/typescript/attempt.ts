@@ -90,7 +90,7 @@ export interface AttemptLimits {
   /** Called if a node queued the request but the attempt ended before the claim was granted or denied. */
   readonly held: () => void;
   /**
-   * Polled while the node is not responding. Resolves to true if the cluster has elected another leader, in
+   * Polled while the node is unresponsive. Resolves to true if the cluster has elected another leader, in
    * which case the attempt is abandoned.
    */
   readonly isPassed?: () => Promise<boolean>;
@@ -186,8 +186,8 @@ function classify(origin: string, received: ClientHttpResponse): Attempt {
     };
     return { kind: "failure", failure };
   }
-  // Every response from a node has this header. Without this check, JSON from an unrelated service would be
-  // mistaken for a node's response.
+  // Every node response has this header. Without this check, JSON from an unrelated service would be mistaken
+  // for a node's response.
   if (body === undefined || headers["holdfast-node"] === undefined) {
     const text = `${origin} responded with status ${status}, but is not a Holdfast node`;
     const failure: AttemptFailure = {
@@ -203,8 +203,8 @@ function classify(origin: string, received: ClientHttpResponse): Attempt {
 }
 
 /**
- * Converts an HTTP response. If its body is already parsed, the object is reused, because its `text` getter
- * serializes the body lazily.
+ * Converts an HTTP response. If the body is already parsed, reuses the response object instead of copying it,
+ * so that its `text` getter stays lazy.
  */
 function toApiResponse(received: ClientHttpResponse, body: ApiResponse["body"]): ApiResponse {
   return received.body === undefined

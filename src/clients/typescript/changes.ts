@@ -9,8 +9,8 @@ import { expectView } from "./errors.ts";
 import type { ClientHost } from "./host.ts";
 
 /**
- * Marks a gap in the stream: changes that are no longer retained by any node. They occurred after the
- * previously delivered change, and may affect any lock.
+ * Marks a gap in the stream, where changes are no longer retained by any node. The missed changes occurred
+ * after the last delivered change, and may affect any lock.
  */
 export interface MissedChanges {
   readonly state: "missed";
@@ -31,7 +31,7 @@ export interface FollowOptions {
   readonly host?: ClientHost;
 }
 
-/** Long-poll duration. It also adds to the time needed to detect a hung node. */
+/** Long-poll duration. A longer poll also delays the detection of a hung node. */
 const pollMs = 10_000;
 /** Delay before retrying after a failure. */
 const retryMs = 500;

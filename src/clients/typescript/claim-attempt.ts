@@ -21,10 +21,11 @@ export type AttemptResult =
 
 /**
  * If the grant takes longer than this to arrive, the claim is fetched again. The client measures
- * `maxHoldLeftMs` from when it sent the request, so it would otherwise give up the hold too early.
+ * `maxHoldLeftMs` from the request's send time, so without a fresh response it would give up the hold too
+ * early.
  */
 const freshMs = 100;
-/** Extra time allowed after a wait times out, to find out which claims blocked it. */
+/** Extra time allowed after a wait times out, for looking up the blocking claims. */
 const explainedMsMax = 1_000;
 
 export class ClaimAttempt {

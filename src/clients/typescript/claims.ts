@@ -1,6 +1,6 @@
 /**
- * Requests for a single claim: acquire, get, release, sign its sequencer, and write its lock's note. Each
- * identifies the claim by its ID, so all are idempotent.
+ * Requests that operate on a single claim: acquire, get, release, sign the sequencer, and write the lock's
+ * note. Each request includes the claim ID, so all of them are idempotent.
  */
 import type { ClaimView, LockView } from "../../api/types.ts";
 import { sleep } from "./abort.ts";
@@ -85,8 +85,8 @@ export function createClaims(options: {
 const retryMs = 100;
 
 /**
- * Returns true if the response is definitive. Internal server errors are not definitive, and neither are
- * successful responses that identify no claim or lock.
+ * Returns true if the response is definitive. Returns false for an internal server error, or for a successful
+ * response that does not identify a claim or lock.
  */
 function isDefinitive(response: ApiResponse): boolean {
   const view = viewOf<Partial<Pick<ClaimView, "claimId"> & Pick<LockView, "lock">>>(response);

@@ -35,8 +35,8 @@ export function createConnectedHost(
 }
 
 /**
- * Shuffles the endpoints. Otherwise all clients would start on the first node, and all move to the second
- * when it fails.
+ * Shuffles the endpoints. Otherwise all clients would connect to the first node, and would all fail over to
+ * the second node together.
  */
 function shuffled<T>(items: readonly T[]): readonly T[] {
   const keyed = items.map((item) => ({ item, key: Math.random() }));
@@ -45,7 +45,7 @@ function shuffled<T>(items: readonly T[]): readonly T[] {
 
 /** If the handshake takes longer than this, a proxy is probably blocking WebSockets. */
 const handshakeMsMax = 3_000;
-/** Must be longer than the maximum time for which a node holds an HTTP request open. */
+/** Must exceed the longest time that a node holds an HTTP request open. */
 const heldMsMax = 30_000;
 /** How long to use HTTP before trying a WebSocket again. */
 const httpOnlyMs = 60_000;
@@ -55,7 +55,7 @@ const frameCharactersMax = 16_384;
 
 class Connections {
   readonly #byOrigin = new Map<string, Connection>();
-  /** For each origin, the monotonic time until which requests to it use plain HTTP. */
+  /** Maps each origin to the monotonic time at which its HTTP fallback expires. */
   readonly #httpOnly = new Map<string, number>();
   /** In-flight HTTP requests. */
   readonly #plain = new Set<Ending>();
@@ -180,7 +180,7 @@ class Connection {
 
   #abort(n: number): void {
     this.#take(n)?.reject(failure("aborted", this.#isOpen));
-    // No request needs this connection now, and it may never open.
+    // No pending request needs this connection anymore, and the handshake may never complete.
     if (!this.#isOpen && this.#pending.size === 0) this.end();
   }
 

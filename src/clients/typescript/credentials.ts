@@ -1,8 +1,8 @@
 /**
- * Loads the CA certificate that a client uses to verify nodes (`ca.crt`), and the token that it sends to them
- * (docs/operations/security.md). Both come from the library's options or from the environment, for
- * applications and the CLI alike. Files are reloaded when they change, because a process may outlive its
- * certificates and tokens.
+ * Loads a client's credentials: the CA certificate for verifying nodes (`ca.crt`) and the access token
+ * (docs/operations/security.md). Applications and the CLI both take them from the library's options or from
+ * the environment. Files are reloaded when they change, because a process may outlive its certificates and
+ * tokens.
  */
 import { readFileSync, statSync } from "node:fs";
 

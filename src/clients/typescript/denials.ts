@@ -81,12 +81,12 @@ export function errorOf({ wanted, waitMs }: AcquireRequest, response: Denied, ow
     });
   if (code !== "locked" && denialOf(response).kind !== "wait-over") return new RefusedError(body);
   return new NotAcquiredError(name, {
-    // If opening the session used up `waitMs`, the claim was sent as a try-lock and rejected as `locked`. To
-    // the caller, this is still a timeout.
+    // If opening the session used up `waitMs`, the claim was sent as a try-lock and rejected as `locked`.
+    // From the caller's point of view, this is still a timeout.
     code: waitMs === 0 ? "locked" : "wait-timeout",
     ownRef,
-    // In a rejection, `reason` describes what blocked the claim. In an ended claim, `reason` describes why
-    // the claim ended instead, so it is omitted.
+    // `reason` is meant to describe what blocked the claim, as it does in a rejection. In an ended claim it
+    // describes why the claim ended, so it is omitted.
     ...omitUndefined({ reason: problem.reason, blockedBy, availableInMs, delayedBy }),
   });
 }

@@ -1,8 +1,8 @@
 /**
- * Measures elapsed time conservatively, as a lease holder must. Each step adds the advance of the monotonic
- * clock or of the wall clock, whichever is larger, and never a negative amount. A suspend or a wall clock
- * change can therefore only make a lease end earlier. Pure; `elapsed-clock.ts` reads the clocks. Guarantees
- * §1 rule 9.
+ * Measures elapsed time conservatively, as required for a lease holder (Guarantees §1 rule 9). Each step adds
+ * the monotonic clock delta or the wall clock delta, whichever is larger, and never a negative amount. A
+ * suspend or a wall clock change can therefore only make a lease end earlier. Pure; `elapsed-clock.ts` reads
+ * the clocks.
  */
 
 /** A simultaneous reading of both clocks, in milliseconds. Each clock has its own epoch. */
@@ -44,8 +44,8 @@ export function advanceElapsed(before: Elapsed, sample: ClockSample): Elapsed {
   const ranMs = sample.monotonicMs - base.monotonicMs;
   const wallRanMs = sample.wallMs - base.wallMs;
   const isAhead = wallRanMs - wallGrainMs > ranMs;
-  // Also end the step if the wall clock was set back, because that would mask a later suspend within the same
-  // step.
+  // Also end the step if the wall clock was set back. Otherwise the backward jump would mask a later suspend
+  // within the same step.
   const isBehind = wallRanMs < ranMs - 2 * wallGrainMs;
   const endsStep = isAhead || isBehind || ranMs >= stepMaxMs;
   const stepMs = Math.max(ranMs, endsStep ? wallRanMs : wallRanMs - wallGrainMs, 0);

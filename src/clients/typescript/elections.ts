@@ -1,7 +1,8 @@
 /**
- * Leader election: one of many instances is the leader, and another takes over when it stops or crashes. The
- * leader is the holder of a lock, so lock semantics apply: a paused instance may still consider itself the
- * leader after another has taken over. Fencing tokens distinguish the writes of the two.
+ * Leader election: one of many instances is the leader, and another takes over when the leader stops or
+ * crashes. The leader is the holder of a lock, so lock semantics apply: a paused instance may still consider
+ * itself the leader after another has taken over. Fencing tokens distinguish the old leader's writes from the
+ * new leader's.
  */
 import type { LockView } from "../../api/types.ts";
 import { deriveController, sleep } from "./abort.ts";
@@ -24,9 +25,9 @@ export interface ElectionContext {
   /** Fetches the lock's current state. */
   readonly getLock: (name: string, signal: AbortSignal | undefined) => Promise<LockView>;
   /**
-   * Resolves with the revision to resume from, once the lock has changed after `since` or the poll has timed
-   * out. Resolves immediately if `since` is undefined. Resolves with undefined if the cluster cannot report
-   * changes.
+   * Waits until the lock changes after `since` or the poll times out, and resolves with the revision to
+   * resume from. Resolves immediately if `since` is undefined. Resolves with undefined if the cluster cannot
+   * report changes.
    */
   readonly change: (
     name: string,
@@ -62,7 +63,7 @@ export async function elect<T>(
         return serve(held, signal, lead);
       });
     } catch (error) {
-      // An error thrown by `lead` while this instance was still the leader propagates to the caller.
+      // If `lead` throws while this instance is still the leader, the error propagates to the caller.
       const isOver = lock === undefined || lock.signal.aborted;
       if (isStopped() && (lock === undefined || isAbort(error))) return undefined;
       if (!isOver || !isWorthRetrying(error)) throw error;
@@ -102,7 +103,7 @@ async function serve<T>(
 
 /** Emits a warning, because the cause may be a wrong address rather than a temporary outage. */
 function warnRetrying(call: string, error: unknown): void {
-  warnOnce(`${call} failed and will keep retrying: ${(error as Error).message}`);
+  warnOnce(`${call} failed, retrying: ${(error as Error).message}`);
 }
 
 function isAbort(error: unknown): boolean {

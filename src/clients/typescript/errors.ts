@@ -22,8 +22,7 @@ export abstract class HoldfastError extends Error {
 }
 
 /**
- * Returns true if retrying the work may succeed, either because the error is a lost lock or because it is
- * marked retryable.
+ * Returns true if retrying the work may succeed: the error either reports a lost lock or is marked retryable.
  */
 export function isWorthRetrying(error: unknown): boolean {
   return error instanceof LockLostError || (error instanceof HoldfastError && error.retryable);
@@ -84,7 +83,7 @@ export class NotAcquiredError extends HoldfastError {
     const replaced =
       reason === "superseded" ? `superseded by a newer request${who && ` from ${who}`}` : undefined;
     const why = detail ?? replaced;
-    // The message includes other clients' labels, so sanitize it. `blockedBy` keeps them verbatim.
+    // Sanitize the message, because it includes other clients' labels. `blockedBy` keeps the labels verbatim.
     super(printable(`${name} was not acquired${why === undefined ? how + by : `: ${why}`}`));
     this.code = code;
     this.reason = reason;

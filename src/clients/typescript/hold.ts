@@ -1,9 +1,9 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /**
- * The caller's view of a held lock or permits: the fencing token, how long the hold remains valid, and a
- * signal that is aborted if it is lost. Validity is determined from the client's own clock, so it is correct
- * even right after the process was suspended or blocked. The library never reacquires a lost hold
- * automatically. Guarantees §1 rule 9.
+ * The caller's view of a held lock or permits: the fencing token, the remaining validity, and a signal that
+ * is aborted if the hold is lost. Validity is determined from the client's own clock, so it is correct even
+ * right after the process was suspended or blocked. The library never reacquires a lost hold automatically.
+ * See Guarantees §1 rule 9.
  */
 import type { HeldClaimView } from "../../api/types.ts";
 import { trimName } from "../../base/trim-name.ts";
@@ -89,8 +89,8 @@ export interface Lock {
    */
   assertHeld(): void;
   /**
-   * Releases the lock or permits. Idempotent. With the `as` option they remain with the named holder, except
-   * for permits from `withPermits`.
+   * Releases the lock or permits. Idempotent. If the client has the `as` option, the named holder keeps the
+   * lock or permits instead, except for permits from `withPermits`.
    *
    * Rejects with LockLostError if the hold had already been lost, because the work may have run unprotected.
    * Rejects with IndeterminateError or UnavailableError if no node confirmed the release, in which case the
@@ -156,8 +156,8 @@ export class Hold implements Lock, Dependent {
   }
 
   /**
-   * Returns a LockLostError if the hold is lost. When the loss is first detected, aborts the signal and calls
-   * `lost`.
+   * Returns a LockLostError if the hold is lost. The first time it detects the loss, it also aborts the
+   * signal and calls `lost`.
    */
   checkLoss(): LockLostError | undefined {
     if (this.#loss !== undefined || this.#releasing !== undefined) return this.#loss;
@@ -413,8 +413,8 @@ function noteOf({ lock, note = "", noteOmitted }: HeldLockView): string {
 }
 
 /**
- * Returns the name under which the claim holds the requested `name`. The cluster trims names, so `nightly `
- * becomes `nightly`.
+ * Returns the name that the cluster granted for the requested `name`. The two can differ because the cluster
+ * trims names: `nightly ` becomes `nightly`.
  */
 export function grantedName({ resources }: HeldClaimView, name: string): string {
   const names = resources.map(nameOfResource);

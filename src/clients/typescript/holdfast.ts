@@ -1,9 +1,8 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /**
- * The client library for Holdfast's locks and semaphores. A client has one session, which it opens when it
- * acquires its first lock and then keeps renewing. If the session is lost, all of its locks are lost and
- * their signals are aborted; the next call opens a new session. The library never reacquires a lost lock
- * automatically.
+ * The client library for Holdfast's locks and semaphores. Each client has one session, which is opened on the
+ * first acquire and renewed from then on. If the session is lost, all of its locks are lost and their signals
+ * are aborted; the next call opens a new session. The library never reacquires a lost lock automatically.
  */
 
 import { setMaxListeners } from "node:events";
@@ -141,8 +140,8 @@ export interface Holdfast {
    */
   observe(name: string, options?: ObserveOptions): AsyncIterable<Leader | undefined>;
   /**
-   * Yields a change whenever a claim on a lock or semaphore under the prefix starts waiting, is granted or
-   * ends: `for await (const change of holdfast.changes("deploy/")) …`
+   * Yields a change whenever a claim starts waiting, is granted or ends, for every lock and semaphore under
+   * the prefix: `for await (const change of holdfast.changes("deploy/")) …`
    *
    * Each change is delivered exactly once and in order, even across node failures. If the client was
    * disconnected for so long that the cluster no longer retains some changes, `{ state: "missed" }` is
@@ -164,8 +163,8 @@ export interface Holdfast {
   readonly locks: WebLocks;
   /**
    * Closes the client and releases all its locks immediately:
-   * `process.once("SIGTERM", () => holdfast.close())`. Call it after the work has finished, because locks
-   * that are still held count as lost and their signals are aborted.
+   * `process.once("SIGTERM", () => holdfast.close())`. Call it only after all work has finished, because any
+   * lock that is still held counts as lost and its signal is aborted.
    */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -312,7 +311,7 @@ class Client implements Holdfast {
     try {
       this.#options.onLock?.(event);
     } catch (error) {
-      // A listener that throws must not cause the lock to be lost.
+      // An exception in a listener must not cause the lock to be lost.
       process.emitWarning(error instanceof Error ? error : String(error));
     }
   };
@@ -525,7 +524,7 @@ class Client implements Holdfast {
       get: (path, heldMs) => this.#get(path, { heldMs, signal }),
       failed: (error) => {
         if (!(error instanceof HoldfastError) || !error.retryable) throw error;
-        warnOnce(`changes failed and will keep retrying: ${error.message}`);
+        warnOnce(`failed to watch changes, retrying: ${error.message}`);
       },
       host: this.#host,
     });
@@ -630,7 +629,7 @@ function lossUntilRelease(hold: Lock): Promise<LockLostError | undefined> {
 }
 
 /**
- * If the error reports that a named holder's session ended with lost holds, converts it to a LockLostError.
+ * Converts the error to a LockLostError if it reports that a named holder's session ended and lost its holds.
  * Such a session cannot be reopened until the loss is acknowledged.
  */
 function namedHolderLoss(name: string | undefined, error: Error): Error {

@@ -1,6 +1,6 @@
 /**
- * The client's interface to its machine: clocks, timers and requests. Tests replace it to control time. Only
- * `connection.ts` and the renewal thread bypass it.
+ * The client's abstraction over its environment: clocks, timers and requests. Tests replace it to control
+ * time. Only `connection.ts` and the renewal thread bypass it.
  */
 import { randomBytes } from "node:crypto";
 import type { ClockSample } from "./elapsed.ts";
@@ -29,8 +29,8 @@ export interface ClientHost {
   /** Returns a number between 0 and 1 for retry jitter. Default: `Math.random`. */
   random?(): number;
   /**
-   * Returns true if nodes may hold a request open indefinitely, because pings detect dead connections.
-   * Default: false.
+   * Returns true if the transport uses pings to detect dead connections, so that nodes may hold a request
+   * open indefinitely. Default: false.
    */
   holdsRequests?(): boolean;
   /** Closes any connections that the host keeps open. */

@@ -18,7 +18,7 @@ export interface ClientHttpRequest {
 }
 
 /**
- * A lightweight substitute for an AbortSignal. Creating a real one would cost more than the rest of the
+ * A lightweight substitute for an AbortSignal. Creating a real AbortSignal would cost more than sending the
  * request.
  */
 export interface Ending {

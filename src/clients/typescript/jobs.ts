@@ -1,7 +1,7 @@
 /**
  * Run-once jobs: `holdfast run --once` and `--newer`, and the library's `once`. A lock's note records that a
- * job has succeeded, so a job that fails or crashes is left for the next caller. Between checking the note
- * and recording success, the caller must be the only one working under its hold. Guarantees §4.
+ * job has succeeded, so a job that fails or crashes is run again by the next caller. The caller must have
+ * exclusive use of its hold from the time it checks the note until it records success. See Guarantees §4.
  */
 import { encodeLockName } from "../../api/names.ts";
 import type { LockView, NoteReservationView } from "../../api/types.ts";
@@ -13,7 +13,8 @@ export interface Job {
   /** The note that records the job's success. */
   readonly note: string;
   /**
-   * The job's number, for jobs that are superseded by a higher-numbered job. If undefined, the note is a key.
+   * The job's number, if a higher-numbered job can supersede this one. If undefined, the note is treated as a
+   * job key.
    */
   readonly number: number | undefined;
 }
@@ -50,8 +51,8 @@ export async function checkJob(send: SendRequest, hold: JobHold, job: Job): Prom
 }
 
 /**
- * Records the job's success. Idempotent, and never lowers a recorded number. Status 200 means that it was
- * recorded.
+ * Records the job's success. Idempotent, and never lowers a recorded number. Status 200 means that the job
+ * was recorded as done.
  */
 export async function recordJob(send: SendRequest, hold: JobHold, job: Job): Promise<ApiResponse> {
   if (job.number === undefined) return writeNote(send, { ...hold, note: job.note, once: true });

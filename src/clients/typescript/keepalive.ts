@@ -1,4 +1,4 @@
-/** Sends keepalives, and converts their responses into inputs for `lease.ts`. Guarantees §2. */
+/** Sends keepalives, and converts their responses into inputs for `lease.ts` (Guarantees §2). */
 import type { KeepAliveView } from "../../api/types.ts";
 import type { ApiResponse } from "./attempt.ts";
 import type { LeaseEnd, LeaseGrant } from "./lease.ts";
@@ -23,7 +23,8 @@ export function renewalOver(
         attemptMs: "half",
       });
       if (response.status === 404 || response.status === 410) return { kind: "gone", ...endIn(response) };
-      // Any other error response is treated as no response, so the lease stays valid until its deadline.
+      // Any other error response is treated like a missing response, so the lease stays valid until its
+      // deadline.
       const grant = response.status === 200 ? grantIn(response) : undefined;
       return grant === undefined
         ? {

@@ -100,9 +100,9 @@ class Keeper implements LeaseKeeper {
   }
 
   /**
-   * Sends a keepalive. Only one may be in flight at a time. Otherwise the lease in a late response to an old
-   * request could be measured from the send time of a newer request, and the client would rely on the lease
-   * for longer than the cluster honors it.
+   * Sends a keepalive. Only one may be in flight at a time. Otherwise a late response could be matched with
+   * the send time of a newer request, and the client would consider the lease valid for longer than the
+   * cluster does.
    */
   async #request(seen: number | undefined, signal: AbortSignal | undefined): Promise<Lease> {
     while (this.#inFlight !== undefined) await untilAborted(this.#inFlight, signal);

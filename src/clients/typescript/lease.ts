@@ -2,7 +2,7 @@
  * The client's view of a lease: how long it is valid, when to renew it, and which claims the cluster has
  * ended. Pure: it takes elapsed milliseconds (`elapsed.ts`) and returns data, and never reads a clock or
  * sends a request. The CLI and the library share this state machine, so that client-side lease validity is
- * implemented once. Guarantees §1 rule 9, §2.
+ * implemented only once. See Guarantees §1 rule 9 and §2.
  */
 
 import type { EndedHold, RevokeView } from "../../api/types.ts";
@@ -53,9 +53,9 @@ interface ClaimEnd {
    */
   readonly revision: number;
   /**
-   * The lease deadline as it was just before the client learned that the claim had ended. The hand-back
-   * period blocks other clients until this time (Guarantees §4). The response that reports the ended claim
-   * also renews the session, but does not extend this time.
+   * The lease deadline that was in effect just before the client learned that the claim had ended. The
+   * hand-back period blocks other clients until this deadline (Guarantees §4). The response that reports the
+   * ended claim also renews the session, but does not extend this deadline.
    */
   readonly knownUntilMs: number;
   /** The operator's reason, if any. */
@@ -78,7 +78,10 @@ export interface Lease {
    */
   readonly ttlUntilMs: number;
   readonly leaseMs: number;
-  /** When the first attempt of the last successful renewal was sent. */
+  /**
+   * The send time of the last successful renewal. If the renewal was retried, this is the time of its first
+   * attempt.
+   */
   readonly renewedAtMs: number;
   /** The earliest time to send the next renewal. */
   readonly renewAtMs: number;
@@ -151,7 +154,10 @@ export type LeaseOver =
 /** The state of one claim of the session. */
 export type ClaimStatus =
   | { readonly kind: "held"; readonly phase: "healthy" | "jeopardy"; readonly untilMs: number }
-  /** `knownUntilMs` is the client's lease deadline from before it learned that the claim had ended. */
+  /**
+   * `knownUntilMs` is the lease deadline that was in effect before the client learned that the claim had
+   * ended.
+   */
   | { readonly kind: "over"; readonly over: LeaseOver; readonly knownUntilMs: number };
 
 /** Delay between retries of a renewal. */
@@ -262,8 +268,8 @@ export function isDue(lease: Lease): boolean {
 }
 
 /**
- * Returns the next time at which a hold will expire if no further response arrives: either the lease deadline
- * or the deadline of a revoked hold.
+ * Returns the earliest time at which a hold will expire if no further response arrives: either the lease
+ * deadline or a revocation deadline.
  */
 export function nextEndMs({ validUntilMs, revokes, nowMs }: Lease): number {
   const ends = revokes.map(({ untilMs }) => untilMs).filter((untilMs) => untilMs > nowMs);

@@ -12,7 +12,7 @@ import { parseClaim, problemOf } from "./responses.ts";
 
 /**
  * Duration of the first poll, capped at half of the total wait time. It is short so that the command quickly
- * learns which claims block it.
+ * learns which claims are blocking its claim.
  */
 const firstPollMs = 500;
 /** Shorter than the idle timeouts of load balancers and proxies. */
@@ -37,7 +37,7 @@ export function longPollQueueing(options: {
   return {
     async submit(_, { lock, semaphore, ...fields }) {
       asking?.(fields.claimId);
-      // The path identifies the lock or semaphore, so it is omitted from the body.
+      // The path already identifies the lock or semaphore, so the name is omitted from the body.
       const route =
         lock !== undefined
           ? `locks/${nameIn(lock)}:acquire`

@@ -1,7 +1,7 @@
 /**
  * Resolves node host names. Each unreachable DNS server adds 5 s to a lookup, which exceeds the per-attempt
- * timeout. A lookup therefore continues after its request is aborted, and the next request to that host uses
- * the result.
+ * timeout. A lookup therefore keeps running after the request that triggered it is aborted, and the next
+ * request to that host uses the result.
  */
 import dns from "node:dns";
 import type { LookupFunction } from "node:net";

@@ -1,4 +1,4 @@
-/** Writes lock notes. Guarantees §4. */
+/** Writes lock notes (Guarantees §4). */
 import type { ApiRequest, ApiResponse } from "./attempt.ts";
 import { isInvalidField, problemOf } from "./responses.ts";
 
@@ -43,8 +43,8 @@ export async function writeNote(
 }
 
 /**
- * Returns true if the leader or another member is running a release that does not support the verb or fields
- * of this note request.
+ * Returns true if the leader or another member is running a version that does not support this note request's
+ * verb or fields.
  */
 export function isUnsupported(response: ApiResponse): boolean {
   const problem = problemOf(response);

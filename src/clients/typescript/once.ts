@@ -30,7 +30,7 @@ export interface OnceContext {
   readonly withLock: WithLock<Hold>;
   /**
    * Acquires a guard lock in a session that is private to this client. Set only for a named holder, because
-   * its clients share their holds.
+   * all clients that use the name share the same holds.
    */
   readonly withGuard: WithLock<Lock> | undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * The library's option types, and runtime checks of its arguments. Without the checks, a misspelled option in
- * untyped code would silently fall back to its default.
+ * The library's option types, and runtime argument checks. Without the checks, a misspelled option in untyped
+ * code would silently fall back to its default.
  */
 import type { BlockerView } from "../../api/types.ts";
 import type { LockLostError } from "./errors.ts";
@@ -55,7 +55,7 @@ export interface HoldfastOptions {
   readonly timeoutMs?: number | undefined;
   /**
    * How long a worker thread keeps renewing the locks while the event loop is blocked, for example by a long
-   * computation or a breakpoint. After that the locks are lost, because a hung process must not keep them. 0
+   * computation or a breakpoint. After that the locks are lost, so that a hung process cannot keep them. 0
    * disables the thread, in which case the locks are lost on any stall that outlasts the lease. Default: 60
    * s.
    */
@@ -86,8 +86,8 @@ export interface LockOptions {
    */
   readonly maxHoldMs?: number | undefined;
   /**
-   * Minimum time after the grant before the lock can be granted again, even if it is released earlier. Use it
-   * so that a job that starts on every machine at about the same time runs only once.
+   * Minimum time after the grant before the lock can be granted again, even if it is released earlier. This
+   * ensures that a job runs only once when it is started on every machine at about the same time.
    */
   readonly minHoldMs?: number | undefined;
   /** Overrides the client's `lockDelayMs` for this hold. */
@@ -107,8 +107,8 @@ export interface LockOptions {
   /**
    * A lock that this client already holds. If set, any lock that the client already holds in shared mode is
    * granted immediately, bypassing the queue. Use it when holding one item in a hierarchy and acquiring
-   * another. Clients that want the whole parent are waiting for this client, so queuing behind them would
-   * deadlock.
+   * another. Other clients that want to lock the whole parent are waiting for this client, so queuing behind
+   * them would deadlock.
    */
   readonly beside?: Pick<Lock, "claimId"> | undefined;
   /** Key-value pairs shown to clients that wait for this lock. */
@@ -131,7 +131,7 @@ export interface PermitOptions extends Omit<LockOptions, "mode"> {
   readonly permits?: number | undefined;
   /**
    * The semaphore's total number of permits. The semaphore is created with this capacity if it does not
-   * exist. The call is rejected if it exists with a different capacity.
+   * exist. The call is rejected if the semaphore exists with a different capacity.
    */
   readonly capacity?: number | undefined;
   /**

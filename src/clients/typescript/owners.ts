@@ -1,7 +1,7 @@
 /**
  * Tracks owners within one client. A `withLock` or `withPermits` callback, together with all code that it
  * calls, counts as one owner; any other call is its own owner. An owner's requests run sequentially, so the
- * client can detect a request that would wait for a lock that the same owner holds. Guarantees §3 (`owner`).
+ * client can detect when an owner would wait for a lock that it already holds. See `owner` in Guarantees §3.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { untilAborted } from "./abort.ts";
@@ -26,8 +26,8 @@ export interface ClientOwner {
 }
 
 /**
- * The current owner for each client. All clients share one AsyncLocalStorage, because before Node.js 24, each
- * instance that has ever been used slows down every promise in the process.
+ * The current owner for each client. All clients share one AsyncLocalStorage, because before Node.js 24,
+ * every AsyncLocalStorage instance that has ever been used slows down all promises in the process.
  */
 const storage = new AsyncLocalStorage<ReadonlyMap<Owners, ClientOwner>>();
 

@@ -61,7 +61,7 @@ function renew(task: RenewalTask): void {
 
   /**
    * Reads the clocks before reading the lease. The main thread extrapolates from this clock reading, so its
-   * time never lags behind this thread's time, and it never considers a lease valid for too long.
+   * time never lags behind this thread's time, and it never overestimates how long a lease is valid.
    */
   const report = (): void => {
     const at = readHostClocks();

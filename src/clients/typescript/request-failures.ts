@@ -80,8 +80,8 @@ export class RequestFailures {
       last.response = failure;
     // An attempt that was cut short by the request deadline is less informative than the previous attempt.
     if (kind !== "late" || !isCutShort) last.complete = failure;
-    // Before the first response, a TLS error probably means that the CA is wrong. After that, it may be
-    // caused by certificate rotation.
+    // Before the first response, a TLS error probably means that the CA is wrong. Once a node has responded,
+    // a TLS error may instead be caused by certificate rotation.
     if (kind === "foreign" || (kind === "untrusted" && !hasResponded) || failure.code === "tls-required") {
       this.#hopeless.add(origin);
       last.hopeless = failure;

@@ -44,8 +44,8 @@ export interface RequestsOptions {
   /** Node origins. Must not be empty. */
   readonly endpoints: readonly string[];
   /**
-   * Timeout for one request, including all attempts. It is extended by the time for which the server may hold
-   * the request open.
+   * Timeout for one request, including all attempts. The time that the server may hold the request open is
+   * added to this timeout.
    */
   readonly timeoutMs: number;
   /**

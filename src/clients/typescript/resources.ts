@@ -21,11 +21,11 @@ export interface PermitsResource {
 /** One resource of an atomic multi-lock acquisition. A string is a lock name. */
 export type Resource = string | LockResource | PermitsResource;
 
-/** Alias for `Resource`, which had this name before 0.3.0. */
+/** Alias for `Resource`, kept because it was the type's name before 0.3.0. */
 export type Thing = Resource;
-/** Alias for `LockResource`, which had this name before 0.3.0. */
+/** Alias for `LockResource`, kept because it was the type's name before 0.3.0. */
 export type LockThing = LockResource;
-/** Alias for `PermitsResource`, which had this name before 0.3.0. */
+/** Alias for `PermitsResource`, kept because it was the type's name before 0.3.0. */
 export type PermitsThing = PermitsResource;
 
 /** The fields of an acquire request that specify the resources. */
@@ -77,8 +77,8 @@ export function namesIn(wanted: RequestedResources): readonly string[] {
 }
 
 /**
- * Returns the requested lock names, excluding semaphores. If an owner requested one of these locks twice, the
- * second request would wait for the first.
+ * Returns the requested lock names, excluding semaphores. Only locks are included because an owner that
+ * requests the same lock twice would wait for itself.
  */
 export function locksIn(wanted: RequestedResources): readonly string[] {
   return resourcesIn(wanted).flatMap((resource) => ("lock" in resource ? [resource.lock] : []));

@@ -1,6 +1,6 @@
 /**
- * A client's session, which is either opened when the client acquires its first lock or borrowed from
- * elsewhere. It is renewed for the client's lifetime, tracks the holds that depend on it, and notifies them
+ * A client's session, which is either opened on the client's first acquire or borrowed from elsewhere. The
+ * session is renewed for the client's lifetime, tracks the holds that depend on it, and notifies those holds
  * when it ends. `lease.ts` determines how long the session is valid.
  */
 
@@ -170,8 +170,9 @@ export class ClientSession {
   }
 
   /**
-   * Resumes this session when its lease has expired only according to the client's clock. If the cluster
-   * still accepts a renewal, the session never ended. Rejects with the same errors as `open`.
+   * Resumes this session if its lease appears expired on the client's clock but may still be live in the
+   * cluster. If the cluster accepts a renewal, the session never ended. Rejects with the same errors as
+   * `open`.
    */
   async resume(signal: AbortSignal): Promise<ClientSession> {
     const { id, isOwn } = this;
@@ -269,8 +270,8 @@ export class ClientSession {
   }
 
   /**
-   * Returns the revision to send as `seen`. The revision does not cover ended holds whose work is still
-   * running, so the hand-back period keeps other clients out until that work has stopped. Guarantees §4.
+   * Returns the revision to send as `seen`. The revision excludes ended holds whose work is still running, so
+   * that the hand-back period keeps other clients out until that work has stopped (Guarantees §4).
    */
   #acknowledged(): number | undefined {
     if (!this.isOwn) return undefined;
@@ -283,9 +284,9 @@ export class ClientSession {
   }
 
   /**
-   * Promptly acknowledges ended holds that are no longer in use. Other clients are blocked until then, and
-   * with a long TTL the next regular renewal may be a long way off. Renews twice: the first response reports
-   * the ended holds, and the second request acknowledges them.
+   * Promptly acknowledges ended holds that are no longer in use. Other clients are blocked until the
+   * acknowledgment arrives, and with a long TTL the next regular renewal may be a long way off. Renews twice:
+   * the first response reports the ended holds, and the second request acknowledges them.
    */
   acknowledgeSoon(): void {
     this.#isToAcknowledge = true;
@@ -413,13 +414,13 @@ export class ClientSession {
     this.#endIfUnused();
   }
 
-  /** Records that the loss of a named holder's hold has been reported to a caller. */
+  /** Records that a caller has been notified that the named holder lost this hold. */
   report({ claimId }: Dependent): void {
     this.#reported.add(claimId);
   }
 
   /**
-   * Returns the holds that this named holder has lost, if any of them is on one of the `wanted` names. Other
+   * If this named holder has lost a hold on any of the `wanted` names, returns all of its lost holds. Other
    * clients may have acquired those locks since. Each loss is returned only once, because this call also
    * acknowledges it, which lets the named holder acquire those locks again. Rejects with any error from
    * `Requests`.

@@ -1,8 +1,8 @@
 /**
  * Renews a lease from a worker thread, so that the lease survives even if the main thread is blocked for a
- * minute. The worker tracks the lease. The main thread first drains the messages that arrived while it was
- * blocked, and then derives the lease's state from the latest message and the time elapsed since. If no
- * worker can be started, the main thread renews the lease itself.
+ * minute. The worker tracks the lease. To read the lease, the main thread drains any messages that arrived
+ * while it was blocked, and then derives the lease's state from the latest message and the time elapsed since
+ * that message. If no worker can be started, the main thread renews the lease itself.
  */
 import { existsSync } from "node:fs";
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";

@@ -1,6 +1,6 @@
 /**
- * An implementation of the Web Locks API (`navigator.locks`) for code written against it. It differs in two
- * ways: `steal` is rejected, and locks are cluster-wide.
+ * An implementation of the Web Locks API (`navigator.locks`), for code written against that API. It differs
+ * from the standard in two ways: `steal` is rejected, and locks are cluster-wide.
  */
 import type { ListView, LockView } from "../../api/types.ts";
 import type { ApiResponse } from "./attempt.ts";
@@ -56,7 +56,7 @@ const namesMax = 1_000;
 
 export function createWebLocks({ withLock, get }: WebLocksOptions): WebLocks {
   const read = async <T extends object>(path: string): Promise<T> => expectView<T>(await get(path));
-  /** Fetches the first locks in name order, following pagination. */
+  /** Fetches locks in name order, following pagination until the limit is reached. */
   const firstLocks = async (prefix: string): Promise<readonly LockView[]> => {
     const items: LockView[] = [];
     let next = "";

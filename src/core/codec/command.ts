@@ -31,7 +31,7 @@ import { Fields, Source } from "./fields.ts";
 import { added, flag, integer, Kinds, list, maybe, packRow, record, type Shape, text } from "./shape.ts";
 import { Slab } from "./slab.ts";
 
-/** Maximum size of a command that a leader proposes, so that every member can receive the entry. */
+/** Maximum size of a proposed command. The limit ensures that every member can receive the entry. */
 export const commandBytesMax = 1.5 * 1_048_576;
 
 const commandFormat = 3;
@@ -55,7 +55,7 @@ const keyChangeKinds = ["same", "freed", "changed", "new"] as const satisfies re
  */
 const leaseKept = 0;
 
-/** Only a `changed` or `new` key carries a lease and a value. */
+/** A lease and a value are encoded only for a `changed` or `new` key. */
 const key: Shape<KeyChange> = {
   write({ name, seen, fate, value, leaseMs }, row) {
     row.push(name, seen, keyChangeKinds.indexOf(fate));

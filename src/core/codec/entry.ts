@@ -29,7 +29,7 @@ export class DecodeError extends Error {
 }
 
 /**
- * Thrown if the checksum is valid but the bytes were written by a newer release of Holdfast. This is not
+ * Thrown if the checksum is valid but the bytes were written by a newer version of Holdfast. This is not
  * corruption, so it must never cause data to be discarded. If a peer sends such bytes, they are rejected like
  * any other undecodable input.
  */
@@ -82,7 +82,10 @@ export function decodeEntry(bytes: Uint8Array): Entry {
   };
 }
 
-/** Returns `value` if it is a safe integer of at least `minimum` and not −0. Otherwise throws DecodeError. */
+/**
+ * Returns `value` if it is a safe integer that is at least `minimum` and is not −0. Otherwise throws
+ * DecodeError.
+ */
 export function safeInteger(value: unknown, what: string, minimum: number): number {
   if (typeof value !== "number" || !Number.isSafeInteger(value) || value < minimum || Object.is(value, -0)) {
     throw new DecodeError(`${what} ${String(value)} is not an integer >= ${minimum}`);

@@ -17,8 +17,8 @@ export class Source {
   #end: number;
 
   constructor(bytes: Uint8Array) {
-    // Wrap `bytes` in a plain Uint8Array. It may be a Buffer, whose `subarray` method is slow and is called
-    // for every string.
+    // Wrap `bytes` in a plain Uint8Array, because it may be a Buffer. `subarray` is called for every string,
+    // and Buffer's implementation is slow.
     this.#bytes = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#end = bytes.length;

@@ -12,7 +12,7 @@ import { DecodeError } from "./entry.ts";
 
 export const frameHeaderBytes = 8;
 /**
- * Default payload size limit between authenticated members. It is many times the size of the largest entry
+ * Default payload size limit between authenticated members. The limit is far above the largest current entry
  * (`commandBytesMax`), because early releases could write 40 MB entries and a log may still contain one.
  */
 export const framePayloadBytesMax = 64 * 1024 * 1024;

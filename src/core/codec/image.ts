@@ -274,8 +274,8 @@ const lastFields = record<Pick<ClaimImage, "slots" | "turn" | "revocation">>({
 });
 
 /**
- * Encodes an image record. `version` is the lock machine version, which determines what the member with the
- * oldest release can read. The result may share the packer's buffer, so callers that retain it must copy it.
+ * Encodes an image record. `version` is the lock machine version, which limits the encoding to what every
+ * member can read. The result may share the packer's buffer, so callers that retain it must copy it.
  */
 export function encodeImageRecord(image: ImageRecord, version = notesVersion): Uint8Array {
   const row: Row = [];
@@ -304,13 +304,13 @@ export function decodeImageRecord(source: Source): ImageRecord {
 }
 
 /**
- * Two layouts for the end of a claim record were released under the same format number, and both occur below
- * version 8:
+ * Two layouts for the trailing fields of a claim record were released under the same format number, and both
+ * occur before version 8:
  *
- *   first    slots (array)           turn (integer)   revocation (array)
- *   second   latestNumber (integer)  slots (array)    turn (integer)       revocation (array)
+ *    first    slots (array)           turn (integer)   revocation (array)
+ *    second   latestNumber (integer)  slots (array)    turn (integer)       revocation (array)
  *
- * Their types differ at every position, so the first non-null value identifies the layout.
+ * The field types differ at every position, so the first non-null value identifies the layout.
  */
 function hasSecondLayout(source: Source): boolean {
   const { nulls, isArray } = source.peekPastNulls();

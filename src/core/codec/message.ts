@@ -2,8 +2,8 @@
  * Peer message encoding: positional msgpack arrays that begin with a type code. Covers Raft messages,
  * snapshot transfer, and the state hashes that members compare. Entries in an append use their on-disk
  * encoding. Pure. The decoder checks shapes, ranges, and the single-message invariants of `raft/types.ts`, so
- * the Raft core never receives a malformed message. Raft Fig. 3.1 (the messages), §4.2.1 (pre-vote). Type
- * codes are never reused.
+ * the Raft core never receives a malformed message. Type codes are never reused. See Raft Fig. 3.1 (the
+ * messages) and §4.2.1 (pre-vote).
  */
 import type { Echo, Entry, LeaderLostHint, LogIndex, Message } from "../raft/types.ts";
 import { atLeastOne, boundary, count } from "./common.ts";
@@ -15,8 +15,8 @@ import { array, flag, list, maybe, packRow, record, type Shape, type Shapes, tex
 export type PeerMessage = Message | SnapshotTransfer | Tally;
 
 /**
- * Messages that a follower uses to fetch a snapshot file that it was offered. `index` is the snapshot's last
- * included index.
+ * Messages that a follower uses to fetch a snapshot file offered by the leader. `index` is the snapshot's
+ * last included index.
  */
 type SnapshotTransfer = SnapshotRequest | SnapshotPart;
 
@@ -40,8 +40,8 @@ export interface SnapshotPart {
 }
 
 /**
- * The sender's hash of the effects of a range of entries (`node/divergence-check.ts`). `index` is the last
- * entry in the range.
+ * A hash of the effects that a range of entries had on the sender (`node/divergence-check.ts`). `index` is
+ * the last entry in the range.
  */
 export interface Tally {
   readonly kind: "tally";

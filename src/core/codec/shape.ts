@@ -139,8 +139,8 @@ export function record<T extends object>(
 ): Shape<T> {
   const keys = Object.keys(shapes);
   const all = Object.values<Shape<unknown>>(shapes as Record<string, Shape<unknown>>);
-  // Objects copied from this template have all their fields from the start, so V8 allocates and reads them
-  // faster.
+  // Objects copied from this template have all their fields from the start, which lets V8 allocate and access
+  // them faster.
   const blank = { ...constants, ...Object.fromEntries(keys.map((key) => [key, undefined])) };
   return {
     write(value, row) {

@@ -32,12 +32,14 @@ import { packRow, type Row, text } from "./shape.ts";
  */
 const snapshotFormat = 3;
 
-/** Header of a snapshot, which contains the state after applying all entries up to `last`. */
+/**
+ * A snapshot's header. The snapshot contains the state that results from applying all entries up to `last`.
+ */
 export interface SnapshotHeader {
   readonly clusterId: string;
   /** The last entry that the snapshot includes. */
   readonly last: LogBoundary;
-  /** The configuration as of `last`, and the index of the entry that contains it (S2). */
+  /** The configuration as of `last`, and the index of the log entry that contains that configuration (S2). */
   readonly configuration: ConfigurationAt;
 }
 
@@ -139,8 +141,8 @@ export class SnapshotEncoder {
 
 export interface SnapshotSink {
   /**
-   * Called before any record. Throws if the lock machine version is unknown, because the records of that
-   * version may have a different layout.
+   * Called before any record. Throws if the lock machine version is unknown, because that version's records
+   * may have a different layout.
    */
   header(header: SnapshotHeader, version: number): void;
   /** Receives the records in order. The sink checks that they form a valid state. */

@@ -1,8 +1,8 @@
 /**
  * Barriers: a hold that ends uncleanly is followed by a lock-delay (Chubby §2.4), and in some cases also by a
  * hand-back period. Until both have elapsed, the hold's resources are not granted again, because the old
- * holder may still act on them (I8). A barrier left by a shared hold blocks only exclusive claims. Guarantees
- * §4, §5.
+ * holder may still act on them (I8). A barrier left by a shared hold blocks only exclusive claims. See
+ * Guarantees §4 and §5.
  */
 import { assert, present } from "../../base/assert.ts";
 import { extraResourcesLength } from "./memory-usage.ts";
@@ -121,9 +121,8 @@ export function acknowledgeEnd(state: LockState, { grant }: Claim, touched: Touc
 
 /**
  * Returns the mode of the ended holds that left barriers on this lock, or undefined if there are none. All
- * such holds have the same mode, for two reasons. Nothing is granted while an exclusive hold's barrier
- * exists, so no other hold can end during that time. And an exclusive claim is granted only when there is no
- * barrier.
+ * such holds have the same mode, because an exclusive claim is granted only when there is no barrier, and
+ * nothing is granted while an exclusive hold's barrier exists.
  */
 export function barrierMode(lock: Lock): Lock["mode"] {
   for (const { resources } of lock.barriers) {
@@ -158,8 +157,8 @@ export function barrierBlock(
 }
 
 /**
- * Returns the ended hold whose barrier on this resource expires last. Returns undefined if there is no
- * barrier or the claim has been forgotten.
+ * Returns the ended hold that left the last-expiring barrier on this resource. Returns undefined if there is
+ * no barrier or the claim has been forgotten.
  */
 export function lastHoldOf({ claims, remembered }: ReadableState, { barriers }: Resource): Claim | undefined {
   let last: Barrier | undefined;
@@ -172,8 +171,8 @@ export function lastHoldOf({ claims, remembered }: ReadableState, { barriers }: 
     // A later claim may have reused the ID.
     return claim?.grant?.fence === fence ? claim : undefined;
   }
-  // Until its session acknowledges that it ended, a claim is still in the busy set rather than the remembered
-  // set.
+  // An ended claim stays in the busy set, rather than the remembered set, until its session acknowledges that
+  // the claim has ended.
   for (const claim of claims.busy()) if (claim.grant?.fence === fence) return claim;
   return remembered.withFence(fence);
 }

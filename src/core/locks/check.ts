@@ -1,6 +1,7 @@
 /**
  * Checks whether a grant is still current. A protected resource runs this check before accepting a request
- * that carries a sequencer. The result is valid as of the given state's revision. Read-only. Guarantees §6.
+ * that carries a sequencer. The result is valid as of the given state's revision. Read-only. See Guarantees
+ * §6.
  */
 import type { ResourceRequest } from "./commands.ts";
 import { isLost } from "./endings.ts";

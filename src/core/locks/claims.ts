@@ -60,18 +60,18 @@ export function acquire(state: LockState, command: AcquireCommand, touched: Touc
 }
 
 /**
- * Returns an unacknowledged lost hold on any of the wanted resources. Another process of the same named
- * holder may have lost the hold. The next process that requests the resource must be notified of the loss and
- * acknowledge it (Guarantees §9).
+ * Returns an unacknowledged lost hold on any of the requested resources. Even if the hold was lost by a
+ * different process of the same named holder, the next process that requests the resource must be notified of
+ * the loss and acknowledge it (Guarantees §9).
  */
 function unacknowledgedLoss({ unseenEnds }: Session, wanted: readonly ResourceRequest[]): Claim | undefined {
   return unseenEnds.find(({ asked }) => asked.some(({ name }) => wanted.some((one) => one.name === name)));
 }
 
 /**
- * Checks an unknown claim ID of the form `<ref>_<n>`, and rejects it in two cases. If the ref is the
- * session's own, any n up to the highest forgotten n counts as already used. If the ref belongs to another
- * session, the ID is reserved for that session.
+ * Checks an unknown claim ID of the form `<ref>_<n>`. The ID is rejected as already used if the ref is the
+ * session's own and n does not exceed the highest forgotten n. It is rejected as reserved if the ref belongs
+ * to another session.
  */
 function claimIdConflict(state: LockState, session: Session, claimId: string): Outcome | undefined {
   const ordinal = ordinalOf(session.ref, claimId);
@@ -228,8 +228,8 @@ function isSamePart(claimed: ClaimedResource, other: ClaimedResource | undefined
 }
 
 /**
- * Ends the older claim and gives its queue position to the newer one. For each queue of the newer claim,
- * returns the claim that comes right after that position.
+ * Ends the older claim and gives its queue position to the newer one. For each queue that the newer claim
+ * joins, returns the claim immediately behind that position.
  */
 function supersede(
   state: LockState,
@@ -248,7 +248,7 @@ function supersede(
   return behind;
 }
 
-/** Returns true if `beside` is absent or identifies a hold of this session. */
+/** Returns true if `beside` is absent or identifies one of this session's holds. */
 function isBesideHold(state: LockState, session: Session, { beside }: AcquireCommand): boolean {
   if (beside === undefined) return true;
   const hold = state.table.claim(beside);
@@ -386,8 +386,8 @@ function recordEnded(
 }
 
 /**
- * Creates a claim at the current revision. Its state is `ended` if `fields` includes `end`, and `waiting`
- * otherwise.
+ * Creates a claim at the current revision. The claim's state is `ended` if `fields` includes `end`, and
+ * `waiting` otherwise.
  */
 export function newClaim(
   { revision, now }: LockState,

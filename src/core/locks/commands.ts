@@ -72,7 +72,7 @@ interface Stamped {
 
 /**
  * Bootstraps the state. Proposed by the cluster's first leader and applied once, before any other command. In
- * a restored cluster it keeps the settings and never lowers the fencing token counter.
+ * a restored cluster, the command preserves the existing settings and never lowers the fencing token counter.
  */
 export interface BootstrapCommand {
   readonly kind: "found";
@@ -81,7 +81,7 @@ export interface BootstrapCommand {
   readonly settings: Settings;
 }
 
-/** Advances cluster time, so that due deadlines are processed. */
+/** Advances cluster time, so that expired deadlines are handled. */
 interface AdvanceTimeCommand {
   readonly kind: "advance-time";
 }
@@ -121,8 +121,8 @@ export interface CloseSessionCommand {
   readonly kind: "close-session";
   readonly sessionId: string;
   /**
-   * The session's creation time. Used for a named holder, whose session ID can be reused, so that a delayed
-   * duplicate of this command cannot close a later session.
+   * The session's creation time. A named holder's session ID can be reused, so this field prevents a delayed
+   * duplicate of the command from closing a later session.
    */
   readonly createdWallMs?: number | undefined;
 }
@@ -275,8 +275,8 @@ export interface ReserveNoteCommand extends Pick<WriteNoteCommand, "sessionId" |
   /** The note that the job will write. Not empty. */
   readonly text: string;
   /**
-   * Whether the note will be written as a key. If so, the job also counts as done if an earlier key equals
-   * it.
+   * Whether the note will be written as a key. If so, the job also counts as done if the same key was
+   * recorded earlier.
    */
   readonly isKey: boolean;
   readonly bytesMax: number | undefined;
@@ -291,8 +291,8 @@ export interface RemoveNotesCommand {
 
 /**
  * Proposed by the leader when a claim's client has disconnected. Without `fence`, the command ends only a
- * waiting claim. With `fence`, it ends the hold with that fencing token, whose grant was never reported to a
- * client.
+ * waiting claim. With `fence`, it ends the hold that has that fencing token; this is used when the grant was
+ * never reported to a client.
  */
 export interface CancelCommand {
   readonly kind: "cancel";

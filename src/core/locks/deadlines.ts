@@ -8,7 +8,7 @@
 import { compareStrings } from "../../base/order.ts";
 import { Heap } from "./heap.ts";
 
-/** Deadlines that are due at the same time are processed by kind, in the order listed here. */
+/** Deadlines that expire at the same time are handled in the order in which their kinds are listed here. */
 type DeadlineKind = "session" | "max-hold" | "barrier" | "wait";
 
 const rank: Readonly<Record<DeadlineKind, number>> = { session: 0, "max-hold": 1, barrier: 2, wait: 3 };
@@ -26,8 +26,8 @@ export class DeadlineQueue extends Heap<DeadlineMark> {
   }
 
   /**
-   * Returns true if some due deadlines may not have been processed yet, because a sweep is in progress or has
-   * exhausted its work budget.
+   * Returns true if some expired deadlines may not have been handled yet, because a sweep is in progress or
+   * has exhausted its work budget.
    */
   isBehind(now: number): boolean {
     const first = this.first();

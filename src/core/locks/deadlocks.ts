@@ -1,11 +1,11 @@
 /**
  * Deadlock detection. An owner releases nothing while it is waiting (`owners.ts`), so a new claim is rejected
  * if it could never be granted even after every non-waiting owner released its holds. Only newly queued
- * claims are checked, and no hold is ever revoked. Guarantees §3 (`owner`).
+ * claims are checked, and no hold is ever revoked. See `owner` in Guarantees §3.
  *
  * The search visits only waiting claims, and the holders and queues of the resources that those claims wait
- * for. It skips the owners' other holds, which may be stored in packed form on one member but not on another,
- * so visiting them could make members diverge.
+ * for. It skips the owners' other holds. Those holds may be stored in packed form on one member but not on
+ * another, so visiting them could make members diverge.
  */
 import { isWaitOf, ownerOf, servedBy, serves } from "./owners.ts";
 import {
@@ -39,8 +39,8 @@ export function deadlockOf(state: LockState, claim: Claim, rival?: Claim): Claim
   if (!isOwnerWaitedFor(claim)) return undefined;
   const search = new DeadlockSearch(state, claim, rival);
   const resources = search.reach();
-  // Other owners may already be deadlocked because an operator reduced a semaphore's capacity. That is not
-  // caused by the new claim.
+  // Other owners may already be deadlocked because an operator reduced a semaphore's capacity. The new claim
+  // is not the cause of such a deadlock, so it is not rejected.
   if (resources === undefined || search.isStuck(resources, false)) return undefined;
   const cycle = search.isStuck(resources, true) ? search.findCycle() : undefined;
   if (cycle === undefined) return undefined;
@@ -55,8 +55,8 @@ export function deadlockOf(state: LockState, claim: Claim, rival?: Claim): Claim
  * If not, there can be no cycle.
  */
 function isOwnerWaitedFor(claim: Claim): boolean {
-  // The named holder may be granted a resource that it is waiting for, and would then keep that resource for
-  // as long as this claim waits.
+  // The named holder may be granted another resource that it is waiting for, and would then keep that
+  // resource for as long as this claim waits.
   if (claim.session.isOneHolder) return claim.session.owners.size > 0;
   for (const hold of ownerOf(claim)?.holds ?? [])
     for (const { resource } of hold.resources)
@@ -87,14 +87,15 @@ class DeadlockSearch {
   /** Waiting claims not yet shown to be grantable. */
   readonly #stuck = new Set<Claim>();
   /**
-   * Grantable claims that belong to named holders. Once granted, such a claim stays held for as long as the
-   * named holder's other processes are waiting.
+   * Grantable claims that belong to named holders. Once granted, such a claim stays held as long as any other
+   * process of the named holder is waiting.
    */
   readonly #grantedToNamed = new Map<Resource, Claim[]>();
   /** The waiting claims of each owner visited so far. */
   readonly #waits = new Map<Owner, readonly Claim[]>();
   /**
-   * For each owner's list of waiting claims, the number of leading entries that are known not to be stuck.
+   * For each owner's list of waiting claims, the length of the prefix that is known to contain no stuck
+   * claims.
    */
   readonly #free = new Map<readonly Claim[], number>();
   /** If false, the search assumes that the new claim's owner releases all its holds. */
@@ -147,7 +148,7 @@ class DeadlockSearch {
     return known.has(this.#claim) ? reached : undefined;
   }
 
-  /** Returns the waiting claims that must be granted before this claim's owner will release this claim. */
+  /** Returns the waiting claims that must be granted before the owner releases this claim. */
   #waitsOf(claim: Claim): readonly Claim[] {
     const isOwn = isWaitOf(this.#claim, claim);
     if (isOwn && !this.#isOwnKept) return noClaims;

@@ -1,8 +1,8 @@
 /**
  * Ends sessions and claims, and remembers ended claims. Every session and claim is ended by this module,
  * exactly once. The module never grants anything: freed resources are collected in a set, and the caller
- * grants them after everything due to end in this step has ended. Guarantees §1 rules 4 and 6, §3 (no ghost
- * grants), §4 (lock-delay, hand-back).
+ * grants them once all expirations in this step have been handled. See Guarantees §1 rules 4 and 6, §3 (no
+ * ghost grants) and §4 (lock-delay, hand-back).
  */
 import { assert, present } from "../../base/assert.ts";
 import { raiseBarrier } from "./barriers.ts";
@@ -31,8 +31,9 @@ import { namesVersion } from "./versions.ts";
 const noResources: readonly ClaimedResource[] = [];
 
 /**
- * When a claim is remembered, the session and the cluster each forget at most this many old claims per
- * resource in that claim. If a limit is lowered, the count therefore drops to it gradually.
+ * Limits how many old claims are forgotten each time a claim is remembered. The limit is per resource in that
+ * claim, and applies separately to the session and the cluster. If a retention limit is lowered, the number
+ * of remembered claims therefore shrinks gradually.
  */
 const forgetBatchMax = 8;
 
@@ -68,7 +69,10 @@ function lockDelayOf({ settings }: LockState, { session, terms }: Claim): number
   return terms.lockDelayMs ?? session.lockDelayMs ?? present(settings, "settings").lockDelayMs;
 }
 
-/** Ends a claim if its own deadline or its session's deadline has passed, using whichever is earlier. */
+/**
+ * Ends a claim if its own deadline or its session's deadline has passed. The earlier of the two deadlines
+ * applies.
+ */
 export function endClaimIfDue(state: LockState, claim: Claim, touched: Touched): void {
   const { session } = claim;
   const deadline = ownDeadline(claim);
@@ -97,11 +101,11 @@ export function endDueClaimsOf(state: LockState, session: Session, until: number
 }
 
 /**
- * Expires a session whose deadline has passed, unless the failover grace period extends it. The grace period
- * starts with the leader's term and is limited by a per-session budget, so an election does not expire the
- * session and repeated elections do not keep it alive forever (Guarantees rules 4 and 6). The expiry is
- * recorded at the deadline, no matter how late this runs. Claims that were due before the session are ended
- * first, so that their hand-back period covers only the old lease.
+ * Expires a session whose deadline has passed, unless the failover grace period extends the deadline. The
+ * grace period starts with the leader's term and is limited by a per-session budget, so an election does not
+ * expire the session and repeated elections do not keep it alive forever (Guarantees rules 4 and 6). The
+ * expiry is recorded at the deadline, no matter how late this function runs. Claims with an earlier deadline
+ * than the session's are ended first, so that their hand-back period covers only the old lease.
  */
 export function endSessionIfDue(state: LockState, session: Session, touched: Touched): void {
   if (session.expiresAt > state.now) return;
@@ -242,7 +246,7 @@ export function endClaim(
   if (!hasBarrier) for (const claimed of resources) freeSlots(claimed);
   // A Redis request has no claim ID and cannot be retried, so the claim need not be remembered.
   if (isKey(claim)) return state.table.drop(claim);
-  // A live session is notified about the ended claim until it sends an acknowledgment. An ended session is
+  // A live session is notified about the ended claim until the session acknowledges it. An ended session is
   // notified only that the session itself has ended.
   const mustNotify = isHandedBack || isHolderGone || details.isUnheard === true;
   if (mustNotify && session.end === undefined) session.unseenEnds.push(claim);
@@ -286,8 +290,8 @@ export function ordinalOf(ref: string, claimId: string): number | undefined {
 }
 
 /**
- * Returns true if a hold ended without being released by its client. The client may have worked unprotected
- * and must be notified.
+ * Returns true if a hold ended without being released by its client. The client may have continued working
+ * without the lock, so it must be notified.
  */
 export function isLost({ grant, end }: Claim): boolean {
   return grant !== undefined && end !== undefined && barrierAfter[end.reason] !== "nothing";
