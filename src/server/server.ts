@@ -89,14 +89,17 @@ const reachabilityCheckMs = 1_000;
 const queuedProposals = 20_000;
 /** The fraction of the heap that labels, owners and metadata may use. */
 const stringsShare = 1 / 8;
-/** Notes never expire, so they have their own budget and cannot crowd out sessions and claims. */
+/**
+ * Notes never expire, so they get a separate memory budget to keep them from crowding out sessions and
+ * claims.
+ */
 const noteBytesMax = Math.floor(getHeapStatistics().heap_size_limit / 16);
 /** The fraction of the heap that claims may use, excluding their labels, owners and metadata. */
 const claimsShare = 1 / 4;
 
 /**
- * The modules for the client-facing servers and the metrics. Opening the data directory is slow, so they are
- * imported in the meantime.
+ * The modules for the client-facing servers and the metrics. They are imported while the data directory is
+ * being opened, which is slow.
  */
 interface FrontendModules {
   readonly RedisServer: typeof RedisServer;
@@ -284,8 +287,9 @@ class RunningServer implements Server {
       revision: () => this.#driver?.staleView().revision ?? 0,
       random: Math.random,
       tls: this.#tls,
-      // If a process claims the identity of a connected member, that member has one election timeout to prove
-      // that it is alive. The new handshake waits for the result, so its timeout must be longer.
+      // If a new connection uses the identity of an already connected member, that member has one election
+      // timeout to prove that it is alive. The new connection's handshake waits for the result, so the
+      // handshake timeout must be longer than the election timeout.
       timing: {
         aliveWithinMs: config.timing.electionTimeoutMs,
         handshakeTimeoutMs: Math.max(3_000, 2 * config.timing.electionTimeoutMs),
@@ -455,8 +459,8 @@ class RunningServer implements Server {
         },
         applied: (entry, outcome, changes, state) => {
           this.#metrics.noteApplied(entry, outcome, changes, state);
-          // All members apply the same entries, so only the leader logs their effects, and only for entries
-          // of its own term.
+          // All members apply the same entries, so to avoid duplicates only the leader logs their effects,
+          // and only for entries from its own term.
           if (entry.term === driver.term && driver.notLeading() === undefined)
             eventLog.noteApplied(entry.index, outcome, changes);
         },
@@ -480,7 +484,8 @@ class RunningServer implements Server {
       this.#metrics.noteTick(tick);
       if (++ticks % ticksPerCheck === 0) reachabilityLog.check(driver.status());
       const deliverTick = (): void => this.#guard(() => this.#driver?.tick());
-      // After a stall, drain the socket backlog first. Then deliver a single tick, however many were missed.
+      // After a stall, drain the socket backlog first. Then deliver a single tick, regardless of how many
+      // were missed.
       if (tick.lateMs < tickMs / 2) deliverTick();
       else setImmediate(deliverTick);
     }, tickMs);
@@ -504,7 +509,7 @@ class RunningServer implements Server {
   #otherLeader(): { readonly member: string; readonly takesClients: boolean } | undefined {
     const member = this.#driver?.leader;
     const takesClients = member === undefined ? undefined : this.#transport?.takesClients(member);
-    // A leader that has just crashed is disconnected, although Raft may still consider it the leader.
+    // Check the connection too, because Raft may still report a member that has just crashed as the leader.
     return member === undefined || takesClients === undefined ? undefined : { member, takesClients };
   }
 
@@ -636,8 +641,8 @@ class RunningServer implements Server {
   }
 }
 
-/** The time allowed for a removed member's last messages to be sent. */
+/** The time allowed for a removed member to send its last messages. */
 const leaveMsMax = 500;
 
-/** The maximum time for which a removed node redirects its clients. */
+/** The maximum time that a removed node keeps redirecting its clients. */
 const redirectMsMax = 30_000;

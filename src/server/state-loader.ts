@@ -1,7 +1,7 @@
 /**
  * Loads a node's initial state from its data directory. A new directory is first bound to its cluster, and
- * seeded from a backup if it was initialized with one. If the latest snapshot is corrupt, reopens the
- * directory with its whole log, because the previous snapshot may still be usable.
+ * seeded from a backup if one was given at initialization. If the latest snapshot is corrupt, reopens the
+ * directory and loads the whole log, because the previous snapshot may still be usable.
  */
 
 import { crc32 } from "node:zlib";

@@ -1,6 +1,6 @@
 /**
- * An in-process cluster on virtual time: three real members and the real client library, with no sockets,
- * files or real delays. It lets a unit test check how an application behaves when it loses a lock.
+ * An in-process cluster that runs on virtual time: three real members and the real client library, with no
+ * sockets, files or real delays. Lets a unit test check how an application behaves after losing a lock.
  */
 import { createHoldfastOn, type Holdfast } from "../clients/typescript/holdfast.ts";
 import type { ClientHost } from "../clients/typescript/host.ts";
@@ -23,7 +23,7 @@ export interface TestClusterOptions {
 
 export interface TestCluster {
   /**
-   * Creates a client of this cluster, like `createHoldfast`. The client runs on the cluster's virtual time.
+   * Creates a client for this cluster, like `createHoldfast`. The client runs on the cluster's virtual time.
    */
   connect(options?: Omit<HoldfastOptions, "endpoints" | "maxStallMs">): Holdfast;
   /** The virtual time since the cluster was created, in milliseconds. */
@@ -51,8 +51,8 @@ export interface TestCluster {
   /** Shifts the client's wall clock by `byMs`, which may be negative. */
   setClock(client: Holdfast, byMs: number): void;
   /**
-   * Expires the client's session in the cluster, as if it had not been renewed within its TTL. The client
-   * finds out at its next renewal.
+   * Expires the client's session in the cluster, as if the session had not been renewed within its TTL. The
+   * client detects the expiry at its next renewal.
    */
   expire(client: Holdfast): Promise<void>;
   /** Kills the leader's process, and restarts it from its disk after `forMs` (default: 5 s). */
@@ -136,8 +136,8 @@ class Cluster implements TestCluster {
   connect(options: Omit<HoldfastOptions, "endpoints" | "maxStallMs"> = {}): Holdfast {
     const client = new Client(this.#time, this.#members);
     const endpoints = this.#members.map(({ id }) => urlOf(id));
-    // Disable the renewal thread, which would run on real time. Clear the default label, which contains the
-    // host name, so that runs are reproducible across machines.
+    // Disable the renewal thread, which would run on the real clock. Clear the default label, which contains
+    // the host name, so that runs are reproducible across machines.
     const holdfast = createHoldfastOn(client, { label: "", ...options, endpoints, maxStallMs: 0 });
     this.#clients.set(holdfast, client);
     return holdfast;

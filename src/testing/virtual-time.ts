@@ -1,6 +1,6 @@
 /**
- * A clock that advances only when a test tells it to. Events that are already due run automatically, so a
- * plain `await` works; later events wait for `advance`. Events with the same time run in scheduling order.
+ * A clock that advances only under test control. Events that are already due run automatically, so a plain
+ * `await` works; later events wait for `advance`. Events due at the same time run in scheduling order.
  */
 
 interface Event {
@@ -13,7 +13,7 @@ const { setImmediate } = globalThis;
 
 /**
  * After this many real event loop iterations without a new event, all clients are assumed to be waiting for
- * virtual time.
+ * virtual time to advance.
  */
 const quietTurns = 4;
 
@@ -72,7 +72,10 @@ export class VirtualTime {
     return isAny;
   }
 
-  /** Waits until neither the clients nor the cluster can make progress unless virtual time advances. */
+  /**
+   * Waits until the clients and the cluster are all idle, so that further progress requires advancing virtual
+   * time.
+   */
   async #settle(): Promise<void> {
     for (let quiet = 0; quiet < quietTurns; quiet++) {
       await new Promise((resolve) => setImmediate(resolve));

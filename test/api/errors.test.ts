@@ -10,7 +10,7 @@ describe("the error catalog", () => {
     }
   });
 
-  it("sets retryAfterMs on every 503 and never on a non-retryable error", () => {
+  it("sets retryAfterMs on every 503 error and omits it from non-retryable errors", () => {
     for (const code of errorCodes) {
       const { status, retryable, retryAfterMs } = errorEntry(code);
 
@@ -19,7 +19,7 @@ describe("the error catalog", () => {
     }
   });
 
-  it("has unique titles and uses no reserved code", () => {
+  it("has unique titles and does not use reserved codes", () => {
     const titles = errorCodes.map((code) => errorEntry(code).title);
 
     expect(new Set(titles).size).toBe(titles.length);

@@ -11,7 +11,7 @@ import {
 } from "../../src/api/names.ts";
 import { anyCharacter } from "../support/prop.ts";
 
-describe("lock names", () => {
+describe("a lock name", () => {
   it.each([
     ["a"],
     ["billing/close"],
@@ -26,7 +26,7 @@ describe("lock names", () => {
     ["x".repeat(512)],
     ["é".repeat(256)],
     ["🔒".repeat(128)],
-  ])("accepts %j", (name) => {
+  ])("%j is accepted", (name) => {
     expect(lockNameErrorOf(name)).toBeUndefined();
   });
 
@@ -52,11 +52,11 @@ describe("lock names", () => {
     ["..", "segment"],
     ["e\u0301", "NFC"],
     ["\u212b", "NFC"],
-  ])("rejects %j (%s)", (name, reason) => {
+  ])("%j is rejected (%s)", (name, reason) => {
     expect(lockNameErrorOf(name)).toContain(reason);
   });
 
-  it("round-trip through URL encoding", () => {
+  it("round-trips through URL encoding", () => {
     fc.assert(
       fc.property(fc.string({ unit: "grapheme", maxLength: 40 }), (text) => {
         const name = text.normalize("NFC");
@@ -85,7 +85,7 @@ describe("string length and well-formedness", () => {
   });
 });
 
-describe("ids", () => {
+describe("ID validation", () => {
   it.each([
     ["0123456789abcdef", true],
     ["A-Z.a_z~0-9-----", true],

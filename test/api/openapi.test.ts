@@ -108,7 +108,7 @@ describe("the OpenAPI document", () => {
     }
   });
 
-  it("lists every error code except method-not-allowed, which belongs to no route", () => {
+  it("lists every error code except method-not-allowed, which is not specific to any route", () => {
     const found = new Set(routeIds.flatMap((id) => codesOf(id)));
 
     expect(errorCodes.filter((code) => !found.has(code))).toEqual(["method-not-allowed"]);

@@ -105,7 +105,7 @@ describe("route matching", () => {
 });
 
 describe("the route table", () => {
-  it("matches every route by its own path", () => {
+  it("resolves each route's path to that route", () => {
     for (const id of routeIds) {
       const { method, path, verb } = routeOf(id);
       const raw = path.replace(/\{[^}]*\}/, "some-thing") + (verb === undefined ? "" : `:${verb}`);

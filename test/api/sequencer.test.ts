@@ -109,7 +109,7 @@ describe("a sequencer", () => {
     }
   });
 
-  it("is parsed or rejected without throwing, for any corrupted input", () => {
+  it("never makes the parser throw, however it is corrupted", () => {
     const seed = 41;
     const random = createPrng(seed, "sequencers");
     const alphabet = "hf1.ABCDEFxyz0123456789_-=+/ \n\u0000é🔒";

@@ -1,4 +1,4 @@
-/** The linked list that keeps entries in eviction order. */
+/** Tests the linked list that keeps entries in eviction order. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { InvariantError } from "../../src/base/assert.ts";

@@ -39,7 +39,7 @@ it("SlotMap lets minor garbage collections reclaim deleted entries", () => {
   };
   const slotMap = new SlotMap<number, number[]>();
   const before = used();
-  // 16 MB pass through the map, but it never holds more than 64 KB.
+  // A total of 16 MB is inserted and deleted, but the map never holds more than 64 KB at once.
   for (let i = 0; i < 2_000; i++) {
     slotMap.set(
       i,

@@ -64,7 +64,8 @@ interface BridgeResponse {
 }
 
 /**
- * Sends the path without normalizing it. With an explicit `content-length`, the request is left unfinished.
+ * Sends a request without normalizing its path. If `content-length` is given explicitly, the request is left
+ * unfinished.
  */
 function send(
   method: string,

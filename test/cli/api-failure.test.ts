@@ -67,7 +67,7 @@ it.each([
   },
 );
 
-it("the CLI recognizes an unknown field in the response of a 0.2.0 node", () => {
+it("the CLI recognizes an unknown-field error from a node running version 0.2.0", () => {
   const body = { code: "invalid", errors: [{ path: "/future", message: "is not a field of this request" }] };
 
   expect(apiFailure({ status: 422, text: JSON.stringify(body), body }).message).toMatch(/does not support/);

@@ -1,4 +1,6 @@
-/** Tests the next steps that `holdfast cert` prints, and its failure modes. */
+/**
+ * Tests the follow-up instructions that `holdfast cert` prints, and the ways in which the command can fail.
+ */
 import { chmodSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
@@ -12,7 +14,7 @@ beforeEach(() => {
 
 afterEach(() => directory.remove());
 
-it("cert prints the security settings for a new cluster and for one running without TLS", async () => {
+it("cert prints the security settings for both a new cluster and an existing cluster without TLS", async () => {
   const { code, stdout } = await run(["cert", "--config", writeClusterFile(directory.path, 8100)]);
 
   expect(code).toBe(0);

@@ -56,7 +56,7 @@ test("an existing claim file is never overwritten, since it may be the only reco
   expect(readClaimFile(path).lock).toBe("a/b");
 });
 
-test("an unwritable or unreadable claim file gives exit code 73, and a malformed one gives 64", () => {
+test("the exit code is 73 for an unwritable or unreadable claim file, and 64 for a malformed one", () => {
   expect(exitCodeOf(() => new ClaimFile(join(temporary.path, "no", "claim")).write(record))).toBe(73);
   expect(exitCodeOf(() => readClaimFile(path))).toBe(73);
   mkdirSync(join(temporary.path, "directory"));

@@ -1,4 +1,4 @@
-/** Tests how a command waits for a lock: it keeps its position in the queue across consecutive long polls. */
+/** Tests that a command waiting for a lock keeps its queue position across consecutive long polls. */
 import { expect, it, vi } from "vitest";
 import { claim, openSession } from "../../src/cli/claiming.ts";
 import { createHttpClient } from "../../src/cli/http-client.ts";

@@ -63,7 +63,7 @@ test("kubernetes.yaml requires TLS, and never schedules two members on one machi
   ]);
 });
 
-test("each pod in kubernetes.yaml is a cluster member addressed by its DNS name in the service", () => {
+test("each pod in kubernetes.yaml is a cluster member addressed by its DNS name under the Service", () => {
   const [config, service, set] = ["ConfigMap", "Service", "StatefulSet"].map(manifestObject);
   const { members } = clusterOf(config.data["cluster.yaml"]).config;
   const pods = Array.from({ length: set.spec.replicas }, (_, i) => `${set.metadata.name}-${i}`);
@@ -123,7 +123,7 @@ describe("the container image", () => {
     }
   });
 
-  test("rejoins with `cluster replace` after losing its volume, and joins as a new node with `cluster add`", async () => {
+  test("rejoins the cluster via `cluster replace` after losing its volume, and joins as a new node via `cluster add`", async () => {
     const base = await freeBase();
     const ids = ["n1", "n2", "n3", "n4"];
     const entries = ids.map(
@@ -149,8 +149,8 @@ describe("the container image", () => {
     ] as const) {
       const late = join(volumeOf(id), lateFileName);
       expect(await startContainer(id, known, volumeOf(id)).ended).toMatchObject({ code: 78 });
-      // The rejection may have come from another node of an old cluster, so the container keeps retrying for
-      // a while.
+      // The rejection may have come from a node of a previous cluster, so the container keeps retrying for a
+      // while.
       expect(await startContainer(id, known, volumeOf(id)).ended).toMatchObject({ code: 78 });
       const [first, last] = readFileSync(late, "utf8").split(" ").map(Number);
       writeFileSync(late, `${(first ?? 0) - 20_000} ${last}\n`);

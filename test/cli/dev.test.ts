@@ -102,7 +102,10 @@ describe("`holdfast dev` with one node", () => {
     }
   }
 
-  /** Runs an `acquire` that is expected to fail. It leaves nothing behind, so it needs no child process. */
+  /**
+   * Runs an `acquire` that is expected to fail. A failed `acquire` has nothing to clean up, so it can run
+   * in-process.
+   */
   function acquireInProcess(...args: readonly string[]): Promise<CliResult> {
     return run(["acquire", ...args], { ...options, inProcess: true });
   }
@@ -176,7 +179,7 @@ describe("`holdfast dev` with one node", () => {
     expect((await run(["session", "ls"], options)).stdout).toBe("");
   });
 
-  test("acquire exits with 75 and names the holder if the lock is held and -n is set or -w elapses", async () => {
+  test("acquire exits with 75 and reports the holder if the lock is still held, with -n or after the -w timeout", async () => {
     const before = await sessionCount();
     await hold("x");
 
@@ -238,7 +241,7 @@ describe("`holdfast dev` with one node", () => {
     expect((await run(["try", "other"], options)).code).toBe(0);
   });
 
-  test("release removes the claim file and exits with 90 if the claim was lost, or 0 if its session was closed", async () => {
+  test("release removes the claim file, and exits with 90 if the claim was lost or with 0 if the session was closed", async () => {
     const lost = join(temporary.path, "lost");
     const closed = join(temporary.path, "closed");
     await Promise.all([
@@ -309,7 +312,7 @@ describe("`holdfast dev` with one node", () => {
     expect(json((await run(["show", "q", "-o", "json"], options)).stdout)).toMatchObject({ queueLength: 0 });
   });
 
-  test("suggests commands that work with any curl version and do not use the README's lock", async () => {
+  test("prints example commands that work with any curl version and use a different lock than the README", async () => {
     const lines = nextCommands(ready.endpoints).filter((line) => line.startsWith(" "));
     const twice = [...lines, ...lines].join("\n");
     const { status, stdout, stderr } = spawnSync("sh", ["-ec", twice], { encoding: "utf8" });
@@ -354,7 +357,7 @@ describe("`holdfast dev` with one node", () => {
     expect(eventsOf(dev, "node-down")).toHaveLength(1);
   });
 
-  test("exits when its parent shell, spawned by npm, is killed", async () => {
+  test("exits when the shell that npm spawned to run it is killed", async () => {
     const args = ["dev", "--nodes", "1", "--port", String(base), "--data", data, "-o", "json"];
     const environment = { npm_lifecycle_event: "start" };
     const shell = startFile("sh", ["-c", `${commandLine(args)}; true`], { environment });

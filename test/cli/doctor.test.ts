@@ -73,7 +73,8 @@ beforeAll(async () => {
     const worked = async (): Promise<void> => {
       await until(async () => (await tryFetch(`http://127.0.0.1:${port}/readyz`))?.status === 200);
       await writeEntries(`http://127.0.0.1:${port}`, turn);
-      // Wait, because on startup the node would delete a snapshot that the log does not reference yet.
+      // Wait for the snapshots to settle, because at startup the node deletes any snapshot that the log does
+      // not reference yet.
       await until(() => hasSettled(log));
     };
     await Promise.race([worked(), ended]);
@@ -324,7 +325,7 @@ describe("doctor", () => {
       expect(text.stdout).toContain(word);
   });
 
-  test("reports a directory that belongs to no cluster yet as new", async () => {
+  test("reports a directory as new if it does not belong to a cluster yet", async () => {
     await run(["init", "--config", config, "--id", "n1", "--data", data]);
 
     const report = await runDoctor();
@@ -440,7 +441,7 @@ describe("doctor", () => {
     expect(text.stdout).toMatch(/^REFUSED\n {2}damaged: .*\n {2}The problem is no longer detectable/m);
   });
 
-  test("reports a store that belongs to another node as damage", async () => {
+  test("reports damage if the store belongs to another node", async () => {
     const other = join(temporary.path, "other");
     await bootstrapWith(data, []);
     await bootstrapWith(other, []);
@@ -518,7 +519,7 @@ describe("doctor", () => {
     expect(readdirSync(environment.TMPDIR)).toEqual([]);
   });
 
-  test("`recover` continues with the next directory when LevelDB aborts on one", async () => {
+  test("`recover` continues with the next directory if LevelDB aborts on the current one", async () => {
     copyBase();
     const preload = join(temporary.path, "abort-once.mjs");
     const mark = join(temporary.path, "aborted");
@@ -574,7 +575,7 @@ describe("doctor", () => {
     expect(nowhere.stderr).toMatch(/cannot create a temporary directory in .*nowhere \(TMPDIR\)/);
   });
 
-  test("removes its temporary copy even while another process is still writing to it", async () => {
+  test("removes its temporary copy even while another process is still writing to that copy", async () => {
     const scratch = createTempDirectory();
     const folder = join(scratch.path, "busy");
     mkdirSync(folder);
@@ -628,7 +629,7 @@ function advance(wallMs: number): Uint8Array {
   return encodeCommand({ kind: "advance-time", wallMs });
 }
 
-describe("doctor compared with actual node startup, on a sample of corruptions", () => {
+describe("for a sample of corrupted directories, doctor", () => {
   interface Damage {
     readonly name: string;
     readonly apply: () => void;
@@ -665,7 +666,7 @@ describe("doctor compared with actual node startup, on a sample of corruptions",
     return outcomes;
   }
 
-  test("reports the same message and exit code as the node does at startup", async () => {
+  test("reports the same message and exit code as a real node does at startup", async () => {
     const verdicts: unknown[] = [];
     const kinds = new Set<string>();
     const sample = shareOf(damages(), 9);
@@ -677,8 +678,8 @@ describe("doctor compared with actual node startup, on a sample of corruptions",
       const { verdict, warnings } = await runDoctor();
       kinds.add(verdict.kind);
       const { text, ...bare } = verdict;
-      // `doctor` also checks data that is not read at startup, and the location of that data in LevelDB
-      // varies between runs.
+      // `doctor` also checks data that is not read at startup, and where LevelDB stores that data varies
+      // between runs.
       const comparable = warnings.filter(
         (one) => !one.startsWith("the log is corrupt in a section that is read only if"),
       );
@@ -754,7 +755,7 @@ describe("a data directory from a newer lock machine version", () => {
     expect(progressOf(after)).toEqual(progressOf(before));
   });
 
-  test("makes `recover` fail instead of skipping the directory, and makes `cluster restore` reject its snapshot", async () => {
+  test("makes `recover` fail instead of skipping it, and has its snapshot rejected by `cluster restore`", async () => {
     copyBase();
     await upgradeSnapshot();
     const file = join(temporary.path, "one.backup");
@@ -951,7 +952,7 @@ describe("log dump", () => {
     ]);
   });
 
-  test("exits quietly when the reader closes the pipe", async () => {
+  test("exits quietly when its output pipe is closed", async () => {
     // More output than fits in a pipe buffer.
     await bootstrapWith(
       data,

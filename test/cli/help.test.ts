@@ -308,7 +308,7 @@ test.each([
   ["20.18.3", false],
   ["20.19.0", true],
   ["22.0.0", true],
-])("the launcher accepts Node %s: %s (if not, it reports the required version)", (node, isSupported) => {
+])("the launcher checks the Node version and reports the required one if needed (Node %s, accepted: %s)", (node, isSupported) => {
   const temporary = temporaryDirectory();
   const preload = join(temporary.path, "version.cjs");
   const versions = `{ value: { ...process.versions, node: "${node}" } }`;

@@ -85,7 +85,7 @@ describe("the CLI's HTTP client", () => {
     expect(node.requests).toHaveLength(4);
   });
 
-  test("tries the next node when one is down, hangs up, does not respond or has no leader", async () => {
+  test("tries the next node if the current one is down, closes the connection, does not respond or has no leader", async () => {
     const unreachable = await unreachableOrigin();
     const hangingUp = await stub(() => "hang-up");
     const silent = await stub(() => "silence");
@@ -155,7 +155,7 @@ describe("the CLI's HTTP client", () => {
     const [, last] = /n4: (\d+)/.exec((await failureOf(retryingClient.request(post))).detail) ?? [];
     expect(Number(last)).toBeGreaterThan(1);
     const alone = createHttpClient({ endpoints: [waiting.origin], timeoutMs: 100 });
-    // The error states only what the node is waiting for, with no further advice.
+    // The error message reports what the node is waiting for, and gives no further advice.
     expect((await failureOf(alone.request(post))).detail).toMatch(/n4 has not joined .*\. Tried: \S+$/);
   });
 
@@ -273,7 +273,7 @@ describe("the CLI's HTTP client", () => {
     expect(await Promise.all(inDoubt)).toEqual([false, false, true]);
   });
 
-  test("tries the next node when one responds with a protocol upgrade", async () => {
+  test("tries the next node if the current one responds with a protocol upgrade", async () => {
     const upgrading = createServer((socket) => {
       socket.on("error", () => undefined);
       socket.once("data", () => socket.write("HTTP/1.1 101 X\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n"));
@@ -362,13 +362,13 @@ describe("API errors in the CLI", () => {
       "Words.\nA lock's note also counts as a claim. List notes with `holdfast notes ls`, and remove one with `holdfast run NAME -- holdfast note ''`.",
     ],
     ["sessionsMax", "Words."],
-  ])("a quota error mentions notes only if they count toward the limit: %s", (limit, detail) => {
+  ])("a quota error mentions notes only if they count toward the exceeded limit: %s", (limit, detail) => {
     const body = { code: "quota", detail: "Words.", limit, max: 3 };
 
     expect(apiFailure({ status: 429, text: "", body }).failure.detail).toBe(detail);
   });
 
-  test("a locked error names the holder and sanitizes its label for the terminal", () => {
+  test("a `locked` error identifies the holder and sanitizes the holder's label for the terminal", () => {
     const blockedBy = [
       { claimId: "c", sessionRef: "3f9a", label: "evil\u001b[2J", heldMs: 25_010, metadata: {} },
     ];

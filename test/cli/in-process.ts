@@ -1,8 +1,8 @@
 /**
  * Runs a command of the built CLI inside the test process, because starting Node.js takes longer than running
  * most commands. Commands may run concurrently: each has its own environment and output, tracked across
- * asynchronous calls. They receive no signals. Not suitable for a command that relies on process exit for
- * cleanup.
+ * asynchronous calls. In-process commands receive no signals. Do not use this for a command that relies on
+ * process exit for cleanup.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { join } from "node:path";

@@ -90,7 +90,7 @@ describe("cluster members", () => {
 });
 
 describe("a membership change", () => {
-  test("sends the configuration index that it is based on, and reports progress until it completes", async () => {
+  test("includes the configuration index that it is based on, and its progress is reported until it completes", async () => {
     const catching = { ...atRest, index: 5, phase: "catching-up", committed: false } as const;
     const learning = [...three, member("n4", { role: "learner", lagEntries: 12 })];
     const stub = await stubCluster([
@@ -304,7 +304,7 @@ describe("a membership change", () => {
     ]);
   });
 
-  test("sends replace and remove to the right routes with the right bodies", async () => {
+  test("uses the correct route and request body for replace and remove", async () => {
     const stub = await stubCluster([viewOf(three)]);
     await cli(stub, "replace", "n3", "--by", "n4", "--no-wait");
     await cli(stub, "replace", "n3", "--no-wait");

@@ -133,7 +133,7 @@ describe("server", () => {
     expect(await server.ended).toMatchObject({ code: 0 });
   });
 
-  test("merges settings from the file, environment and --set, serves only allowed hosts, and exits with its parent process", async () => {
+  test("merges settings from the file, the environment and --set, accepts only allowed hosts, and exits when its parent process does", async () => {
     const file = writeClusterFile(
       temporary.path,
       base,
@@ -171,7 +171,8 @@ describe("server", () => {
     expect(await statusTo("locks.internal")).not.toBe(421);
     expect(await statusTo("evil.example")).toBe(421);
 
-    // In a terminal the node receives SIGINT too, but its parent decides when it stops.
+    // In a terminal, the node also receives SIGINT, but only its parent process should decide when the node
+    // stops.
     server.child.kill("SIGINT");
     server.child.stdin?.end();
 
@@ -245,7 +246,7 @@ describe("server", () => {
     });
   });
 
-  test("rejects a public listen address unless security.open is set, and then warns", async () => {
+  test("rejects a public listen address by default, and accepts it with a warning if security.open is set", async () => {
     const open = `listen: { http: "0.0.0.0:${base}" }\n`;
     const shut = writeClusterFile(temporary.path, base, open);
     expectFailure(

@@ -113,9 +113,7 @@ export function run(args: readonly string[], options: RunOptions = {}): Promise<
   return running.ended;
 }
 
-/**
- * Terminates every process that the test left running, except the `kept` process, and waits for them to exit.
- */
+/** Terminates all processes that the test left running, except `kept`, and waits for them to exit. */
 export async function endAll(kept?: RunningProcess): Promise<void> {
   const ending = [...started].filter((child) => child !== kept?.child);
   const endings = ending.map((child) => new Promise((resolve) => child.once("close", resolve)));

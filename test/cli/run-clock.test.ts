@@ -4,7 +4,7 @@ import { createElapsedClock } from "../../src/clients/typescript/elapsed-clock.t
 import { machineHost } from "../../src/clients/typescript/host.ts";
 import type { ClaimStatus } from "../../src/clients/typescript/lease.ts";
 
-test("a clock jump is measured as the wall clock's gain over the monotonic clock since the lease was last valid", () => {
+test("a clock jump is measured as how much further the wall clock has advanced than the monotonic clock since the lease was last valid", () => {
   const clocks = { monotonicMs: 5000, wallMs: 1_000_000 };
   const clock = createElapsedClock({ ...machineHost, readClocks: () => ({ ...clocks }) });
   const pass = (ranMs: number, setByMs = 0) => {

@@ -1,5 +1,6 @@
 /**
- * Tests `holdfast run` against a stub server: loss notices, late responses, and what is reported afterwards.
+ * Tests `holdfast run` against a stub server: lock-loss notices, late responses, and the errors and warnings
+ * that follow them.
  */
 import { existsSync } from "node:fs";
 import { afterEach, describe, expect, test } from "vitest";
@@ -198,7 +199,7 @@ test("a note that exceeds the cluster's size limit is not retried", async () => 
   expect(requests.filter(({ url }) => url.endsWith(":note"))).toHaveLength(1);
 });
 
-test("a signal immediately stops a run that is checking its --once key", async () => {
+test("a signal immediately stops `run` while it is checking its --once key", async () => {
   const { requests } = await serve({ reserve: () => "silence" });
   const running = start(runArgs("--once", "monday", "--", "true"));
   await until(() => requests.some((one) => kindOf(one) === "reserve"));
@@ -248,7 +249,7 @@ test.each([
   },
 );
 
-describe("a keepalive notice that the hold has ended", () => {
+describe("a keepalive notice reporting that the hold has ended", () => {
   test("stops the command before the notice is acknowledged and the session is closed", async () => {
     const script = `trap 'echo cleaned; exit 0' TERM; ${forever}`;
 
@@ -264,7 +265,7 @@ describe("a keepalive notice that the hold has ended", () => {
     expect(requests.filter(({ body }) => body.includes("seen"))).toHaveLength(1);
   });
 
-  test("caps the grace period at the previously known deadline, regardless of --grace", async () => {
+  test("limits the grace period so that it ends by the previously known deadline, regardless of --grace", async () => {
     const flags = ["--grace", "1h", "--lock-delay", "1h"];
     const script = `trap '' TERM; ${forever}`;
 
@@ -279,7 +280,7 @@ describe("a keepalive notice that the hold has ended", () => {
     expect(lost?.["killInMs"]).toBeLessThanOrEqual(1200);
   });
 
-  test("exits with 91 if the reason is max-hold", async () => {
+  test("makes `run` exit with 91 if the reason is max-hold", async () => {
     expect((await runUntilNotice({ notice: endOf("max-hold"), script: forever })).ran.code).toBe(91);
   });
 
@@ -373,12 +374,12 @@ test("a nested run is terminated when the cluster ends the outer run's hold", as
   expect(eventsIn(result.stderr)).toContainEqual(
     expect.objectContaining({ event: "lost", cause: "claim-ended", reason: "max-hold" }),
   );
-  // The outer run may still consider the hold valid, so nothing is released, closed or acknowledged on its
-  // behalf.
+  // The outer run may still consider the hold valid, so the nested run must not release, close or acknowledge
+  // anything on the outer run's behalf.
   expect(requests.filter(({ method, body }) => method === "DELETE" || body.includes("seen"))).toEqual([]);
 });
 
-test("a nested run does not release the outer run's hold when their session cannot be renewed", async () => {
+test("a nested run does not release the outer run's hold when their shared session cannot be renewed", async () => {
   const outer = { ...held, claimId: "outer" };
   let isCut = false;
   const { requests } = await serve({
@@ -405,7 +406,7 @@ test("`run` does not start the command if the lease has expired by the time the 
   expectNothingRun(result);
 });
 
-test("a session is renewed before the command starts if opening it took longer than its lease", async () => {
+test("the session is renewed before the command starts if opening the session took longer than its TTL", async () => {
   const short = { ...session, leaseMs: 1_000 };
   let firstMs: number | undefined;
   await serve({
@@ -490,7 +491,7 @@ describe("without -v, a stalled run", () => {
     expect((await running.ended).code).toBe(3);
   });
 
-  test("stays silent with --once, because cron would mail the output from every host", async () => {
+  test("stays silent with --once, because otherwise cron would send an email from every host", async () => {
     const blockedBy = [{ sessionRef: "77aa", label: "deploy@ci", heldMs: 720_000 }];
     const waiting = { claimId: "3f9a_1", state: "waiting", position: 1, waitedMs: 5, blockedBy };
     const note = "monday";
@@ -507,7 +508,7 @@ describe("without -v, a stalled run", () => {
     expect(result).toMatchObject({ code: 0, stdout: "", stderr: "" });
   });
 
-  test("eventually reports which leftover process keeps the lock held", async () => {
+  test("eventually reports which leftover process is preventing the lock from being released", async () => {
     await serve({});
     const script = "exec 3<&0; (read line <&3) & exit 3";
     const running = start([...quiet(), "-c", script], { environment });
@@ -522,7 +523,7 @@ describe("without -v, a stalled run", () => {
   });
 });
 
-test("a release is retried until it gets a response", async () => {
+test("a release request is retried until the server responds", async () => {
   let count = 0;
   const { requests } = await serve({
     release: () => (++count < 3 ? "hang-up" : { status: 200, body: { state: "ended", reason: "released" } }),
@@ -532,7 +533,7 @@ test("a release is retried until it gets a response", async () => {
   expect(requests.filter((one) => kindOf(one) === "release")).toHaveLength(3);
 });
 
-test("a signal does not abort an in-flight release, which would leave the lock in lock-delay", async () => {
+test("a signal does not abort an in-flight release, because aborting would leave the lock in lock-delay", async () => {
   let count = 0;
   let interrupt = (): void => undefined;
   await serve({

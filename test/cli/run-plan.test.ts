@@ -152,7 +152,7 @@ describe("exit codes of `holdfast run`", () => {
     [1, "internal", 70],
     [126, "command-not-executable", 126],
     [127, "command-not-found", 127],
-  ])("a failure before the command starts (exit code %i, %s) maps to %i", (exitCode, code, expected) => {
+  ])("a failure before the command starts (exit code %i, %s) maps to exit code %i", (exitCode, code, expected) => {
     expect(exitCodeBeforeStart({ exitCode, code, detail: "" }, { held: 8, other: 9 })).toBe(expected);
   });
 });
@@ -163,13 +163,13 @@ test.each([
   ["expired", "session-expired", { ended: { reason: "expired" } }, false],
   ["killed", "session-expired", { ended: { reason: "killed" } }, false],
 ] as const)(
-  "isOfEndedRun decides whether an inherited %s session belongs to a finished run",
+  "isOfEndedRun detects whether an inherited %s session belongs to a finished run",
   (_, code, body, isEnded) => {
     expect(isOfEndedRun({ exitCode: 1, code, detail: "", body: JSON.stringify(body) })).toBe(isEnded);
   },
 );
 
-describe("the time at which the command's process group gets SIGKILL", () => {
+describe("the SIGKILL deadline for the command's process group", () => {
   type Over = ClaimStatus & { readonly kind: "over" };
   const lapsed: Over = { kind: "over", over: { kind: "lapsed" }, knownUntilMs: 1000 };
   const forced: Over = { kind: "over", over: { kind: "claim-ended", reason: "forced" }, knownUntilMs: 1000 };
@@ -198,7 +198,7 @@ describe("the time at which the command's process group gets SIGKILL", () => {
     );
   });
 
-  test("is before max-hold elapses, with the grace period capped at half of max-hold", () => {
+  test("falls before max-hold elapses, and the grace period is capped at half of max-hold", () => {
     expect(maxHoldTimes({ untilMs: 60_000, maxHoldMs: 60_000, graceMs: 5000 })).toEqual({
       signalAtMs: 54_500,
       killAtMs: 59_500,
@@ -241,7 +241,7 @@ describe("a command's processes", () => {
     expect(membersOf(job.slice(0, 3), of)).toEqual([]);
   });
 
-  test("are the live members of its process group if it runs in a separate group", () => {
+  test("are the live members of its process group if the command has its own group", () => {
     expect(livingIn([row(5, 1, 5, true), row(6, 5, 5), row(7, 5, 7)], 5)).toEqual([6]);
   });
 

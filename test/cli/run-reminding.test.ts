@@ -56,7 +56,7 @@ test("the waiting message distinguishes a waiter ahead in the queue from a holde
   );
 });
 
-test("programOf returns a process's program name, or undefined if it has exited", () => {
+test("programOf returns a process's program name, or undefined if the process has exited", () => {
   expect(programOf(process.pid)).toMatch(/\w/);
   expect(programOf(2 ** 30)).toBeUndefined();
 });

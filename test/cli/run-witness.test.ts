@@ -9,7 +9,7 @@ import { startWitness } from "../../src/cli/run/child-group.ts";
 import { programOf, readProcesses } from "../../src/cli/run/processes.ts";
 import { temporaryDirectory, until } from "./process.ts";
 
-it("the signal witness reports no signal if it cannot be spawned", async () => {
+it("the signal witness reports no signal if its process cannot be spawned", async () => {
   const temporary = temporaryDirectory();
   symlinkSync("cat", join(temporary.path, "cat"));
   vi.stubEnv("PATH", temporary.path);

@@ -29,7 +29,7 @@ async function open(responses: readonly StubResponse[]): Promise<ClientSession> 
 }
 
 describe("a CLI command's session", () => {
-  test("has a client-generated ID, so that a retried open is idempotent", async () => {
+  test("has a client-generated ID, so that retrying the open request is idempotent", async () => {
     const own = await open([
       { status: 503, body: { code: "indeterminate", retryAfterMs: 1 } },
       { status: 201, body: { ...granted, renewAfterMs: 50_000 } },
@@ -89,7 +89,7 @@ describe("a CLI command's session", () => {
     expect(stub?.requests.length).toBe(requestCount);
   });
 
-  test("measures its lease from the request's send time, so the lease may have expired when the response arrives", async () => {
+  test("measures its lease from when the request was sent, so the lease may already have expired when the response arrives", async () => {
     const own = await open([{ status: 201, body: { ...granted, leaseMs: 0 } }]);
 
     expect(own.leftMs()).toBe(0);

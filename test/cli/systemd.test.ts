@@ -1,6 +1,6 @@
 /**
- * Checks the unit file in docs/deploy/systemd: systemd accepts it (if installed), and its exit codes match
- * the server's.
+ * Checks the unit file in docs/deploy/systemd: systemd, if installed, must accept the file, and the exit
+ * codes in the file must match the server's.
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -92,7 +92,7 @@ describe("docs/deploy/systemd/holdfast@.service", () => {
   test("sets no limits that would break Node or cut a graceful shutdown short", () => {
     expect(service["MemoryDenyWriteExecute"]).toBeUndefined();
     expect(Number(service["LimitNOFILE"])).toBeGreaterThan(10_000);
-    // Longer than the server's own shutdown timeout.
+    // The stop timeout must be longer than the server's own shutdown timeout.
     expect(Number(service["TimeoutStopSec"])).toBeGreaterThan(15);
   });
 

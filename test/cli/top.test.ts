@@ -252,11 +252,11 @@ describe("`holdfast top` without a terminal", () => {
   });
 });
 
-describe("metric scrapes in `holdfast top`", () => {
+describe("metrics scraping in `holdfast top`", () => {
   const bucket = (le: string, count: number): string => `holdfast_x_seconds_bucket{le="${le}"} ${count}`;
   const before = new ScrapedMetrics([bucket("0.1", 90), bucket("1", 100), bucket("+Inf", 100)].join("\n"));
 
-  test("a quantile covers the samples since the previous scrape, or all samples after a restart", () => {
+  test("computes a quantile from the samples since the previous scrape, or from all samples after a restart", () => {
     const now = new ScrapedMetrics([bucket("0.1", 90), bucket("1", 110), bucket("+Inf", 110)].join("\n"));
     const restarted = new ScrapedMetrics([bucket("0.1", 5), bucket("1", 5), bucket("+Inf", 5)].join("\n"));
 
@@ -267,7 +267,7 @@ describe("metric scrapes in `holdfast top`", () => {
     expect(quantile(before, undefined, "holdfast_y_seconds", 0.5)).toBeUndefined();
   });
 
-  test("a counter increase is summed over labels and handles a restart", () => {
+  test("sums a counter's increase across labels and handles a restart", () => {
     const earlier = new ScrapedMetrics('holdfast_n_total{a="1"} 3\nholdfast_n_total{a="2"} 4');
     const later = new ScrapedMetrics('holdfast_n_total{a="1"} 5\nholdfast_n_total{a="2"} 4');
 
@@ -277,7 +277,7 @@ describe("metric scrapes in `holdfast top`", () => {
     expect(new ScrapedMetrics("nonsense\nholdfast_n_total").sum("holdfast_n_total")).toBeUndefined();
   });
 
-  test("every metric that top reads is published by the nodes", () => {
+  test("reads only metrics that the nodes publish", () => {
     const folder = new URL("../../src/cli/top/", import.meta.url);
     const names = readdirSync(folder)
       .flatMap((name) => readFileSync(new URL(name, folder), "utf8").match(/"holdfast_\w+"/g) ?? [])
@@ -423,7 +423,7 @@ describe.skipIf(!hasScript)("`holdfast top` on a terminal", () => {
     }
   });
 
-  test("does not refresh as long as nothing changes", async () => {
+  test("does not refresh until something changes", async () => {
     let waits = 0;
     const stub = await clusterStub((path) => {
       if (path === "/v1/cluster") {

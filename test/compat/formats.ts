@@ -1,7 +1,8 @@
 /**
- * Every positional record that a node stores or sends to a peer, with its type and its production encoder.
- * Fields are not listed here: `layout.ts` discovers them. JSON records (identity, configuration, bootstrap
- * record, proxied requests) have named fields, so their order does not matter.
+ * Lists every positional record that a node stores or sends to a peer, with its type and its production
+ * encoder. Fields are not listed here, because `layout.ts` discovers them. JSON records (identity,
+ * configuration, bootstrap record, proxied requests) are omitted: their fields are named, so field order does
+ * not matter.
  */
 import { encodeCommand } from "../../src/core/codec/command.ts";
 import { encodeEntry } from "../../src/core/codec/entry.ts";

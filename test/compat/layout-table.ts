@@ -47,9 +47,9 @@ function codeOf({ content }: Row): string {
 }
 
 /**
- * Returns the rows of page `before` that are missing from `after`. Every row includes its position, so
- * inserting, removing or reordering a field or an enum value changes at least one existing row, while
- * appending changes none.
+ * Returns the rows that are in `before` but not in `after`. Every row includes its position, so inserting,
+ * removing or reordering a field or an enum value changes at least one existing row. Appending leaves
+ * existing rows unchanged.
  */
 export function lostRows(before: string, after: string): readonly string[] {
   const kept = new Set(rowsIn(after));

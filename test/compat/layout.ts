@@ -1,7 +1,7 @@
 /**
- * Discovers the layout of a record by probing its encoder: after one field of a sample is changed, the first
- * position at which the output differs is that field's position. This relies only on the encoded bytes, not
- * on how the encoder is structured.
+ * Discovers a record's layout by probing its encoder: change one field of a sample, and the first position at
+ * which the output differs is that field's position. This relies only on the encoded bytes, not on how the
+ * encoder is structured.
  */
 import { isDeepStrictEqual } from "node:util";
 import { unpack } from "msgpackr/unpack";
@@ -18,7 +18,7 @@ export interface Row {
   readonly content: string;
 }
 
-/** The scalars of a msgpack record, or the bytes of a binary one, by position. */
+/** A msgpack record's scalars or a binary record's bytes, keyed by position. */
 type Cells = ReadonlyMap<string, unknown>;
 
 /** Returns the layout of a record as rows, which may contain duplicates. */
@@ -44,7 +44,8 @@ function probe<T>(schema: Schema, sample: T, format: Format<T>): readonly Omit<R
     const [position] = positions;
     // The encoder does not write this field.
     if (position === undefined) continue;
-    // Other kinds of variation may also shift the following fields, so only their first position counts.
+    // Other kinds of variation may also shift the following fields, so only the first changed position
+    // counts.
     for (const each of variation.kind === "value" ? positions : [position]) constants.delete(each);
     const cell = cells.get(position);
     const found = isBinary ? locateBinary(changed, Number(position)) : { position, type: msgpackType(cell) };

@@ -1,7 +1,4 @@
-/**
- * The layouts of stored records and peer messages may change only by appending. They are committed in
- * `layouts.md`.
- */
+/** The layouts of stored records and peer messages are append-only. They are checked in as `layouts.md`. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { pack } from "msgpackr/pack";
 import { describe, expect, it } from "vitest";
@@ -9,13 +6,13 @@ import { layoutOf } from "./layout.ts";
 import { currentRows, lostRows, renderTable } from "./layout-table.ts";
 import type { Schema } from "./schema.ts";
 
-it("keeps every field of every record at its committed position", () => {
+it("every record field is still at its checked-in position", () => {
   const file = new URL("layouts.md", import.meta.url);
   const current = renderTable(currentRows());
 
   const lost = lostRows(readFileSync(file, "utf8"), current);
 
-  // Checked before the update, so that regenerating the page cannot accept an incompatible change.
+  // Check this before updating the page, so that regenerating it cannot hide an incompatible change.
   expect(lost, "Released builds read these rows. Add fields only at the very end of a record").toEqual([]);
   if (process.env["UPDATE"] === "1") writeFileSync(file, current);
   expect(readFileSync(file, "utf8"), "Run this test with UPDATE=1 to add the new rows").toBe(current);

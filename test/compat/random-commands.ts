@@ -14,8 +14,8 @@ const excluded = ["found", "raise-version"];
 const frequent = ["acquire", "acquire", "acquire", "acquire", "acquire", "open-session", "keep-alive"];
 
 /**
- * The command may be invalid, for example by naming a lock twice, in which case the release's decoder rejects
- * it.
+ * The generated command may be invalid (for example, it may list a lock twice), in which case the release's
+ * decoder rejects it.
  */
 export function randomCommand(commands: Schema, state: LockState, random: Prng): Command {
   const tags = commands.flatMap((variant) => (variant.kind === "object" ? (variant.tag ?? []) : []));

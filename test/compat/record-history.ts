@@ -53,8 +53,8 @@ function isDecodable(release: Release, command: Command): boolean {
 }
 
 /**
- * Returns a placeholder for the hash chain, which no decoder checks. It differs from every other number in
- * the entry.
+ * Returns a placeholder hash chain value, which no decoder checks. The value differs from every other number
+ * in the entry.
  */
 function chainAt(index: number): number {
   return 2 ** 40 + index;
@@ -115,7 +115,7 @@ class Recorder {
     this.snapshots.push({ bytes, header, state: { version: state.version, hash, records } });
   }
 
-  /** Returns true if the values use a feature that was missing. */
+  /** Returns true if the values use a feature that was not covered yet. */
   #cover(values: Iterable<unknown>, path: string): boolean {
     const used = new Set<string>();
     for (const value of values) addUsedFeatures(value, path, used);

@@ -1,6 +1,6 @@
 /**
- * Records a release: runs seeded histories with its code until all its features are covered, and keeps the
- * histories that add coverage.
+ * Records a release: runs seeded histories with the release's code until all of its features are covered, and
+ * keeps the histories that add coverage.
  */
 import { rmSync } from "node:fs";
 import { Readable } from "node:stream";
@@ -33,7 +33,7 @@ function featuresOf(release: Release): readonly string[] {
   return [...new Set(declared)].filter((feature) => isWritten(feature, release)).sort();
 }
 
-/** Returns false for features that the release's types allow but that it never stores. */
+/** Returns false for features that the release's types allow but that the release never stores. */
 function isWritten(feature: string, { newestVersion }: Release): boolean {
   // Only Redis keys end with this reason, and their claims are dropped as soon as they end.
   if (feature === "record(claim).end.reason=lease-over") return false;

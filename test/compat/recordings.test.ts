@@ -1,6 +1,6 @@
 /**
  * Checks that the current build decodes each release's log, snapshots and backup to the same values as that
- * release, and writes bytes that the release can read.
+ * release did, and that the build writes bytes that the release can read.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
@@ -40,7 +40,7 @@ describe.each(releases)("the recording of release %s", (release) => {
     expect(features.filter((feature) => !used.has(feature))).toEqual([]);
   });
 
-  it("has entries that decode to the same commands and encode to the same bytes", () => {
+  it("has entries that decode to the recorded commands and re-encode to the recorded bytes", () => {
     for (const { bytes, kind, command } of entries) {
       const entry = decodeEntry(Buffer.from(bytes, "base64"));
       const decoded = entry.kind === "command" ? decodeCommand(entry.data) : undefined;
@@ -51,7 +51,7 @@ describe.each(releases)("the recording of release %s", (release) => {
     }
   });
 
-  it("has logs that replay to the same states", () => {
+  it("has logs that reproduce the recorded states when replayed", () => {
     for (const history of histories) {
       const state = createLockState();
       for (const { bytes } of history.entries) {
@@ -65,7 +65,7 @@ describe.each(releases)("the recording of release %s", (release) => {
     }
   });
 
-  it("has snapshots that load to the same states", () => {
+  it("has snapshots that restore the recorded states", () => {
     for (const snapshot of snapshots) expectLoaded(load(snapshot), snapshot);
   });
 
@@ -80,7 +80,7 @@ describe.each(releases)("the recording of release %s", (release) => {
     }
   });
 
-  it("has a backup that loads to the same state", async () => {
+  it("has a backup that restores the recorded state", async () => {
     const file = readFileSync(backupPath(release), "base64");
     const source = snapshots.find(({ bytes }) => bytes === file);
 
@@ -105,7 +105,8 @@ function expectLoaded(
 }
 
 /**
- * `toEqual` ignores undefined properties, so a field that a later build added passes as long as it is unset.
+ * `toEqual` ignores undefined properties, so the comparison tolerates a field added by a later build as long
+ * as that field is unset.
  */
 function expectState(state: LockState, { state: recorded }: RecordedSnapshot, where: string): void {
   const records = Array.from(imageOf(state), withInlineTerms);

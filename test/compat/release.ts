@@ -22,7 +22,7 @@ export interface Release extends Modules {
 }
 
 /**
- * The paths that the recorder's required modules have had in any release. When a module moves, add the new
+ * Every path that a module required by the recorder has had in any release. When a module moves, add the new
  * path and keep the old one.
  */
 const paths = [

@@ -1,6 +1,6 @@
 /**
- * Describes TypeScript types as data, using the compiler. The compatibility tests take their lists of record
- * kinds and fields from here, so a new field cannot be forgotten in a hand-written list.
+ * Describes TypeScript types as data, using the compiler. The compatibility tests derive their lists of
+ * record kinds and fields from these descriptions, because a hand-written list could miss a new field.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -78,7 +78,7 @@ function finish(session: string): Promise<CliResult> {
   return runHook(shop, { session_id: session, cwd: shop, hook_event_name: "Stop", stop_hook_active: false });
 }
 
-/** Returns the name of the lock that ends with `path`. */
+/** Returns the lock name that ends with `path`. */
 async function lockOf(path: string): Promise<string> {
   const { stdout } = await holdfast(["ls", "-o", "ndjson"], cluster.urls);
   const locks = stdout
@@ -98,7 +98,7 @@ function commit(folder: string, { session = "", endpoints = cluster.urls } = {})
 const allowed = { code: 0, stdout: "", stderr: "" };
 
 describe("two agents with clones of one repository", () => {
-  it("cannot edit the same file: the second sees who holds it, and can proceed once the first finishes", async () => {
+  it("cannot edit the same file: the second agent sees who holds the lock, and can proceed once the first finishes", async () => {
     expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(allowed);
     expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(allowed);
     const rejected = await edit("ben", clone, join(clone, "src/a.ts"));
@@ -229,7 +229,7 @@ describe("an agent that uses both the hook and the MCP tools", () => {
       tool_input: { path: "src", why: "tidy up", ...(agent === undefined ? {} : { agent }) },
     });
 
-  it("is instructed to use the same agent name for both", async () => {
+  it("is instructed to use the same agent name for the hook and the tools", async () => {
     const rejected = await call("ann");
 
     expect(rejected).toMatchObject({ code: 2, stdout: "" });
@@ -320,7 +320,7 @@ describe("the pre-commit hook", () => {
     }
   });
 
-  it("blocks changes, renames and deletions of files locked by another agent, until that agent finishes", async () => {
+  it("blocks commits that change, rename or delete files locked by another agent, until that agent finishes", async () => {
     for (const name of names) await edit("ann", shop, join(shop, name));
     const [first, second, third, renamed, deleted] = names;
     for (const name of [first, second, third]) writeFileSync(join(clone, name), "2\n");
@@ -429,7 +429,7 @@ describe("the edit hook rejects an edit", () => {
     expect(stderr).toMatch(/^src\/a\.ts could not be locked.*\n.*The directory becomes available in \d/);
   });
 
-  it("of a folder in which another agent has locked a file, but not if all locked files are the agent's own", async () => {
+  it("of a folder in which another agent has locked a file, but not if the editing agent holds all the locks", async () => {
     await Promise.all([
       edit("ann", shop, "own/a.ts"),
       edit("ann", shop, "both/a.ts"),
@@ -442,7 +442,7 @@ describe("the edit hook rejects an edit", () => {
     ]);
   });
 
-  it("if its path is not a valid lock name", async () => {
+  it("if the file's path is not a valid lock name", async () => {
     expect(await edit("ann", shop, "a\\b.ts")).toMatchObject({
       code: 2,
       stderr: expect.stringContaining("cannot be locked"),
@@ -461,7 +461,7 @@ describe("the edit hook rejects an edit", () => {
     return { endpoints: [stub.origin], words: ["--timeout", "1s"] };
   }
 
-  it("when the cluster rejects the claim, even if it becomes unreachable afterwards", async () => {
+  it("when the cluster rejects the claim, even if the cluster then becomes unreachable", async () => {
     const rejections = { forbidden: 403, quota: 429, overloaded: 503, locked: 423 };
 
     const edits = Object.entries(rejections).map(async ([code, status]) =>
@@ -499,7 +499,7 @@ describe("an agent's edit locks", () => {
   const first = join(shop, "src/a.ts");
   const second = join(clone, "src/a.ts");
 
-  it("expire after the TTL, and the agent can continue after a long pause", async () => {
+  it("expire after the TTL, but the agent can still continue after a long pause", async () => {
     // A named holder keeps the longest TTL that it has ever had, so this test needs a name that no other test
     // uses.
     await edit("dan", shop, first, { words: ["--ttl", "6s"] });
@@ -519,7 +519,7 @@ describe("an agent's edit locks", () => {
     const notified = await edit("ann", shop, first);
     expect(notified).toMatchObject({ code: 2, stdout: "" });
     expect(notified.stderr).toMatch(/^An operator revoked your locks: "hotfix first"\. /);
-    // Once the agent knows about the revocation, others need not wait for its lease to expire.
+    // Once the agent knows about the revocation, other agents need not wait for its lease to expire.
     expect(await edit("ben", clone, second)).toMatchObject(allowed);
     await finish("ben");
     expect(await edit("ann", shop, first)).toMatchObject(allowed);

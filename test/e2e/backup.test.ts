@@ -1,6 +1,7 @@
 /**
- * Takes a backup under load and restores a new cluster from it. The state is preserved, no session of the old
- * cluster holds anything, and all new fencing tokens exceed those that the old cluster issued.
+ * Takes a backup under load and restores a new cluster from it. Checks that the state is preserved, that no
+ * session from the old cluster holds any lock, and that all new fencing tokens exceed those that the old
+ * cluster issued.
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -109,7 +110,7 @@ it("a restored cluster keeps the backup's state, with a new cluster ID and highe
     expect(after).toBeGreaterThan(later);
     expect(view?.["members"]).toMatchObject([{ id: "n1" }, { id: "n2" }, { id: "n3" }]);
 
-    // Every node has a full copy, so any two can continue, even after a restart.
+    // Every node has a full copy of the state, so any two nodes can keep serving, even after a restart.
     await first.kill();
     const next = await fresh.leader();
     expect(await lock(next, "and-the-next-one-of-the-new", "other")).toBeGreaterThan(after);

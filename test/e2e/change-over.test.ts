@@ -34,7 +34,7 @@ function writeSecurity(security: string): void {
   writeFileSync(cluster.configPath, text.replace(/^(# )?security: .*$/m, `security: ${security}`));
 }
 
-it("securing a running cluster loses no lock and requires no client restart", async () => {
+it("securing a running cluster causes no lock loss and requires no client restart", async () => {
   const { code, stderr } = await run(["cert", "--config", cluster.configPath]);
   expect([code, stderr]).toEqual([0, ""]);
   const tls = join(cluster.directory, "tls");

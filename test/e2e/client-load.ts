@@ -1,6 +1,6 @@
 /**
- * Client applications that use the public library in this process while a test disrupts their cluster. The
- * responses that the clients receive are verified by all history checkers.
+ * Runs client applications in this process, using the public library, while a test disrupts their cluster.
+ * All history checkers then verify the responses that the clients received.
  */
 import { expect } from "vitest";
 import { ChaosApplication } from "../tools/chaos/application.ts";
@@ -72,7 +72,7 @@ export class ClientLoad {
   }
 }
 
-/** Returns the sessions that ended while their clients were still alive. */
+/** Returns the sessions that ended even though their clients were still alive. */
 export function sessionsLost({ operations }: History): readonly string[] {
   return operations.flatMap(({ client, response }) =>
     response?.kind === "gone" && response.reason !== "closed" ? `${client}: ${response.reason}` : [],

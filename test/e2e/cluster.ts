@@ -1,7 +1,7 @@
 /**
  * A test cluster whose nodes run as real processes or inside the test process. Runs the built CLI's `init`
- * and `server` for each node, using cluster.example.yaml with free ports. Kills only the processes that it
- * started, by PID, and removes the files that it wrote.
+ * and `server` commands for each node, using cluster.example.yaml with free ports. On cleanup, kills only the
+ * processes that it started (by PID) and removes the files that it wrote.
  */
 import { spawn } from "node:child_process";
 import { createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -243,7 +243,9 @@ export class Cluster {
     return (await freePorts(count)).map((port) => `127.0.0.1:${port}`);
   }
 
-  /** Creates a second node with an existing member's ID. It is killed when the cluster is destroyed. */
+  /**
+   * Creates a second node with an existing member's ID. The new node is killed when the cluster is destroyed.
+   */
   another(id: string): ClusterNode {
     const { url } = this.node(id);
     const node = new ClusterNode({ id, url, directory: this.directory, config: this.configPath });
@@ -318,13 +320,13 @@ export function pause(ms: number): Promise<void> {
 }
 
 /**
- * This timeout only detects hangs and does not measure speed, because a shared machine may stall for many
- * seconds.
+ * A generous timeout, meant to detect hangs rather than to check speed, because a shared machine may stall
+ * for many seconds.
  */
 const hangTimeoutMs = 120_000;
 
 /**
- * Polls `check` until it returns something other than undefined or false, and returns that. On timeout,
+ * Polls `check` until it returns a value other than undefined or false, and returns that value. On timeout,
  * throws with the message from `describeFailure`.
  */
 export async function eventually<T>(

@@ -22,7 +22,10 @@ function holdfast(...args: readonly string[]): Promise<CliResult> {
   return run([...args], { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join(",") } });
 }
 
-/** Runs an `acquire` that is expected to fail. It leaves nothing behind, so it needs no child process. */
+/**
+ * Runs an `acquire` that is expected to fail. A failed `acquire` has nothing to clean up, so it can run
+ * in-process.
+ */
 function acquireInProcess(...args: readonly string[]): Promise<CliResult> {
   return run(["acquire", ...args], {
     environment: { HOLDFAST_ENDPOINTS: cluster.urls.join(",") },
@@ -208,7 +211,7 @@ describe("session kill", () => {
     expect((await tools.lock(name))["availableInMs"]).toBeGreaterThan(5_000);
     const gone = await holdfast("session", "kill", ref, "--reason", "burnt down", "--holder-is-gone");
     expect(gone.stdout).toBe(`session ${ref} killed\nIts locks become available after their lock-delay.\n`);
-    // At most the default lock-delay.
+    // The lock must become available within the default lock-delay.
     expect((await tools.lock(name))["availableInMs"] ?? 0).toBeLessThanOrEqual(5_000);
     expect((await holdfast("session", "kill", ref)).code).toBe(64);
     expect((await holdfast("session", "kill", "0123456789abcdef", "--reason", "x")).code).toBe(1);

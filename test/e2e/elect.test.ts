@@ -54,7 +54,7 @@ describe("`holdfast elect` failover", () => {
 });
 
 describe("`holdfast elect`", () => {
-  test("exits with the command's exit code, even if that is 90", async () => {
+  test("exits with the command's exit code, even if that code is 90", async () => {
     const args = ["elect", name(), "-c", "echo ran; exit 90"];
     const result = await start(args, { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() } }).ended;
 

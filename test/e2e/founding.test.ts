@@ -1,7 +1,7 @@
 /**
- * Tests node identity, bootstrap and damage with real processes (RAFT "Identity, founding, damage"). A node
- * whose directory was wiped, swapped, copied or damaged never votes in a way that loses data. It reports what
- * happened, and the other nodes keep serving.
+ * Tests node identity, bootstrap and data corruption with real processes (RAFT "Identity, founding, damage").
+ * A node whose directory was wiped, swapped, copied or damaged never casts a vote that could cause data loss.
+ * The node reports what happened, and the other nodes keep serving.
  */
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,8 +19,8 @@ afterAll(async () => {
 });
 
 /**
- * Starts any stopped node and waits until all three are ready. Each test must leave their data directories
- * usable.
+ * Starts any stopped nodes and waits until all three are ready. Each test must leave the nodes' data
+ * directories usable.
  */
 async function readyNodes(): Promise<[ClusterNode, ClusterNode, ClusterNode]> {
   for (const node of cluster.nodes) if (!node.isRunning) node.start();
@@ -137,7 +137,7 @@ it("wiping all nodes bootstraps a cluster with a new ID, which rejects a node of
   expect(await openSession(a.url, "after-the-stranger-00")).toBe(201);
 });
 
-it("a node rejects a data directory that belongs to another node or cluster name", async () => {
+it("a node rejects a data directory that has a different node name or cluster name", async () => {
   const [a, b] = await readyNodes();
   await a.stop();
   await b.stop();
@@ -185,7 +185,7 @@ it("a second node running on a copy of a live node's directory is rejected", asy
   victim.start();
   await cluster.ready(victim);
 
-  // The duplicate needs its own listen ports to start at all, but it connects to the real peers.
+  // The duplicate node needs its own listen ports in order to start, but it connects to the real peers.
   const config = join(cluster.directory, "twin.yaml");
   const yaml = readFileSync(cluster.configPath, "utf8");
   const ports = await cluster.spareAddresses(2);

@@ -1,7 +1,7 @@
 /**
- * Runs clients while random nodes get SIGKILL and SIGSTOP, with real processes, sockets and disks. Checks
- * only what the clients observed: no acknowledged write is lost, no two clients hold a lock at once, and
- * fencing tokens increase.
+ * Runs clients while sending SIGKILL and SIGSTOP to random nodes, with real processes, sockets and disks.
+ * Checks only what the clients observed: no acknowledged write is lost, no two clients hold a lock at once,
+ * and fencing tokens increase.
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,6 @@
 /**
- * Runs the example programs that docs/reference/other-languages.md contains or links to, against a follower.
- * Each example is skipped if its language is not installed.
+ * Runs the example programs from docs/reference/other-languages.md, both inline and linked, against a
+ * follower. Each example is skipped if its language is not installed.
  */
 
 import { execFile, spawnSync } from "node:child_process";
@@ -86,7 +86,7 @@ it.for([
   const leader = await cluster.leader();
   const [url = ""] = cluster.urls.filter((each) => each !== leader.url);
   const sessionId = `the-one-before-${program.language}`;
-  // This session is never renewed, and an example may be slow to start.
+  // This session is never renewed, so its TTL must cover an example that is slow to start.
   await send("POST", `${url}/v1/sessions`, { sessionId, ttlMs: 300_000 });
   await send("POST", `${url}/v1/locks/nightly:acquire`, { sessionId });
   const ended = run(program, text, url);
@@ -115,8 +115,8 @@ describe.for([java, csharp])("the $language example", (program) => {
     "stops its work when a keepalive response lists its claim in $field",
     async ({ field, entry, message }, { skip }) => {
       skipUnlessInstalled(program, skip);
-      // Use a stub, because a real cluster reports a revocation first in one field and then in the other.
-      // That would let a program that reads only one field pass.
+      // Use a stub, because a real cluster reports a revocation first in one field and then in the other, so
+      // a program that reads only one field would still pass.
       const stub = createServer((request, response) => {
         const loss = request.url?.endsWith(":keepalive") ? { [field]: [{ claimId: "c", ...entry }] } : {};
         response.end(JSON.stringify({ ended: [], revokes: [], ...loss }));

@@ -40,7 +40,10 @@ const nowMs = (): number => Number(process.hrtime.bigint() / 1_000n) / 1_000;
 interface HolderEvent {
   readonly event: "held" | "over";
   readonly fence: number;
-  /** For `held`, when the lease validity ends unless it is renewed. For `over`, when it ended. */
+  /**
+   * For `held`, the time at which the client-side lease will expire unless it is renewed. For `over`, the
+   * time at which it expired.
+   */
   readonly untilMs: number;
   readonly certain?: boolean;
 }
@@ -130,7 +133,7 @@ async function lostBeforeGranted(name: string, fault: HolderFault): Promise<numb
 
 const roundNumbers = Array.from({ length: rounds }, (_, i) => i + 1);
 
-describe("a holder considers its lock lost before the next client is granted it", () => {
+describe("a holder considers its lock lost before the lock is granted to the next client", () => {
   it.each<[string, HolderFault]>([
     [
       "its event loop is blocked for twice the TTL without a renewal thread",
@@ -184,7 +187,7 @@ it("the renewal thread keeps a lock while the event loop is blocked for longer t
   await after.release();
 });
 
-it("when the leader is killed, a client and a `holdfast run` keep their locks, and a waiter keeps its position", async () => {
+it("when the leader is killed, a library client and a `holdfast run` process keep their locks, and a waiter keeps its queue position", async () => {
   three = await startShortCluster({ inProcess: true });
   const { urls } = three;
   const one = createHoldfast({ endpoints: urls, ttlMs: 10_000 });

@@ -1,8 +1,8 @@
 /**
- * Changes the membership while clients use the cluster. It grows from 1 to 5 real nodes (or 4). The initial
- * member loses its disk and is replaced. Members are removed, including the leader, and the rest get a
- * rolling restart. A backup is restored as a second cluster beside the first. Finally, all nodes are
- * restarted together. Checks only what the clients observed.
+ * Changes the membership while clients use the cluster. The cluster grows from 1 real node to 5 (4 outside
+ * the deep run). The initial member loses its disk and is replaced. Members are removed, including the
+ * leader, and the rest get a rolling restart. A backup is restored as a second cluster alongside the first.
+ * Finally, all nodes are restarted together. Checks only what the clients observed.
  *
  * `MEMBERS_SECONDS=300` stretches the pauses between steps to a total of 300 s.
  */
@@ -178,8 +178,8 @@ it(`membership changes under load lose no acknowledged write (seed ${seed})`, as
     );
   };
   await letClientsRun();
-  // The log is retained back to the second-newest snapshot, so after two snapshots a new node must be sent
-  // one.
+  // The log is retained back to the second-newest snapshot, so after two snapshots a new node can catch up
+  // only by receiving a snapshot.
   for (let i = 0; i < 2; i++) await change("snapshot");
 
   // Grow from 1 to 5 (or 4) members.
@@ -190,7 +190,7 @@ it(`membership changes under load lose no acknowledged write (seed ${seed})`, as
     await letClientsRun();
   }
 
-  // Lose a disk: the node is killed and replaced by an empty one with the same name.
+  // Simulate a lost disk: kill the node and replace it with an empty node of the same name.
   const victim = "n1";
   await (nodes.get(victim) as ClusterNode).kill();
   const again = await startNode(victim, { directory: `${victim}-again` });

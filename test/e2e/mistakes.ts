@@ -23,15 +23,15 @@ export interface Mistake {
   readonly code: number;
   /** Message fragment that describes the problem. */
   readonly wrong: string;
-  /** Message fragment that names the argument, flag, file position, directory or address. */
+  /** Message fragment that identifies the argument, flag, file position, directory or address. */
   readonly where: string;
   /** Message fragment that describes the fix. */
   readonly remedy: string;
   /** Set for `config check` and `doctor`, which report problems on stdout. Defaults to stderr. */
   readonly stream?: "stdout";
   /**
-   * Set if the command needs its own process: it relies on process exit for cleanup, or checks what another
-   * process has open.
+   * Set if the command needs its own process, because it relies on process exit for cleanup or checks whether
+   * another process has a file open.
    */
   readonly needsProcess?: true;
 }

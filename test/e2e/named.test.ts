@@ -1,6 +1,6 @@
 /**
- * Named holders: the `--as` option of `acquire`, `run` and `release` (Guarantees §9). Runs real processes
- * against a real cluster.
+ * Tests named holders: the `--as` option of `acquire`, `run` and `release` (Guarantees §9). Runs real
+ * processes against a real cluster.
  */
 import { once } from "node:events";
 import { join } from "node:path";
@@ -32,7 +32,7 @@ async function holderOf(lockName: string): Promise<Readonly<Record<string, unkno
   return (holders as readonly Readonly<Record<string, unknown>>[])[0];
 }
 
-test("three jobs share one lock as a named holder, and no other client gets it in between", async () => {
+test("three jobs share one lock as a named holder, and no other client can acquire it between jobs", async () => {
   const [lockName, release] = [name(), `release ${name()}`];
 
   const first = await command("acquire", lockName, "--as", release, "--ttl", "1m", "--wait", "1m");
@@ -209,7 +209,7 @@ describe("library clients with the same named holder", () => {
     expect(await slotsOf()).toEqual([[0], [0]]);
   });
 
-  test("are notified once of a lost lock, whichever client lost it", async () => {
+  test("are notified once of a lost lock, regardless of which client lost it", async () => {
     const [lockName, as] = [name(), name()];
     const first = namedClient(as);
     const work = first.withLock(lockName, { maxHoldMs: 100 }, async ({ signal }) => once(signal, "abort"));
@@ -227,7 +227,7 @@ describe("library clients with the same named holder", () => {
     await expect(second.lock(lockName)).resolves.toBeDefined();
   });
 
-  test("cannot acquire after their session is killed while holding a lock, until releaseAll acknowledges the loss", async () => {
+  test("cannot acquire locks if their session was killed while it held a lock, until releaseAll acknowledges the loss", async () => {
     const [lockName, as] = [name(), name()];
     await namedClient(as).lock(lockName);
     const held = await holderOf(lockName);
@@ -245,7 +245,7 @@ describe("library clients with the same named holder", () => {
     await expect(next.lock(lockName)).resolves.toBeDefined();
   });
 
-  test("cannot call elect, and are the only clients that can call releaseAll", async () => {
+  test("cannot call elect, and can call releaseAll, unlike other clients", async () => {
     const without = createHoldfast({ endpoints: cluster.urls });
     clients.push(without);
 

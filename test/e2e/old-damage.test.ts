@@ -1,7 +1,7 @@
 /**
- * Log entries far before the newest snapshot are not read at startup, so damage there blocks neither the node
- * nor recovery. If that snapshot is unusable, the whole log is read, and closing the server during that read
- * must release all resources.
+ * Log entries that are much older than the newest snapshot are not read at startup, so corruption in them
+ * blocks neither startup nor recovery. If that snapshot is unusable, the whole log is read, and closing the
+ * server during that read must release all resources.
  */
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -95,7 +95,7 @@ beforeEach(() => {
   cpSync(base, data, { recursive: true });
 });
 
-it("damage far before the newest snapshot blocks neither startup, `doctor` nor `recover`", async () => {
+it("corruption in entries much older than the newest snapshot does not block startup, `doctor` or `recover`", async () => {
   const db = await openDatabase(join(data, "store"), false);
   await db.del(entryKey(100));
   await db.close();
@@ -135,7 +135,7 @@ async function damageAfterSnapshot(locks: number): Promise<number> {
   return index;
 }
 
-it("`recover` salvages a log up to the damage after its newest snapshot, and prefers it to an intact older copy", async () => {
+it("`recover` salvages a log that is corrupt after its newest snapshot, and prefers the salvaged part to an intact older copy", async () => {
   const backup = join(folder.path, "backup-of-damaged");
   const lost = await damageAfterSnapshot(40);
 

@@ -16,7 +16,10 @@ import { leakedInternalsOf, type Mistake, mismatchesOf, mistakes } from "./mista
 import { createTools, startShortCluster } from "./run-harness.ts";
 
 let cluster: Cluster;
-/** Values of the `$name` placeholders. Any other name is a file in the cluster's directory. */
+/**
+ * Values for the `$name` placeholders. A placeholder that is not listed here expands to a file in the
+ * cluster's directory.
+ */
 const placeholders = new Map<string, string>();
 const foreignServers: Server[] = [];
 
@@ -123,7 +126,8 @@ function execute(args: readonly string[], row: Mistake): Promise<CliResult> {
 }
 
 /**
- * Checks the exit code, and that the last output line is JSON unless the mistake is the output format itself.
+ * Checks the exit code. Also checks that the last output line is JSON, unless the row tests an invalid output
+ * format.
  */
 function jsonMismatchesOf({ code, stdout, stderr }: CliResult, row: Mistake): readonly string[] {
   const mismatches = code === row.code ? [] : [`exit code ${code} instead of ${row.code}`];

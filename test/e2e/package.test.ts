@@ -98,7 +98,7 @@ function packageName(path: string): string {
   return path.replace(/.*node_modules\//, "");
 }
 
-it("the package bundles every dependency, and nothing that the lockfile marks as dev-only", () => {
+it("the package bundles every runtime dependency, and nothing that the lockfile marks as dev-only", () => {
   const paths = bundledPaths();
 
   expect(
@@ -148,7 +148,7 @@ function typeCheck(program: string, moreOptions: Readonly<Record<string, unknown
   return stdout;
 }
 
-it("the package contains the files that its README links to, the Python and Go clients, and the systemd unit", () => {
+it("the package contains the Python and Go clients, the systemd unit, and the files that its README links to", () => {
   const readme = readFileSync(join(installed, "README.md"), "utf8");
   const linked = [...readme.matchAll(/\]\((?!https?:)([^)#]+)/g)].map(([, path]) => path ?? "");
 

@@ -10,8 +10,8 @@ import { root } from "../support/root.ts";
 import type { Cluster } from "./cluster.ts";
 
 /**
- * Copies the repository. Building a release replaces `release/` and rebuilds `lib/`, so tests do that in a
- * copy.
+ * Copies the repository. Tests build releases in a copy, because the build replaces `release/` and rebuilds
+ * `lib/`.
  */
 export function copyClone(to: string): void {
   const excluded = new Set(["node_modules", ".git", ".artifacts", ".holdfast-dev", "release"]);

@@ -43,7 +43,7 @@ async function open(url: string, width = 1280): Promise<WatchedPage> {
   page.setDefaultTimeout(120_000);
   const complaints: string[] = [];
   page.on("console", (message) => {
-    // A node without a leader responds to the long poll for changes with 503.
+    // A node that has no leader returns 503 for the changes long poll.
     if (!/net::ERR_|status of 503/.test(message.text())) complaints.push(message.text());
   });
   page.on("pageerror", (error) => complaints.push(error.message));
@@ -62,7 +62,7 @@ async function post(url: string, path: string, body: object): Promise<Record<str
   return (await response.json()) as Record<string, unknown>;
 }
 
-/** Opens a session with this label, which acquires or queues for each lock. Returns the session ID. */
+/** Opens a session with this label, and uses it to acquire or queue for each lock. Returns the session ID. */
 async function claim(url: string, label: string, ...locks: readonly string[]): Promise<string> {
   const session = String((await post(url, "/v1/sessions", { label, ttlMs: 300_000 }))["sessionId"]);
   for (const lock of locks) await enqueue(url, session, lock);
@@ -83,7 +83,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
 
   afterAll(() => browser.close());
 
-  describe("on an open three-node cluster", () => {
+  describe("on an unsecured three-node cluster", () => {
     let cluster: Cluster;
     let leader: ClusterNode;
     let follower: ClusterNode;
@@ -231,8 +231,8 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await held[1]?.respond();
       await eventually(
         async () => {
-          // The page may set its timer only after an earlier clock advance, so advance the clock on every
-          // poll.
+          // The page may not have set its timer yet when the clock first advances, so advance the clock on
+          // every poll.
           await page.clock.runFor(1_000);
           return requests.includes("/v1/cluster");
         },
@@ -342,7 +342,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
 
     afterAll(() => cluster.destroy());
 
-    it("prompts for a token, shows what the token may read, and never persists it", async () => {
+    it("prompts for a token, shows the data that the token may read, and never persists the token", async () => {
       const { page, complaints } = await open(`${cluster.urls[0]}/`);
       const field = page.getByLabel("Enter a token with the read role to view locks.");
       await field.waitFor();
@@ -361,7 +361,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       expect(await page.evaluate("sessionStorage.length")).toBe(0);
       expect(complaints).toEqual([]);
 
-      // A restarting node does not recognize the token at first. The page must not discard it.
+      // A restarting node does not recognize the token at first, but the page must not discard the token.
       const errorBanner = page.locator(".banner.bad");
       const [node] = cluster.nodes as [ClusterNode];
       await node.stop();

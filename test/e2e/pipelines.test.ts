@@ -1,7 +1,7 @@
 /**
  * Runs "One lock for a whole pipeline" from docs/guides/ci-and-deploys.md as GitHub Actions, GitLab CI and
- * Jenkins would. Parses their configuration files and starts the commands with each system's order, variables
- * and signals. The cluster and the CLI are real.
+ * Jenkins would. Parses each system's configuration file and runs the commands with that system's ordering,
+ * variables and signals. The cluster and the CLI are real.
  */
 
 import { once } from "node:events";
@@ -99,7 +99,7 @@ abstract class Pipeline {
   abstract run(): Promise<void>;
   /** Sends the signal that the CI system sends to a running step on cancellation. */
   protected abstract stop(shell: RunningProcess): void;
-  /** When a step counts as finished: when its shell exits, or when all writers have closed its output. */
+  /** The event that marks a step as finished: its shell exiting, or all writers closing its output. */
   protected readonly stepEnd: "exit" | "close" = "exit";
 
   cancel(): void {
@@ -179,7 +179,7 @@ class GitHub extends Pipeline {
     }
   }
 
-  /** "Re-run failed jobs", which also reruns their dependents. */
+  /** Simulates "Re-run failed jobs", which also reruns the jobs that depend on them. */
   async again(): Promise<void> {
     this.isCancelled = false;
     for (const [name, { needs = [] }] of Object.entries(this.#file.jobs))
@@ -227,7 +227,10 @@ class GitLab extends Pipeline {
       }
   }
 
-  /** The pipeline's "Retry" action. Jobs that succeeded are not rerun, even if an earlier job is. */
+  /**
+   * Simulates the pipeline's "Retry" action. Jobs that succeeded are not rerun, even if an earlier job is
+   * rerun.
+   */
   async again(): Promise<void> {
     this.isCancelled = false;
     for (const [name, result] of this.results) if (result !== "success") this.results.delete(name);
@@ -274,7 +277,7 @@ class Jenkins extends Pipeline {
     this.results.set(`post ${region}`, (await this.shell(always, variables)) ? "success" : "failed");
   }
 
-  /** "Restart from Stage", which starts a new build. */
+  /** Simulates "Restart from Stage", which starts a new build. */
   async again(): Promise<void> {
     this.isCancelled = false;
     this.results.clear();
@@ -320,7 +323,7 @@ describe.each(systems)("$System.name", ({ System, locks }) => {
   const untilBegun = (who: string, step: string): Promise<unknown> =>
     Promise.all(locks.map((name) => untilLogged(`begin ${who} ${step} ${name}`)));
 
-  test("a pipeline keeps its locks between steps while a second pipeline is canceled, then fails, then succeeds", async () => {
+  test("a pipeline keeps its locks between steps, while a second pipeline is first canceled, then fails and finally succeeds", async () => {
     const [first, second] = [new System("1"), new System("2")];
     mark("hold-1");
     mark("hold-2");

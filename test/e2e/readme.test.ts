@@ -1,4 +1,7 @@
-/** Runs the README's commands verbatim, and checks what it promises about killing the leader. */
+/**
+ * Runs the README's commands verbatim, and verifies the README's claims about what happens when the leader is
+ * killed.
+ */
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
@@ -142,7 +145,7 @@ it.each([
   },
 );
 
-it("after kill -9 of the leader, the holder keeps its lock and the waiter gets it on release", async () => {
+it("after the leader is killed with SIGKILL, the holder keeps its lock and the waiter gets the lock once it is released", async () => {
   const killed = await cluster.leaderToKill();
   for (const sessionId of ["holder-0000000000000", "waiter-0000000000000"]) {
     await request("POST", "/v1/sessions", { sessionId, ttlMs: 60_000 });

@@ -1,6 +1,6 @@
 /**
- * Containers that have lost all their disks bootstrap a new cluster, while clients still hold valid leases
- * from the previous one.
+ * Tests containers that bootstrap a new cluster after losing all their disks, while clients still hold valid
+ * leases from the previous cluster.
  */
 import { rmSync } from "node:fs";
 import { afterAll, beforeAll, expect, it } from "vitest";

@@ -1,7 +1,7 @@
 /**
- * Runs docs/guides/ci-and-deploys.md verbatim. Its files are written to a directory with small stand-ins for
- * the user's programs (`./report`, `./worker`, …), and started on several simulated hosts against a real
- * node. `pipelines.test.ts` covers the CI recipes.
+ * Runs the recipes in docs/guides/ci-and-deploys.md verbatim. The page's files are written to a directory,
+ * together with small stubs for the user's programs (`./report`, `./worker`, …). The recipes then run on
+ * several simulated hosts against a real node. `pipelines.test.ts` covers the CI recipes.
  */
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -286,7 +286,7 @@ test("freeze recipe: deploys are blocked until the freeze is lifted", async () =
 });
 
 describe("connection limiter recipe", () => {
-  test("runs at most three workers at a time, and eventually all of them", async () => {
+  test("runs at most three workers at a time, and eventually runs all of them", async () => {
     const path = directory("limiter", { worker: gatedScript("go") });
     expect(await sh(path, "setup.sh").ended).toMatchObject({ code: 0 });
     const workers = Array.from({ length: scaled(8, 4) }, () => sh(path, "work.sh"));
@@ -378,7 +378,7 @@ describe("fenced writer recipe", () => {
     process.kill(-leader, "SIGSTOP");
 
     const next = await sh(path, "write.sh", environment).ended;
-    // On resume, the command continues before the run can terminate it.
+    // After resuming, the command continues before `holdfast run` can terminate it.
     writeFileSync(join(path, "slow/go"), "");
     process.kill(-leader, "SIGCONT");
     await until(() => !isRunning(leader));

@@ -1,6 +1,6 @@
 /**
- * Tests a node's Redis replies byte by byte over a socket, and mutual exclusion between Redis keys and HTTP
- * locks. See `redis.test.ts` for real clients and killed nodes.
+ * Tests a node's Redis replies byte for byte over a socket, and tests mutual exclusion between Redis keys and
+ * HTTP locks. See `redis.test.ts` for tests with real clients and killed nodes.
  */
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
@@ -165,7 +165,7 @@ describe("a Redis key and an HTTP lock of the same name", () => {
     expect([fence, other]).toEqual([`:${holder?.fence}\r\n`, "$-1\r\n"]);
   });
 
-  test("report a growing heldMs on an idle cluster, even for stale reads", async () => {
+  test("report an increasing heldMs on an idle cluster, even for stale reads", async () => {
     const client = new Client();
     const key = name();
     await client.send("SET", key, "me");

@@ -56,7 +56,7 @@ const errorCodeOf = (reply: Promise<unknown>): Promise<string> =>
     (error: Error) => error.message.split(" ")[0] ?? "",
   );
 
-test("a token grants Redis clients access to its key prefix on every node, until it is deleted", async () => {
+test("a token grants Redis clients access to its key prefix on every node, until the token is deleted", async () => {
   const token = pathOf("jobs.token");
   const access = [
     "--endpoint",
@@ -100,7 +100,7 @@ test("nodes proxy Redis clients even if the client-facing certificates are signe
     expect(await clientOf(node, token, company.certificate).set(`company/${node}`, "x")).toBe("OK");
 });
 
-test("a Redis client without TLS is told to use rediss://", async () => {
+test("a Redis client without TLS gets an error that suggests rediss://", async () => {
   const { port } = new URL(cluster.urls[1] as string);
   const socket = connect(Number(port), "127.0.0.1").end("*1\r\n$4\r\nPING\r\n");
 

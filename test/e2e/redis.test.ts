@@ -1,6 +1,6 @@
 /**
- * Runs unmodified Redis lock clients from npm against real nodes that get killed. Replies to individual
- * commands are tested in `test/server/frontend/redis`.
+ * Runs unmodified Redis lock clients from npm against real nodes, while killing some of the nodes. Replies to
+ * individual commands are tested in `test/server/frontend/redis`.
  */
 import { execFile, spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -67,7 +67,7 @@ class CriticalSection {
 }
 
 describe("five kinds of Redis and HTTP clients sharing one lock", () => {
-  test("never hold it at the same time while leaders are killed, and fencing tokens increase", async () => {
+  test("never hold the lock at the same time and get increasing fencing tokens, even when leaders are killed", async () => {
     const section = new CriticalSection();
     // redis-semaphore prefixes its keys with `mutex:`.
     const name = "mutex:shared";
@@ -186,7 +186,7 @@ const python = ["python3", "/usr/bin/python3"].find(
 );
 
 test.skipIf(python === undefined)(
-  "redis-py's Lock and tutorial-style locks and semaphores work",
+  "redis-py works with its own Lock class and with tutorial-style locks and semaphores",
   async () => {
     const file = fileURLToPath(new URL("redis-clients.py", import.meta.url));
     const { stdout } = await promisify(execFile)(python as string, [file, String(portOf(cluster.urls[2]))]);

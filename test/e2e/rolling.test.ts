@@ -1,5 +1,5 @@
 /**
- * A rolling restart under load: each leader in turn is stopped, exits with 0 and is restarted. A leader
+ * Tests a rolling restart under load: each leader in turn is stopped, exits with 0 and is restarted. A leader
  * transfers leadership before it exits, so a client sees at most one retryable error per restart.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
@@ -117,7 +117,7 @@ class Client {
   }
 }
 
-/** Waits until every client has completed a few more operations, however slow the machine is. */
+/** Waits until every client has completed a few more operations, regardless of how slow the machine is. */
 async function untilProgress(clients: readonly Client[]): Promise<void> {
   const wanted = clients.map(({ operations }) => operations + 8);
   const check = async (): Promise<boolean> =>

@@ -1,6 +1,6 @@
 /**
- * Regression tests for child-process bugs known from other lock commands, one test per bug. Runs real
- * processes against a real cluster.
+ * Regression tests for child-process bugs found in other locking tools, one test per bug. Runs real processes
+ * against a real cluster.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -68,7 +68,7 @@ async function sessionOf(running: ReturnType<typeof run>): Promise<string> {
   return /^session (\w+)$/m.exec(await running.waitForOutput("stdout", /^session \w+\n/m))?.[1] ?? "";
 }
 
-/** Closes the run's session from outside. The run finds out on its next keepalive. */
+/** Closes the run's session from another client. The run detects this at its next keepalive. */
 async function loseLock(running: ReturnType<typeof run>): Promise<void> {
   expect((await request("DELETE", `/v1/sessions/${await sessionOf(running)}`)).status).toBe(200);
 }
@@ -136,7 +136,7 @@ describe("`holdfast run`", () => {
   });
 
   test.each(["SIGINT", "SIGTERM"] as const)(
-    "releases the lock and leaves no command running if %s arrives right at the grant",
+    "releases the lock and leaves no command running if %s arrives just as the lock is granted",
     async (name_) => {
       const temporary = temporaryDirectory();
       const marker = join(temporary.path, "marker");
@@ -151,7 +151,7 @@ describe("`holdfast run`", () => {
 
       const result = await running.ended;
       expect(result.code).toBe(name_ === "SIGINT" ? 130 : 143);
-      // Either the signal arrived first and the command never ran, or it terminated the command.
+      // Either the signal arrived first and the command never ran, or the signal terminated the command.
       if (!eventNames(result).includes("started")) expect(existsSync(marker)).toBe(false);
       expect(await lock(lockName)).toMatchObject({ state: "free" });
       temporary.remove();
@@ -176,7 +176,7 @@ describe("`holdfast run`", () => {
   });
 
   test("does not forward a signal that the command already received directly, as under systemd", async () => {
-    // The shell's `sleep` children exit on each signal, and also on their own.
+    // The shell's `sleep` children exit when they are signaled, or when their sleep ends.
     const script = `n=0; trap 'n=$((n + 1)); echo "got $n"' TERM; trap 'exit $n' USR1; echo "pids $$"; ${forever}`;
     const running = run([name(), "-c", script]);
     const [pid = 0] = await pidsAfter(running, "pids");
@@ -298,7 +298,8 @@ describe("`holdfast run`", () => {
     const [background = 0] = await pidsAfter(running, "pids");
     const stderr = await waitForRunEvent(running, "lingering");
     expect(stderr).toContain('"count":1');
-    // Still held although the parent has exited, because the background process may be doing protected work.
+    // The lock is still held although the parent has exited, because the background process may be doing
+    // protected work.
     expect(await lock(lockName)).toMatchObject({ state: "held" });
 
     signal(background, "SIGKILL");
@@ -372,7 +373,7 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     ["/no/such/command", 127, /command not found/],
     ["no-such-command", 127, /command not found/],
     ["", 127, /command not found/],
-  ])("uses a shell's exit code if the command %j is missing or not executable", async (file, code, text) => {
+  ])("exits with the same code as a shell would if the command %j is missing or not executable", async (file, code, text) => {
     const lockName = name();
 
     const result = await runInProcess([lockName, "--", file]);
@@ -382,7 +383,7 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     expect(await lock(lockName)).toMatchObject({ state: "free" });
   });
 
-  test("also suspends the command on SIGTSTP, so that it cannot run while the lease is not being renewed", async () => {
+  test("suspends the command along with itself on SIGTSTP, so that the command cannot run without lease renewals", async () => {
     // Exec the command, because a shell whose child is stopped between vfork and exec never shows as stopped.
     const running = run([name(), "-c", 'echo "pids $$"; exec sleep 1000']);
     const [pid = 0] = await pidsAfter(running, "pids");

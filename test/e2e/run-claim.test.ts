@@ -56,7 +56,7 @@ describe("`holdfast run` on a lock held by another client", () => {
     await holder.release();
   });
 
-  test("waits indefinitely, and with -v reports the holder and when it acquires and releases the lock", async () => {
+  test("waits indefinitely, and with -v logs the current holder, the grant and the release", async () => {
     const lockName = name();
     const holder = await hold(lockName);
     const endpoints = cluster.urls.join(",");
@@ -82,7 +82,7 @@ describe("`holdfast run` on a lock held by another client", () => {
   });
 });
 
-test("a run's claim metadata shows the command name and PID, but not its arguments", async () => {
+test("a run's claim metadata shows the command's name and PID, but not the command's arguments", async () => {
   const lockName = name();
   const running = start(["run", lockName, "--", "sh", "-c", `echo "pids $$"; ${forever}`], {
     environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() },
@@ -249,7 +249,7 @@ describe("a nested run", () => {
     expect(eventNames(ran).at(-1)).toBe("released");
   });
 
-  test("that requests the outer run's lock is covered by that hold and releases nothing", async () => {
+  test("that requests the outer run's lock is covered by the outer run's hold and releases nothing", async () => {
     nested ??= runNested();
     const { ran, during, lines } = await nested;
 
@@ -300,7 +300,7 @@ describe("a nested run", () => {
     expect(await lock(lockName)).toMatchObject({ state: "free" });
   });
 
-  test("in a killed session fails instead of running or skipping the command", async () => {
+  test("in a killed session fails, rather than running the command or silently skipping it", async () => {
     const environment = { HOLDFAST_SESSION: await tools.session(60_000), HOLDFAST_OWNER: "run-0" };
     const { sessionRef } = (await request("GET", `/v1/sessions/${environment.HOLDFAST_SESSION}`)).body;
     await request("POST", `/v1/sessions/${sessionRef}:kill`, { reason: "a test" });

@@ -1,7 +1,7 @@
 /**
  * Tests that `holdfast run` loses its lock when the cluster is paused or killed, or when the run itself is
- * paused. Runs real processes against a real node. See `library.test.ts` for keeping a lock when only the
- * leader dies.
+ * paused. Runs real processes against a real node. `library.test.ts` checks that the lock is kept when only
+ * the leader dies.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { until } from "../cli/process.ts";
@@ -80,7 +80,7 @@ describe("`holdfast run` exits with 90", () => {
     expect(eventOf(result, "lost")).toMatchObject({ cause: "lapsed", killInMs: 0 });
   });
 
-  test("when the command finished while the run was paused and the lock expired meanwhile", async () => {
+  test("when the run was paused long enough for the lock to expire, even though the command finished in the meantime", async () => {
     const lockName = name();
     const running = runShort([lockName, "-c", 'echo "pids $$"; read line; exit 0']);
     const [pid = 0] = await pidsAfter(running, "pids");

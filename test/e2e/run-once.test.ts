@@ -49,7 +49,7 @@ test("--newer skips versions that are not newer, and reports an older one as sup
   expect(eventOf(ran[2] as CliResult, "failed")).toMatchObject({ code: "superseded" });
 });
 
-test("a skipped run prints the reason even without a terminal, unless its --once key is the most recent one", async () => {
+test("a skipped run prints why it was skipped even without a terminal, unless its --once key is the most recent one", async () => {
   const [day, build] = [name(), name()];
   const stderrOf = async (...args: readonly string[]) =>
     (await holdfast(["run", ...args, "--", "true"], cluster.urls)).stderr;
@@ -77,7 +77,7 @@ test.each([
   ["--once", "v7", "v7", 0],
   ["--newer", "42", "41", 75],
 ])(
-  "parallel steps of a named holder take turns to check, run and record a job with %s",
+  "parallel steps of a named holder check, run and record a job one at a time with %s",
   async (flag, one, two, code) => {
     const [migrate, as] = [name(), name()];
     const first = tools.run([migrate, "--as", as, flag, one, "-c", "read line"]);
@@ -106,7 +106,7 @@ test("a step whose --once guard is revoked exits with 90, and the named holder's
   expect(eventNames(next)).toEqual(expect.arrayContaining(["covered", "started"]));
 });
 
-test("a nested --newer run on the same lock does not deadlock, and the higher version is kept", async () => {
+test("a nested --newer run on the same lock does not deadlock, and the higher version stays recorded", async () => {
   const [version, as] = [name(), name()];
   const inner = commandLine(["run", version, "--newer", "42", "--", "true"]);
 

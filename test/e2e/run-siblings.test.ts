@@ -78,7 +78,7 @@ test("another step of a named holder is not covered by a lock that a nested run 
   expect([step.code, eventNames(step).includes("started")]).toEqual([75, false]);
 });
 
-test("a waiting step is shown the claim of a killed nested run, and can release it", async () => {
+test("a waiting step reports the claim left by a killed nested run, and proceeds once that claim is released", async () => {
   const [as, db] = [name(), name()];
   const outer = await (await enter([name(), "--as", as])).inside();
   const killed = await enter([db], outer.environment);
@@ -141,7 +141,7 @@ test("a covered command is terminated when the covering hold is released", async
   expect(eventOf(covered.running, "lost")).toMatchObject({ reason: "released" });
 });
 
-test("`holdfast note --lock` writes the note of a lock held by an outer run", async () => {
+test("`holdfast note --lock` writes a note on a lock held by an outer run", async () => {
   const [outer, inner] = [name(), name()];
 
   const ran = await run([

@@ -1,6 +1,6 @@
 /**
- * Tests how the built snapshot child process exits. The node must survive the child's death, and the child
- * must never outlive the node.
+ * Tests how the snapshot child process exits, using the built code. The node must survive the child's death,
+ * and the child must never outlive the node.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
@@ -84,7 +84,7 @@ it("the snapshot process does not create its directory if its node is killed dur
   }
 });
 
-it("killing the snapshot process reports an interrupted snapshot to the node", async () => {
+it("the node receives an `interrupted` result when the snapshot process is killed", async () => {
   process.kill(await waitForSnapshotPid(), "SIGKILL");
 
   await until(() =>
@@ -99,7 +99,7 @@ it("the snapshot process ignores SIGINT and SIGTERM, and exits when the node shu
   host.kill("SIGUSR2");
 
   await until(() => output.includes('"closed"'));
-  // An exiting process closes its files first and disappears a moment later.
+  // An exiting process closes its files shortly before it disappears from the process table.
   await until(() => readProcesses()?.find((one) => one.pid === pid)?.isZombie ?? true);
   expect(output).not.toContain("interrupted");
 });

@@ -154,7 +154,7 @@ it("a lagging member catches up from a snapshot and serves that state after a le
   await untilCaughtUp();
 
   expect(lagging.stderr).toMatch(/ fetch-done .*\n[^]* install /);
-  // From here on, no leader can be elected without the member that caught up.
+  // From here on, electing a leader requires the vote of the member that caught up.
   const third = nodes.find((node) => node !== leader && node !== lagging) as ClusterNode;
   await third.kill();
   await leader.stop();

@@ -1,4 +1,4 @@
-/** Runs the commands from the deployment guide and its follow-up pages on separate hosts. */
+/** Runs the commands from the deployment guide and its follow-up pages on several simulated hosts. */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -77,7 +77,7 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
       );
   });
 
-  it("runs each node as the service user, with only its own key, and logs JSON", async () => {
+  it("runs each node as the service user, gives each node only its own key, and logs JSON", async () => {
     for (const number of [1, 2, 3]) {
       expect(
         await runOn(number, "stat -c %U /proc/$(cat node.pid); find /etc/holdfast ~ -name '*.key' | sort"),
@@ -100,7 +100,7 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
     expect(members.map(({ id }: { id: string }) => id)).toEqual(["n1", "n2", "n4"]);
   });
 
-  it("keeps a held lock through the steps of a rolling upgrade", async () => {
+  it("keeps a lock held throughout a rolling upgrade", async () => {
     await admin.run("holdfast acquire kept --as test --ttl 10m");
 
     await follow(blocksOf("rolling-upgrade.md"), [1, 2, 4]);

@@ -15,7 +15,10 @@ const namespaces = ["--mount", "--net", "--pid", "--fork", "--kill-child", "--mo
 export const canCreateHosts =
   find("ip") !== undefined && spawnSync("unshare", [...namespaces, "true"]).status === 0;
 
-/** Runs the unit's ExecStart with its User, Environment and UMask. It does not apply the sandbox. */
+/**
+ * A `systemctl` stub that runs the unit's ExecStart with the unit's User, Environment and UMask. It does not
+ * apply the sandboxing settings.
+ */
 const systemctl = String.raw`#!/bin/bash
 set -e
 verb=$1; for unit; do :; done

@@ -1,6 +1,6 @@
 /**
- * Checks the Helm chart with Helm and a real Kubernetes API server. There is no kubelet, so pods are
- * emulated: local processes get the chart's cluster file and the files that its volumes would mount.
+ * Checks the Helm chart with Helm and a real Kubernetes API server. There is no kubelet, so pods are emulated
+ * by local processes, which get the chart's cluster file and the files that the chart's volumes would mount.
  * `UPDATE=1` regenerates the plain manifest.
  */
 import { execFileSync, spawnSync } from "node:child_process";
@@ -130,7 +130,9 @@ describe.skipIf(!hasApiServer)("with a Kubernetes API server", { timeout: 120_00
     });
   }, 90_000);
 
-  /** Replaces a pod, as a StatefulSet would with the installed release. Returns its readiness URL. */
+  /**
+   * Replaces a pod using the installed release, as a StatefulSet would. Returns the new pod's readiness URL.
+   */
   async function replacePod(id: string): Promise<string> {
     pods.get(id)?.child.kill("SIGTERM");
     await pods.get(id)?.ended;

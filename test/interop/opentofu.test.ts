@@ -77,7 +77,7 @@ for (const name of ["tofu", "terraform"] as const) {
       }
     });
 
-    it("rejects a concurrent apply and names the lock holder, or waits with -lock-timeout", async () => {
+    it("rejects a concurrent apply and reports the lock holder, or waits if -lock-timeout is set", async () => {
       const first = apply("ann");
       await began();
 

@@ -52,8 +52,8 @@ it("the official MCP client lists the tools and acquires a lock", async () => {
 });
 
 /**
- * Uses a module-level Holdfast object, acquires a lock before the workers start, and has all workers contend
- * for one lock.
+ * A worker pool that uses a module-level Holdfast object. It acquires a lock before the workers start, and
+ * then all workers contend for one lock.
  */
 const pool = `
 import multiprocessing, sys
@@ -73,7 +73,7 @@ if __name__ == "__main__":
 `;
 
 it.skipIf(python === undefined)(
-  "Python multiprocessing workers take turns holding a lock, and it is free afterward",
+  "Python multiprocessing workers take turns holding a lock, and the lock is free afterward",
   async () => {
     const env = { ...process.env, HOLDFAST_ENDPOINTS: cluster.urls.join() };
     const { stdout } = await runFile(python as string, ["-c", pool, join(root, "src/clients/python")], {
@@ -124,7 +124,7 @@ for (const { name, words: args, listens } of servers) {
   const found = find(name);
 
   it.skipIf(found === undefined)(
-    `${name} workers take turns holding a lock, and it is free afterward, even if one worker crashes`,
+    `${name} workers take turns holding a lock, and the lock is free afterward even if one worker crashes`,
     async () => {
       const folder = mkdtempSync(join(cluster.directory, "web-"));
       writeFileSync(join(folder, "web.py"), app);

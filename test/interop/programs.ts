@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
-/** Debian packages, keyed by the file that they provide. */
+/** Debian packages, keyed by the file that each one provides. */
 export const debian = {
   "curator-recipes.jar": "libcurator-recipes-java",
   gunicorn: "gunicorn",
@@ -18,7 +18,7 @@ export const debian = {
   "zkServer.sh": "zookeeper",
 } as const;
 
-/** conda-forge packages for programs that Debian lacks, keyed by the file that they provide. */
+/** conda-forge packages for programs that Debian lacks, keyed by the file that each one provides. */
 export const condaForge = {
   etcd: "etcd",
   helm: "kubernetes-helm",
@@ -32,8 +32,8 @@ export const condaForge = {
 export type ExternalProgram = keyof typeof debian | keyof typeof condaForge;
 
 /**
- * Extra directories to search. System directories are not on every user's `PATH`, and JAR directories never
- * are.
+ * Extra directories to search. System directories are missing from some users' `PATH`, and JAR directories
+ * are never on it.
  */
 const extraFolders = ["/usr/sbin", "/sbin", "/usr/share/zookeeper/bin", "/usr/share/java"];
 

@@ -144,7 +144,7 @@ it.skipIf(traefik === undefined || python === undefined)(
 );
 
 it.skipIf(haproxy === undefined)(
-  "nodes pass HAProxy's Redis health checks and serve Redis clients through it",
+  "nodes pass HAProxy's Redis health checks and serve Redis clients through HAProxy",
   async () => {
     const ports = await freePorts(3);
     const config = join(cluster.directory, "haproxy.cfg");

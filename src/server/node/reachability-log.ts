@@ -1,6 +1,6 @@
 /**
- * Logs unreachable members and the absence of a leader, once the outage has lasted longer than a restart or
- * an election would. Also logs when such a member is reachable again.
+ * Logs that a member is unreachable or that there is no leader, once the outage has lasted longer than a
+ * restart or an election would take. Also logs when an unreachable member recovers.
  */
 import type { LogEventName } from "../../base/log-events.ts";
 import type { Logger } from "../../base/logger.ts";

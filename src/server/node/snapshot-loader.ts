@@ -1,9 +1,9 @@
 /**
  * Loads the state that a member starts from. This is normally the latest snapshot that the log references. If
  * that snapshot is unreadable, falls back to an older snapshot or the empty state, provided that the log
- * continues from there without a gap. Deletes snapshots that the log does not reference: they are left by a
- * crash between writing the file and recording it, so nothing depends on them. Rejects data from a newer
- * version before changing anything.
+ * continues from there without a gap. Deletes snapshots that the log does not reference: such a file is left
+ * by a crash after it was written but before it was recorded, so nothing depends on it. Rejects data from a
+ * newer version before changing anything.
  */
 import { versionRaisedBy } from "../../core/codec/command.ts";
 import { checkVersion, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
@@ -22,8 +22,8 @@ import {
 } from "./snapshot-reader.ts";
 
 /**
- * How many of the entries that precede the latest snapshot are loaded at startup. A follower that needs older
- * entries gets the snapshot instead.
+ * The number of log entries before the latest snapshot to load at startup. A follower that needs older
+ * entries is sent the snapshot instead.
  */
 export const entriesBeforeSnapshot = 10_000;
 
@@ -45,8 +45,8 @@ export interface StartState {
 export type StartLoad =
   | { readonly kind: "loaded"; readonly start: StartState }
   /**
-   * The loaded log does not reach back to any readable snapshot. The member's data is damaged, unless
-   * `isMoreHeld` is set, which means that the directory holds more of the log than was loaded.
+   * The loaded log does not reach back to any readable snapshot. If `isMoreHeld` is set, the directory has
+   * older log entries that were not loaded. Otherwise, the member's data is damaged.
    */
   | { readonly kind: "damaged"; readonly why: string; readonly isMoreHeld: boolean }
   /** The data requires a lock machine version that this build does not support. */
@@ -108,7 +108,7 @@ function checkEntries(entries: readonly Entry[], known: number): void {
     if (kind === "command") checkVersion(versionRaisedBy(data) ?? 1, known);
 }
 
-/** Returns the reason why the snapshot does not match the log, or undefined if it does. */
+/** Returns the reason why the snapshot does not match the log, or undefined if they match. */
 function logMismatchOf(last: LogBoundary, stored: StoredState): string | undefined {
   return isSamePrefix(retainedAt(stored, last.index), last) ? undefined : "it does not match the log";
 }

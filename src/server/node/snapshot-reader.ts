@@ -155,7 +155,7 @@ export function feedChunks(
   let failure: ChunksReadResult | undefined;
   /**
    * The buffer of the last verified chunk. A later read reuses it, because allocating a buffer takes longer
-   * than filling one. Two buffers are therefore enough for a file of any size.
+   * than filling one. With this reuse, two buffers are enough for a file of any size.
    */
   let memory: Uint8Array | undefined;
   const next = (offset: number): void => {

@@ -1,11 +1,11 @@
 /**
- * Manages one member's snapshots: creates its own, serves them to followers, and fetches one that the leader
- * offers (Raft §5). The Raft core decides which entries to compact and which snapshot to install, and the
- * driver executes that. At most one snapshot is being created and one fetched at a time. The next part is
- * requested only after the previous one is written.
+ * Manages one member's snapshots: creates local snapshots, serves them to followers, and fetches a snapshot
+ * when the leader offers one (Raft §5). The Raft core decides which entries to compact and which snapshot to
+ * install, and the driver carries out those decisions. At most one snapshot is being created and one fetched
+ * at a time. The next part is requested only after the previous one is written.
  *
- *    applied ─▶ log growth reaches the threshold ─▶ created, durable ─▶ taken ─▶ the core compacts the log
- *    offered ─▶ parts fetched and verified ─▶ durable ─▶ fetched ─▶ the core installs or ignores it
+ *     applied ─▶ log growth reaches the threshold ─▶ created, durable ─▶ taken ─▶ the core compacts the log
+ *     offered ─▶ parts fetched and verified ─▶ durable ─▶ fetched ─▶ the core installs or ignores it
  */
 import { assert } from "../../base/assert.ts";
 import { createHasher } from "../../base/hash.ts";
@@ -108,7 +108,7 @@ const feedBytes = 256 * 1024;
 const slowFactor = 2;
 /** The number of snapshots created at full priority after a slow one, before returning to low priority. */
 const fullPriorityCount = 16;
-/** The retry delay after a failed snapshot, if a full log forced that snapshot. */
+/** The delay before retrying a failed snapshot that was triggered by a full log. */
 const forcedRetryMs = 10_000;
 /** A backup counts as abandoned if no part is requested for this long. */
 const backupIdleMs = 30_000;
@@ -192,8 +192,8 @@ export class Snapshots {
   }
 
   /**
-   * Completes the requests that the finished snapshot covers, and starts another snapshot if a request needs
-   * newer entries.
+   * Completes the requests satisfied by the snapshot that just finished, and starts another snapshot if any
+   * request needs newer entries.
    */
   #handleEnded(failure: string | undefined): void {
     if (failure !== undefined) return this.#completeRequests({ kind: "failed", why: failure });

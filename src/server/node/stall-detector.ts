@@ -51,8 +51,8 @@ export class StallDetector {
   }
 
   /**
-   * Must be called on every tick. Returns the tick's delay in milliseconds, and whether it exceeds the
-   * logging threshold.
+   * Must be called on every tick. Returns the tick's delay in milliseconds, and whether that delay exceeds
+   * the logging threshold.
    */
   noteTick(): { readonly lateMs: number; readonly isLate: boolean } {
     const { tickMs } = this.#options;

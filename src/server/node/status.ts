@@ -35,7 +35,7 @@ export function memberStatuses(sources: {
       : silentTicks === undefined
         ? peer?.lastContactMs
         : silentTicks * sources.tickMs;
-    // A hung process keeps its connections open, so being connected is not enough.
+    // A hung process keeps its connections open, so a connected peer is not necessarily reachable.
     const isReachable = peer?.connected === true && (lastContactMs ?? 0) < unreachableAfterMs;
     return {
       name,

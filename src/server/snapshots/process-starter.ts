@@ -25,24 +25,24 @@ export interface ProcessExit {
 }
 
 /**
- * Called before the program runs, once for each process whose priority the program inherits. `hasOwnSession`
- * is true if that process is a session leader.
+ * Called before the program runs, once for each process from which the program inherits its priority.
+ * `hasOwnSession` is true if that process is a session leader.
  */
 export type SpawnListener = (pid: number | undefined, hasOwnSession: boolean) => void;
 
 const shell = "/bin/sh";
 /**
  * For each line on stdin, the shell runs the program given in its arguments and then prints the exit code.
- * The program inherits the IPC channel to this process. The shell and the program ignore the signals that a
- * terminal or service manager sends to all its processes, because they exit with this process anyway. The
- * shell's own messages about killed programs are discarded.
+ * The program inherits the IPC channel to this process. The shell and the program both exit when this process
+ * does, so they ignore the signals that a terminal or service manager broadcasts. The shell's own messages
+ * about killed programs are discarded.
  */
 const script =
   'trap "" HUP INT TERM; exec 4>&2 2>/dev/null; while read -r _; do (exec "$@" 2>&4 4>&- </dev/null >/dev/null); echo "$?"; done';
 
 /**
- * Node.js options. Use a single GC thread, because the default of five would take both cores of a small host
- * away from the node.
+ * Node.js options. Use a single GC thread, because on a two-core host the default five threads would starve
+ * the node of CPU.
  */
 const options = ["--single-threaded-gc"];
 
@@ -177,8 +177,8 @@ function kill(child: ChildProcess): void {
 const children = new Set<ChildProcess>();
 
 /**
- * Kills the child if this process exits without calling `stop`. If this process is killed, the program and
- * the shell detect that themselves.
+ * Kills the child if this process exits without calling `stop`. If this process is killed instead, the
+ * program and the shell detect its death on their own.
  */
 function killOnExit(child: ChildProcess): void {
   if (child.pid === undefined) return;

@@ -11,8 +11,8 @@ import { snapshotFilesIn } from "../storage/snapshot-files.ts";
 import type { FromMaker, SnapshotTask, ToMaker } from "./snapshot-process.ts";
 
 process.on("disconnect", () => process.exit());
-// A terminal or service manager sends these signals to all its processes, but only the node decides when this
-// process exits.
+// Ignore these signals. A terminal or service manager broadcasts them, but only the node should decide when
+// this process exits.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => undefined);
 
 try {

@@ -1,8 +1,8 @@
 /**
- * Creates snapshots in a child process, so that the second lock machine takes neither time nor memory from
- * the node. A worker thread would share the node's address space, and allocating and collecting a gigabyte
- * there would intermittently stall all other threads. The child requests entries as it needs them, and exits
- * after each snapshot or when the node does. Its entry point is `snapshot-main.ts`.
+ * Creates snapshots in a child process, so that the second lock machine does not use the node's event loop or
+ * heap. A worker thread would share the node's address space, where allocating and garbage-collecting a
+ * gigabyte would intermittently stall all other threads. The child requests entries as it needs them, and
+ * exits after each snapshot or when the node exits. Its entry point is `snapshot-main.ts`.
  */
 
 import { writeFileSync } from "node:fs";
@@ -79,7 +79,7 @@ export function createProcessMaker(
           );
       };
       const ended = ({ isClean, why, stderrTail }: ProcessExit): void => {
-        // Messages to the child may still be in flight, and must not reach the next child.
+        // Messages to this child may still be in flight, and must not be delivered to the next child.
         if (!isClean || result === undefined) void starter.stop();
         // A failed snapshot does not harm the node. However, if snapshots keep failing, writes are rejected
         // once the log is full.
@@ -102,7 +102,7 @@ export function createProcessMaker(
 }
 
 /**
- * Lowers the priority of a process, because a snapshot can wait and the node cannot. If lowering fails, the
+ * Lowers a process's priority, because snapshots are less urgent than the node's own work. If this fails, the
  * snapshot runs at normal priority. With autogroup scheduling, Linux compares process priorities only within
  * a session, so if the process has its own session, that session's priority is lowered too.
  */

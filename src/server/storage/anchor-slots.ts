@@ -45,7 +45,9 @@ export interface AnchorFile {
   close(): void;
 }
 
-/** The device that stores the slots. A write is durable once it has called `done` without an error. */
+/**
+ * The device that stores the slots. A write is durable once the device has called `done` without an error.
+ */
 export interface SlotDevice {
   write(bytes: Uint8Array, position: number, done: (error: Error | undefined) => void): void;
   /** Schedules `run` after the events that are currently pending. */
@@ -70,7 +72,7 @@ export function encodeAnchor(state: AnchorState): Uint8Array {
 
 /**
  * Opens the anchor, given the device's entire contents. Throws DamageError if neither slot is valid, or
- * NewerFormatError.
+ * NewerFormatError if the format is too new.
  */
 export function openAnchor(bytes: Uint8Array, device: SlotDevice): AnchorFile {
   const newest = readSlots(bytes)
@@ -80,7 +82,10 @@ export function openAnchor(bytes: Uint8Array, device: SlotDevice): AnchorFile {
   return new SlotAnchor(device, newest);
 }
 
-/** Decodes both slots in order, with undefined for an invalid slot. Throws NewerFormatError. */
+/**
+ * Decodes both slots in order, returning undefined for an invalid slot. Throws NewerFormatError if the format
+ * is too new.
+ */
 export function readSlots(bytes: Uint8Array): readonly (AnchorSlot | undefined)[] {
   return [readSlot(bytes, 0), readSlot(bytes, 1)];
 }

@@ -1,9 +1,9 @@
 /**
- * The anchor: a small file next to the database that records the last durable step number, the term and the
- * vote. It detects silent data loss in the database. It holds no entries and is read only at startup. Such
- * loss has been observed: after one flipped bit in a length field, LevelDB opened with a third of its synced
- * batches missing. `anchor-slots.ts` defines the format. The file is opened with O_DSYNC, so a completed
- * write is durable.
+ * The anchor is a small file next to the database that records the last durable step number, the term and the
+ * vote. It is used to detect silent data loss in the database. Such loss has been observed: after one flipped
+ * bit in a length field, LevelDB opened with a third of its synced batches missing. The anchor holds no
+ * entries and is read only at startup. `anchor-slots.ts` defines the format. The file is opened with O_DSYNC,
+ * so a completed write is durable.
  */
 import { closeSync, constants, fsyncSync, openSync, readFileSync, write } from "node:fs";
 import {

@@ -1,8 +1,9 @@
 /**
- * Reclaims the disk space of deleted entries. LevelDB does this too late on its own: it compacts a level only
- * when the level exceeds its size limit, and with the ever-increasing keys of a log it often just moves whole
- * files down a level. Deleted entries would pile up to gigabytes. Compaction runs on LevelDB's own thread
- * while writes continue. A crash leaves either the old or the new files, with the same contents.
+ * Reclaims the disk space of deleted entries. On its own, LevelDB does this too late: it compacts a level
+ * only when the level exceeds its size limit, and because a log's keys always increase, it often just moves
+ * whole files down a level. Gigabytes of deleted entries would accumulate. Compaction runs on LevelDB's own
+ * thread while writes continue. A crash leaves either the old or the new files, and both have the same
+ * contents.
  *
  * Compactions are infrequent and large, because each one also flushes LevelDB's memtable and compacts its top
  * two levels.
@@ -10,7 +11,7 @@
 import type { LogIndex } from "../../core/raft/types.ts";
 import { entryKey } from "./records.ts";
 
-/** The database operations on the key range from `start` to `end`. */
+/** The database operations that act on a key range from `start` to `end`. */
 export interface CompactedRanges {
   /** Returns the approximate size on disk, including deleted keys. */
   approximateSize(start: Uint8Array, end: Uint8Array): Promise<number>;
@@ -23,10 +24,10 @@ const reclaimBytesMin = 8 * 1024 * 1024;
 const chunkBytesMax = 64 * 1024 * 1024;
 
 /**
- * Returns a dummy key for the given step to delete, although the key never exists. Without these deletions, a
- * compaction would never finish under a high write rate: LevelDB repeats the compaction for every newly
- * written table that has higher keys than the compacted tables. Each step deletes a lower dummy key than the
- * previous step, so no later table has a higher key.
+ * Returns the dummy key that the given step deletes. The key never actually exists. Without these deletions,
+ * a compaction would never finish under a high write rate, because LevelDB repeats the compaction for every
+ * new table whose keys are higher than those of the compacted tables. Each step deletes a lower dummy key
+ * than the previous step, so no later table has a higher key.
  */
 export function compactionBound(step: number): Uint8Array {
   return entryKey(Number.MAX_SAFE_INTEGER - step);
@@ -35,8 +36,8 @@ export function compactionBound(step: number): Uint8Array {
 export class Compactor {
   readonly #db: CompactedRanges;
   /**
-   * The space before this index has been reclaimed. Starts at 0 in each process, because the previous process
-   * may not have finished.
+   * The disk space of entries before this index has been reclaimed. Starts at 0 in each process, because the
+   * previous process may not have finished compacting.
    */
   #done: LogIndex = 0;
   /** All entries up to this index have been deleted. */

@@ -1,17 +1,17 @@
 /**
- * The guarantees that storage gives to the Raft core and its host: first for the log, and further down for
- * snapshot files. Both the LevelDB implementation (`level-storage.ts`) and the simulated disk
- * (test/tools/sim) must pass the same contract suite (`test/server/storage/contract.ts`).
+ * The guarantees that storage provides to the Raft core and its host. The log guarantees are listed here, and
+ * the snapshot file guarantees further down. Both the LevelDB implementation (`level-storage.ts`) and the
+ * simulated disk (test/tools/sim) must pass the same contract suite (`test/server/storage/contract.ts`).
  *
  * 1. `write` performs one durable step atomically: truncation, entries, log start and hard state. Its
  *    callback runs only after the whole step has reached the disk (fdatasync or stronger).
  * 2. At most one `write` is in flight. A second call before the callback is a bug and throws.
  * 3. Any error is fatal: the callback receives it, and every later `write` fails. Storage never retries or
  *    repairs. The host exits with 70.
- * 4. An acknowledged step is visible to every later open, or the open fails and reports what was lost. An
- *    unacknowledged step is either fully visible or not at all.
- * 5. The entries loaded at open follow the boundary, are contiguous, have an unbroken hash chain, and agree
- *    with the hard state.
+ * 4. Whenever the storage is reopened, either every acknowledged step is visible, or opening fails and
+ *    reports what was lost. An unacknowledged step is either fully visible or not visible at all.
+ * 5. The entries loaded at startup follow the boundary, are contiguous, have an unbroken hash chain, and
+ *    agree with the hard state.
  * 6. Once a step is acknowledged, the entries that it dropped are neither loaded nor counted. Later steps
  *    reclaim their disk space.
  */

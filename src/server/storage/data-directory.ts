@@ -85,8 +85,8 @@ export interface FoundedDirectory {
   /** The path of the snapshot directory. */
   readonly snapshotsPath: string;
   /**
-   * Durably records that this member was removed, so that a restart cannot rejoin the cluster. Throws on an
-   * I/O error.
+   * Durably records that this member was removed, so that the node cannot rejoin the cluster after a restart.
+   * Throws on an I/O error.
    */
   markRemoved(): void;
 }
@@ -255,8 +255,8 @@ async function openNew(path: string, identity: Identity): Promise<NewDirectory> 
 }
 
 /**
- * Opens the store of an unbound directory, because the store provides the directory lock. The store holds no
- * acknowledged data yet, so it is replaced if it is corrupt.
+ * Opens the store of an unbound directory in order to acquire the directory lock. A corrupt store is
+ * replaced, because it holds no acknowledged data yet.
  */
 async function openUnboundStore(path: string): Promise<StoreDatabase> {
   // Create the directory here, because LevelDB would make it world-readable.
@@ -407,8 +407,8 @@ async function checkLogs(storePath: string): Promise<TornFiles> {
 }
 
 /**
- * If LevelDB's info log reports damage, returns that damage instead of the system error. The system error may
- * be transient, but LevelDB reports dropped data only once.
+ * If LevelDB's info log reports damage, returns a damage error in place of the system error. Damage takes
+ * precedence because LevelDB reports dropped data only once, whereas the system error may be transient.
  */
 function preferDamage(error: unknown, checkInfoLog: () => void): unknown {
   try {
@@ -431,12 +431,12 @@ function lossWhenMissing(error: unknown, hasStore: boolean): unknown {
   return error;
 }
 
-/** Records the rejection on a best-effort basis. The current startup fails either way. */
+/** Records the rejection on a best-effort basis. Startup fails whether or not this write succeeds. */
 function recordRejection(path: string, rejection: DataDirectoryError): void {
   try {
     const what = rejection.message.split("\n")[0];
     replaceFile(join(path, rejectionFileName), Buffer.from(`${rejection.code}: ${what}\n`));
   } catch {
-    // Ignore the error: an unwritable disk is most likely also the cause of the rejection.
+    // Ignore the error: if the disk is unwritable, that is most likely what caused the rejection.
   }
 }

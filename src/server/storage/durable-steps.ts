@@ -2,16 +2,16 @@
  * Performs one member's durable steps, implementing `contract.ts`. A step is one synced batch of deletions,
  * entries and a new head record, followed by an anchor update. The store and the anchor are injected: LevelDB
  * and a file (`level-storage.ts`), or the simulated disk. `data-directory.ts` and `store-reader.ts` open and
- * verify them. After an error nothing is retried, repaired or written, because after a failed write LevelDB
- * acknowledges later writes and then loses some (measured: 253 of 599).
+ * verify them. After an error, nothing is retried, repaired or written, because LevelDB acknowledges writes
+ * that follow a failed write and then loses some of them (measured: 253 of 599).
  *
  * The step that records a snapshot drops the preceding entries logically, with a single record. Each later
- * step deletes some of them, because a batch of a million deletions would delay everything that waits for the
- * next step.
+ * step physically deletes some of them, because a single batch of a million deletions would delay everything
+ * that is waiting for the next step.
  *
  * The store is written before the anchor. A step that changes the term or vote is acknowledged only once the
- * anchor has it too. After any other step, the anchor follows within `anchorDelayMs`. This bounds how much a
- * later disk fault could erase undetected.
+ * anchor has been updated too. After any other step, the anchor is updated within `anchorDelayMs`. This
+ * bounds how much data a later disk fault could erase without detection.
  */
 
 import { assert, assertInteger } from "../../base/assert.ts";
@@ -51,8 +51,8 @@ const anchorDelayMs = 20;
 const deletionsPerStepMin = 256;
 
 /**
- * While dropped entries are still being deleted, this is the minimum number of deletions between calls to
- * `free`.
+ * The minimum number of deletions between calls to `free`, as long as there are more dropped entries to
+ * delete.
  */
 const deletionsPerFreeMin = 10_000;
 
@@ -226,8 +226,8 @@ class StepStorage implements RaftStorage {
   }
 
   /**
-   * Lets the store reclaim the space of deleted entries. Entries are deleted in index order, which can take
-   * many steps after a delayed snapshot, so space is reclaimed incrementally.
+   * Lets the store reclaim the disk space of deleted entries. After a delayed snapshot, deleting the entries
+   * can take many steps. They are deleted in index order, so their space can be reclaimed incrementally.
    */
   #reclaimSpace(): void {
     const kept = [...this.#stale, ...(this.#unread === undefined ? [] : [this.#unread])];
@@ -298,7 +298,7 @@ class StepStorage implements RaftStorage {
     }
     if (snapshot !== undefined) {
       const { boundary } = snapshot;
-      // A step must not drop entries that it has yet to write.
+      // A step must not drop any of the entries that it is about to write.
       const kept = (truncateFrom ?? to + 1) - 1;
       const isHeld = boundary.index >= from - 1 && boundary.index <= kept;
       assert(isHeld, "only durable entries are compacted (invariant 11)", { boundary, from, kept });
@@ -374,8 +374,8 @@ class StepStorage implements RaftStorage {
   }
 
   /**
-   * Closes the storage. The anchor is updated even after a failed store write, because it records only steps
-   * that the store committed.
+   * Closes the storage. Updating the anchor is safe even after a failed store write, because the anchor
+   * records only steps that the store committed.
    */
   async #shutDown(): Promise<void> {
     await new Promise<void>((resolve) => {

@@ -66,8 +66,8 @@ export class LossError extends Error {
 
 /**
  * Returns true if the database failed to open because it is already open, in this process or another. Checks
- * the message too, because a file system on which locking is unsupported or unavailable gives the same error
- * code.
+ * the message as well as the error code, because the same code is returned when file locking is unsupported
+ * or unavailable.
  */
 export function isLocked(error: unknown): boolean {
   const cause = (error as Error | undefined)?.cause as { code?: unknown; message?: unknown } | undefined;
@@ -109,8 +109,8 @@ export function asDirectoryError(path: string, error: unknown): DataDirectoryErr
 }
 
 /**
- * Retries a read once if it finds corruption. Rejecting a directory as damaged is permanent, and a bit may
- * have flipped only in memory or in transit from the disk.
+ * Retries a read once if it finds corruption. The stored data may be intact if a bit flipped in memory or in
+ * transit from the disk, and rejecting a directory as damaged is permanent.
  */
 export async function rereadOnDamage<T>(read: () => Promise<T>): Promise<T> {
   try {

@@ -39,7 +39,7 @@ function syncIfAllowed(path: string): void {
   }
 }
 
-/** Returns the directories from `path` up to its ancestor `first`, in that order. */
+/** Returns `path` and each of its ancestors up to `first`, deepest first. */
 export function foldersFrom(first: string, path: string): readonly string[] {
   const folders = [resolve(path)];
   for (let last = resolve(path); last !== resolve(first) && last !== dirname(last); ) {
@@ -50,8 +50,8 @@ export function foldersFrom(first: string, path: string): readonly string[] {
 }
 
 /**
- * Removes the permissions that `mode` does not allow, on a best-effort basis. A file system without modes, or
- * a directory owned by another user, must not lock a node out of its data.
+ * Clears the permission bits that are not in `mode`. Errors are ignored, so that a node can still use its
+ * data if the file system has no permission bits or another user owns the directory.
  */
 export function restrict(path: string, mode: number): void {
   const current = statSync(path).mode & 0o7777;

@@ -1,12 +1,12 @@
 /**
  * The identity file, which records the node and the cluster that a data directory belongs to. It is kept
  * outside the database, so that database corruption cannot turn one member into another. It is
- * human-readable, but a CRC protects it from edits. `data-directory.ts` checks it against the anchor and the
+ * human-readable, but a CRC detects any edits. `data-directory.ts` checks it against the anchor and the
  * store.
  *
- * The file is a JSON object whose last property is `crc`. Its value is the CRC-32, as eight hex digits, of
- * all text before the comma that precedes the property. Every future format must keep this rule, so the
- * format number is trusted only if the CRC matches.
+ * The file is a JSON object whose last property is `crc`. The value of `crc` is the CRC-32, as eight hex
+ * digits, of all text before the comma that precedes the property. Every future format must keep this rule,
+ * so the format number is trusted only if the CRC matches.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -105,11 +105,11 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
 function checkIdentity(value: Readonly<Record<string, unknown>>, format: 1 | 2): Identity {
   const { clusterName, name, incarnation, state, clusterId, founders, seed } = value;
   if (typeof clusterName !== "string" || clusterName === "")
-    throw new DamageError("clusterName is not a non-empty string");
-  if (typeof name !== "string" || name === "") throw new DamageError("name is not a non-empty string");
-  if (!isIncarnation(incarnation)) throw new DamageError("incarnation is not 32 hex digits");
+    throw new DamageError("clusterName must be a non-empty string");
+  if (typeof name !== "string" || name === "") throw new DamageError("name must be a non-empty string");
+  if (!isIncarnation(incarnation)) throw new DamageError("incarnation must be 32 hex digits");
   if (!isState(state)) throw new DamageError(`identity state ${String(state)} is unknown`);
-  if (seed !== undefined && !isSeed(seed)) throw new DamageError("seed is not 64 hex digits");
+  if (seed !== undefined && !isSeed(seed)) throw new DamageError("seed must be 64 hex digits");
   if (formatOf({ state, seed }) !== format || (seed !== undefined && state !== "new"))
     throw new DamageError(
       `format ${format} does not match state ${state}${seed === undefined ? "" : " with a seed"}`,
@@ -126,10 +126,10 @@ function checkIdentity(value: Readonly<Record<string, unknown>>, format: 1 | 2):
   if (state === "new" || state === "joining")
     return { ...common, clusterId: undefined, founders: undefined, since: undefined };
   if (typeof clusterId !== "string" || clusterId === "")
-    throw new DamageError("clusterId is not a non-empty string");
-  if (!isRoster(founders)) throw new DamageError("founders is not a map of names to incarnations");
+    throw new DamageError("clusterId must be a non-empty string");
+  if (!isRoster(founders)) throw new DamageError("founders must be a map of names to incarnations");
   const { since = 0 } = value;
-  if (!isIndex(since)) throw new DamageError("since is not a log index");
+  if (!isIndex(since)) throw new DamageError("since must be a log index");
   const isInitialMember = Object.hasOwn(founders, name) && founders[name] === incarnation;
   if (isInitialMember !== (since === 0)) {
     const what = isInitialMember

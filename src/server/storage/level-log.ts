@@ -1,9 +1,9 @@
 /**
  * Checks LevelDB's append-only files (`*.log`, `MANIFEST-*`) before LevelDB opens them. LevelDB skips what it
- * cannot read and then deletes the file: after a flipped length near the end, it opens without the remaining
- * records and reports nothing. This code never writes. It distinguishes a torn tail from corruption by
- * relying on every batch being synced before the next one starts: if a batch starts after an unreadable
- * region, that region had been acknowledged.
+ * cannot read and then deletes the file: if a length field near the end is corrupt, LevelDB silently opens
+ * without the remaining records. This code never writes. It can distinguish a torn tail from corruption
+ * because every batch is synced before the next one starts: if a batch starts after an unreadable region, the
+ * data in that region had been acknowledged.
  *
  * Format: 32 KiB blocks of records. A record is a u32 masked CRC-32C (of type and payload), a u16 length, a
  * u8 type (1 full, 2 first, 3 middle, 4 last) and the payload. Records never cross a block boundary, and a
@@ -61,9 +61,9 @@ export type BatchReader = (payload: Uint8Array) => void;
 /** The result of scanning one log file. `batches` counts the batches before the first unreadable byte. */
 export type LevelLogScan =
   | { readonly kind: "whole"; readonly batches: number }
-  /** Unreadable from `at` onward, and no batch starts after it. */
+  /** The file is unreadable from offset `at` onward, and no batch starts after that offset. */
   | { readonly kind: "torn"; readonly batches: number; readonly at: number }
-  /** Unreadable at `at`, but a batch starts after it. */
+  /** The file is unreadable at offset `at`, but a batch starts after that offset. */
   | { readonly kind: "damaged"; readonly batches: number; readonly at: number };
 
 export function scanLevelLog(bytes: Uint8Array, batch?: BatchReader): LevelLogScan {

@@ -1,11 +1,12 @@
 /**
- * Handles a directory that was initialized for bootstrapping, although the cluster already exists. Containers
- * create such a directory when a volume is lost or new, because they cannot distinguish that case from a
+ * Handles a directory that was initialized to bootstrap a cluster that already exists. A container creates
+ * such a directory when its volume is lost or new, because it cannot distinguish that case from the cluster's
  * first startup. The node has acknowledged nothing, so it can safely join the cluster instead.
  *
- * A single rejection does not prove that a cluster exists: a node of a recreated cluster may connect to the
- * last node of the old cluster while that node is shutting down, which takes at most 10 seconds. A directory
- * therefore counts as late only if it is rejected again at least 20 seconds after the first rejection.
+ * A single rejection does not prove that a cluster exists: when a cluster is recreated, a new node may
+ * connect to the last node of the old cluster while the old node is shutting down, which takes at most 10
+ * seconds. A directory is therefore considered too late to bootstrap only if it is rejected again at least 20
+ * seconds after the first rejection.
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -74,8 +74,8 @@ class FolderFiles implements SnapshotFiles {
       throw error;
     }
     try {
-      // Run the stat and the read concurrently, because reading a whole file incurs this latency for every
-      // chunk.
+      // Run the stat and the read concurrently, because the latency of this call is paid once for every chunk
+      // of a file.
       const [{ size }, bytes] = await Promise.all([file.stat(), fill(memory, file, offset)]);
       return { bytes, total: size };
     } finally {

@@ -29,8 +29,9 @@ export async function isOpenElsewhere(path: string): Promise<boolean> {
 
 /**
  * Returns the error that prevents locking the database (another process has it open, or the system cannot
- * lock it), or undefined if it can be locked. Does not modify its data, because `errorIfExists` makes LevelDB
- * stop right after taking the lock. LevelDB does rotate its info log (`LOG`) first, as on every open.
+ * lock it), or undefined if it can be locked. Does not modify the data, because `errorIfExists` makes LevelDB
+ * stop right after taking the lock. However, LevelDB still rotates its info log (`LOG`), as it does whenever
+ * a database is opened.
  */
 export async function lockError(path: string): Promise<unknown> {
   const db = new Level(path);
@@ -44,10 +45,9 @@ export async function lockError(path: string): Promise<unknown> {
 }
 
 /**
- * Returns the lines in which LevelDB reports dropping data, from the info log written when the database was
- * opened. Omits the torn tails that `level-log.ts` found to be harmless. `before` is the result of calling
- * `infoLogAt` before opening the database. Throws an I/O error, or DataDirectoryError if the info log cannot
- * be found.
+ * Returns the info log lines in which LevelDB reported dropping data while opening the database. Omits the
+ * torn tails that `level-log.ts` found to be harmless. `before` is the result of calling `infoLogAt` before
+ * opening the database. Throws an I/O error, or DataDirectoryError if the info log cannot be found.
  */
 export function readComplaints(path: string, torn: TornFiles, before?: bigint): readonly string[] {
   return infoLogOf(path, before)
@@ -145,8 +145,8 @@ async function checkKeysBeforeLog(db: StoreDatabase): Promise<void> {
 
 /**
  * Returns the ranges of stored entries up to index `to`. Uses a galloping search, because there may be a
- * million entries. The search may skip a gap that is shorter than the run before it, in which case the range
- * includes that gap.
+ * million entries. The search may miss a gap that is shorter than the preceding run of entries, in which case
+ * the returned range spans that gap.
  */
 async function findEntries(db: StoreDatabase, to: LogIndex): Promise<readonly IndexRange[]> {
   const ranges: IndexRange[] = [];

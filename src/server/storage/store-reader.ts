@@ -49,9 +49,8 @@ export interface StoreReader {
 }
 
 /**
- * Creates a reader that loads only `entriesBefore` of the entries that precede the latest snapshot (default:
- * all of them). Older entries are needed only if that snapshot is corrupt, and skipping them speeds up
- * startup.
+ * Creates a reader that loads at most `entriesBefore` entries from before the latest snapshot (default: all
+ * of them). Older entries are needed only if that snapshot is corrupt, and skipping them speeds up startup.
  */
 export function createStoreReader(entriesBefore = Infinity): StoreReader {
   let head: StoreHead | undefined;
@@ -125,8 +124,8 @@ function checkStart({ last }: LogStart, log: Pick<StoreContent, "boundary" | "en
 }
 
 /**
- * Returns the reason why `entry` does not follow the previous entry or boundary, or undefined if it does. If
- * the previous entry is unreadable, only its index is checked.
+ * Returns the reason why `entry` does not follow the previous entry or boundary, or undefined if there is no
+ * discontinuity. If the previous entry is unreadable, only the index is checked.
  */
 export function discontinuityOf(
   { index, term = 0, time = 0, chain }: Pick<LogBoundary, "index"> & Partial<LogBoundary>,

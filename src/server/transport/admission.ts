@@ -1,8 +1,8 @@
 /**
- * Decides whether to admit a peer, supplying the HELLO checks (`checks.ts`) with what is known from earlier
- * connections. If the same member is already connected with a different boot ID, that process is first probed
- * for liveness. A dead process must not block its successor, and a copied data directory must not evict a
- * process that still responds.
+ * Decides whether to admit a peer by running the HELLO checks (`checks.ts`) with the state remembered from
+ * earlier connections. If the same member is already connected with a different boot ID, the connected
+ * process is first probed for liveness. A dead process must not block its successor, and a node started from
+ * a copied data directory must not evict a process that still responds.
  */
 import { checkHello, type HelloContext, type HelloVerdict, promisedStep } from "./checks.ts";
 import type { Connection } from "./connection.ts";
@@ -13,7 +13,7 @@ export interface Candidate {
   readonly hello: Hello;
   /** Returns this node's state at the time of the decision. */
   readonly self: () => Pick<HelloContext, "identity" | "digest" | "known" | "version">;
-  /** Returns the connections that are established under the candidate's name at the time of the decision. */
+  /** Returns the currently established connections that use the candidate's name. */
   readonly connections: () => readonly Connection[];
 }
 

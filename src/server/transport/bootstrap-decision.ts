@@ -1,8 +1,8 @@
 /**
  * Decides how new nodes bootstrap a cluster without a coordinator, and how a node that crashed during
- * bootstrap catches up. Does no I/O. An incarnation is bound to at most one cluster ID, before its first
- * vote. Wiped nodes therefore never elect themselves into the old cluster, and a single reachable member of
- * an existing cluster prevents a second bootstrap.
+ * bootstrap catches up. Does no I/O. An incarnation is bound to at most one cluster ID, and is bound before
+ * it first votes. Wiped nodes can therefore never vote as members of the old cluster, and a single reachable
+ * member of an existing cluster prevents a second bootstrap.
  */
 import { createHash } from "node:crypto";
 import { type Identity, identityMember, isMember, type Roster } from "../../base/identity.ts";
@@ -39,7 +39,8 @@ export type JoiningDecision =
 
 export type BootstrapDecision =
   /**
-   * For each name in `ambiguous`, two incarnations are connected at the same time, and one must be stopped.
+   * For each name in `ambiguous`, two incarnations are connected at the same time, and the operator must stop
+   * one of them.
    */
   | { readonly kind: "waiting"; readonly missing: readonly string[]; readonly ambiguous: readonly string[] }
   /** All initial members are connected, are new, and have the same cluster file. */
@@ -113,10 +114,10 @@ export function decideBootstrap(input: {
 
 /**
  * Decides whether a `joining` node keeps waiting, or joins the cluster whose committed configuration includes
- * it. An uncommitted configuration is not enough: it could be rolled back, leaving no member that knows this
- * incarnation. Only the latest configuration counts: a member that has just started may report an older one,
- * and relying on it could make this node join a cluster that has since removed it. `hellos` is the same as
- * for `decideBootstrap`.
+ * the node. An uncommitted configuration is not enough: it could be rolled back, leaving no member that knows
+ * this incarnation. Only the latest configuration counts: a member that has just started may report an older
+ * one, which could make this node join a cluster from which it has since been removed. `hellos` is the same
+ * as for `decideBootstrap`.
  */
 export function decideJoining(identity: Identity, hellos: readonly Hello[]): JoiningDecision {
   const self = identityMember(identity);

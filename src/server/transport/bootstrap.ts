@@ -27,7 +27,7 @@ export class Bootstrap {
    */
   readonly foundation: Promise<ClusterEnrollment>;
   /**
-   * The member list to start with. It comes from the member that announced this node's addition, or from the
+   * The initial member list. It comes from the member that reported that this node was added, or from the
    * host.
    */
   members: TransportMembers | undefined;
@@ -92,9 +92,9 @@ export class Bootstrap {
   }
 
   /**
-   * Returns true while clients may still hold locks from a previous cluster that lost all its disks. That
-   * cluster's processes have exited, because this cluster's processes now use their addresses, so no lease
-   * can be renewed.
+   * Returns true while clients may still hold locks from a previous cluster that lost all its disks. Those
+   * leases cannot be renewed: the new cluster's processes are using the same addresses, so the old processes
+   * must have exited.
    */
   #mustAwaitOldLeases({ clusterId }: ClusterEnrollment): boolean {
     if (this.#identity.isUnattended !== true) return false;

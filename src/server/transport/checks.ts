@@ -1,9 +1,9 @@
 /**
- * The ordered checks that decide whether to accept the sender of a HELLO. They are pure: the caller passes in
- * any remembered state. They reject a node whose data directory belongs to another cluster, has replaced a
- * directory that the cluster already knows, or is missing steps that the node had announced. Any such node
- * could vote twice in one term. See docs/internals/decisions/0005-membership.md and Raft §3.8 (what must
- * survive a restart).
+ * The ordered checks that decide whether to accept the sender of a HELLO. The checks are pure: the caller
+ * passes in any remembered state. They reject a node whose data directory belongs to another cluster, has
+ * replaced a directory that the cluster already knows, or is missing steps that the node had announced. Any
+ * such node could vote twice in one term. See docs/internals/decisions/0005-membership.md and Raft §3.8 (what
+ * must survive a restart).
  */
 import { type Identity, identityMember, isMember, memberName } from "../../base/identity.ts";
 import type { HandshakeRejectionCode, TransportRejection } from "./contract.ts";
@@ -50,8 +50,9 @@ export interface HelloContext {
 export type HelloVerdict =
   | { readonly kind: "accept" }
   /**
-   * Connect, but exchange no Raft messages yet. The sender is a joining node, or an initial member that
-   * crashed before it recorded the cluster ID, and it learns that ID from this connection.
+   * Accept the connection, but exchange no Raft messages yet. The sender is a joining node, or an initial
+   * member that crashed before recording the cluster ID. The sender learns the cluster ID from this
+   * connection.
    */
   | { readonly kind: "adopt" }
   /** Probe the connections with the other boot ID for liveness, then check again. */
@@ -80,8 +81,8 @@ export function checkHello(hello: Hello, context: HelloContext): HelloVerdict {
     const members = context.known?.members.map(({ id }) => id) ?? [];
     return reject("removed", removedMemberMessage(helloMember(hello), members));
   }
-  // This check must run after the check for removed members. A removed node may dial members that have since
-  // been replaced, and their successors must still notify it of its removal.
+  // This check must run after the check for removed members. A removed node may dial a member that has since
+  // been replaced, and the replacement must still notify the node that it was removed.
   if (hello.target !== identity.name && hello.target !== identityMember(identity))
     return reject("other-incarnation", otherIncarnationMessage(identity, hello));
   if (hello.state === "new" && isMember(identity)) {
@@ -96,8 +97,8 @@ export function checkHello(hello: Hello, context: HelloContext): HelloVerdict {
     return reject("outgrown", outdatedBuildMessage(hello, context.version));
   if (context.otherBoot === "unknown") return { kind: "probe" };
   if (context.otherBoot === "alive") return reject("duplicate-member", duplicateMemberMessage(hello));
-  // A `new` directory has acknowledged nothing, so its step counts as 0. Even so, it must not replace a
-  // directory that was bound to the cluster.
+  // A `new` directory has acknowledged nothing, so its step counts as 0. The step is still checked, because a
+  // `new` directory must not replace one that was bound to the cluster.
   const step = promisedStep(hello);
   if (step < context.stepFloor)
     return reject("rolled-back", rolledBackMessage(hello, step, context.stepFloor));
@@ -110,9 +111,9 @@ export function promisedStep(hello: Hello): number {
 }
 
 /**
- * Returns true if a committed configuration, newer than the one that added this incarnation, no longer
- * includes it. An incarnation is never added again (only a `joining` node can be added), so the removal is
- * final even if this node's knowledge is stale.
+ * Returns true if this incarnation is missing from a committed configuration that is newer than the one that
+ * added it. An incarnation is never added again (only a `joining` node can be added), so the removal is final
+ * even if this node's view of the membership is stale.
  */
 function wasRemoved(hello: Hello, known: KnownMembers | undefined): boolean {
   if (known === undefined || hello.since === undefined || known.index <= hello.since) return false;

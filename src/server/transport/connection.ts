@@ -66,7 +66,8 @@ const nonceBytes = 4;
 const pingBytes = 12;
 
 /**
- * The queue size above which proxied client traffic is dropped, because it would delay heartbeats too much.
+ * The queue size above which proxied client traffic is dropped, because a longer queue would delay heartbeats
+ * too much.
  */
 const proxiedBytesMax = 4 * 1024 * 1024;
 
@@ -261,8 +262,9 @@ export class Connection {
     const own = this.#owner.hello(this.target ?? "?");
     if (!("name" in hello))
       return this.reject(createRejection("protocol", protocolMismatchMessage(own.name, hello)));
-    // This node dialed itself, which is not an error. The kernel can connect a socket to itself if nothing is
-    // listening, and a node that replaces a member may have that member's address.
+    // This node dialed itself, which is not an error. It can happen because the kernel may connect a socket
+    // to itself if nothing is listening, or because this node took over the address of the member that it
+    // replaced.
     if (hello.bootId === own.bootId) return this.destroy();
     if (this.target !== undefined && hello.name !== memberName(this.target)) {
       return this.#link.destroy(`expected ${this.target}, but reached ${hello.name}`);

@@ -1,18 +1,18 @@
 /**
- * The guarantees that the peer network gives to the driver. The TCP transport implements them on real
- * sockets, and the simulated network (test/tools/sim) replaces it in tests.
+ * The guarantees that the peer network provides to the driver. The TCP transport implements them on real
+ * sockets, and the simulated network (test/tools/sim) replaces that transport in tests.
  *
  * 1. `send` never blocks and never throws. A message may be lost but is never altered, because frames carry a
  *    CRC. Messages sent to one member in one event loop turn go out in one socket write. Each member's queue
  *    is bounded; when it is full, new messages are dropped and Raft retries.
- * 2. Messages are delivered only from cluster members that passed the handshake, tagged with the ID that they
- *    proved there, and in the order in which they were sent on one connection.
- * 3. `leaderLost(member)` is called only on the evidence in docs/internals/raft-and-chubby.md "leader-lost
- *    hint": every established connection to that member closed and a later connect was refused; or a
- *    handshake with the same member showed a different boot ID; or the member sent a goodbye. A reset, a
- *    close or a timeout alone is not evidence.
+ * 2. Messages are delivered only from cluster members that passed the handshake, and are tagged with the ID
+ *    that the handshake verified. Messages sent on the same connection are delivered in order.
+ * 3. `leaderLost(member)` is called only on the evidence described in docs/internals/raft-and-chubby.md
+ *    "leader-lost hint": every established connection to that member closed and a later connection attempt
+ *    was refused; or a handshake with the same member showed a different boot ID; or the member sent a
+ *    goodbye. A connection reset, a closed connection or a timeout alone is not evidence.
  * 4. `probe(member)` checks for that evidence immediately. If there is any, now or by the end of the next
- *    connect attempt, `leaderLost` is called. If the member replies, nothing is called.
+ *    connection attempt, `leaderLost` is called. If the member replies, no callback is invoked.
  * 5. `sendProxied` carries messages that must not be lost silently. Either each one is delivered, in order,
  *    or `cut` is called on both sides.
  */
@@ -34,8 +34,8 @@ export interface TransportEvents {
    */
   refused(rejection: TransportRejection): void;
   /**
-   * Delivers proxied traffic: requests from that member's clients, or responses for this node's clients
-   * (guarantee 5).
+   * Delivers proxied traffic: requests from the sending member's clients, or responses for this node's
+   * clients (guarantee 5).
    */
   clients?(from: MemberId, text: string): void;
   /** Reports that a connection to this member closed, so proxied messages sent on it may be lost. */
@@ -79,7 +79,7 @@ export interface PeerStatus {
   /** Milliseconds since the last frame from the peer, or undefined if none has arrived. */
   readonly lastContactMs: number | undefined;
   /**
-   * The newest lock machine version that the peer supports, from its HELLO. Undefined while it is
+   * The newest lock machine version that the peer supports, from its HELLO. Undefined while the peer is
    * disconnected.
    */
   readonly knownVersion: number | undefined;
@@ -108,8 +108,8 @@ export interface TransportMembers {
   readonly members: readonly { readonly id: MemberId; readonly addresses: readonly string[] }[];
   /**
    * The members of the latest configuration known to be committed, and the index of its entry (0 for the
-   * initial members). They are sent in HELLOs and used to check inbound peers. Undefined until such a
-   * configuration is known, and until then no peer is rejected for having been removed.
+   * initial members). Sent in HELLOs and used to check inbound peers. Undefined until such a configuration is
+   * known. While it is undefined, no peer is rejected as a removed member.
    */
   readonly committed: { readonly index: LogIndex; readonly ids: readonly MemberId[] } | undefined;
 }
@@ -117,7 +117,7 @@ export interface TransportMembers {
 export interface Transport {
   send(to: MemberId, message: PeerMessage): void;
   /**
-   * Returns whether this member serves requests proxied by other members, or undefined while it is
+   * Returns whether `member` serves requests proxied by other members, or undefined while `member` is
    * disconnected.
    */
   takesClients(member: MemberId): boolean | undefined;

@@ -55,7 +55,7 @@ export interface Hello {
   readonly clusterId: string | undefined;
   readonly founders: Roster | undefined;
   readonly since: number | undefined;
-  /** Present if the sender is a member that knows a committed configuration. */
+  /** Present if the sender is a member and knows of a committed configuration. */
   readonly known: KnownMembers | undefined;
   /** The addresses that the sender advertises, as `host:port`. */
   readonly peer: string;
@@ -72,8 +72,8 @@ export interface Hello {
   /** The newest lock machine version that the sender's build supports. */
   readonly knownVersion: number;
   /**
-   * The index of the last entry that the sender has applied. A restarted member uses it to learn how far
-   * behind it is. 0 if no entry was applied or the field is absent.
+   * The index of the last entry that the sender has applied. A restarted member uses this index to measure
+   * its own lag. 0 if no entry was applied or the field is absent.
    */
   readonly revision: number;
   /** True if the sender's port accepts TLS. False if the field is absent. */
@@ -102,7 +102,10 @@ export function helloMember(hello: Hello): string {
   return memberId(hello.name, hello.incarnation);
 }
 
-/** The first field, which distinguishes a stray client of another protocol from an older build. */
+/**
+ * The first field of a HELLO. Used to distinguish a stray client speaking another protocol from an older
+ * build.
+ */
 const magic = "holdfast-peer";
 const textMax = 1_024;
 const initialMembersMax = 64;
@@ -110,7 +113,7 @@ const knownMax = 32;
 
 const hex32 = matching(/^[0-9a-f]{32}$/);
 const hex64 = matching(/^[0-9a-f]{64}$/);
-/** Printable ASCII except space and `@`, which terminates the name in a member ID. */
+/** Printable ASCII, except for space and `@`. In a member ID, `@` marks the end of the name. */
 const plainName = matching(/^[!-?A-~]{1,64}$/);
 /** `host:port`, with an IPv6 host in brackets. */
 const addressPattern = /^[!-~]{1,255}:[0-9]{1,5}$/;

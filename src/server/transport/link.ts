@@ -17,10 +17,7 @@ import {
 export type FrameKind = "hello" | "refused" | "ping" | "pong" | "goodbye" | "raft" | "clients";
 
 export interface LinkLimits {
-  /**
-   * The maximum size of a payload exchanged with a member that passed the handshake. Defaults to
-   * `framePayloadBytesMax`.
-   */
+  /** The maximum payload size once the peer has passed the handshake. Defaults to `framePayloadBytesMax`. */
   readonly frameBytesMax: number;
   /**
    * The queue limits of one connection: bytes (default: twice the maximum frame size) and frames (default:

@@ -1,8 +1,8 @@
 /**
- * Remembers the boot IDs and steps of all members that this node has seen since it started. They are used to
- * detect that a member has lost steps that it had announced, or that its process has been replaced. They are
- * kept only in memory, so an outdated copy of a directory goes undetected once all nodes that saw the higher
- * step have restarted (docs/operations/troubleshooting.md).
+ * Remembers the boot IDs and steps of all members that this node has seen since startup. This history is used
+ * to detect that a member has lost steps that it had announced, or that its process has been replaced. The
+ * history is kept only in memory, so an outdated copy of a directory goes undetected once all nodes that saw
+ * the higher step have restarted (docs/operations/troubleshooting.md).
  */
 
 interface BootHistory {

@@ -1,9 +1,10 @@
 /**
  * Manages one peer: redials it, tracks its connections, and watches for evidence that its process has exited.
- * The peer is identified by its member ID, or only by name until this node belongs to a cluster. It counts as
- * exited only if every established connection has closed and a later connect was refused at the address where
- * it last replied (docs/internals/raft-and-chubby.md "leader-lost hint"). A reset, a close or a timeout is
- * not evidence, because a live process that has run out of file descriptors causes all three.
+ * The peer is identified by its member ID, or only by name until this node belongs to a cluster. The process
+ * is considered to have exited only if every established connection has closed and a later connection attempt
+ * was refused at the address where the peer last replied (docs/internals/raft-and-chubby.md "leader-lost
+ * hint"). A connection reset, a closed connection or a timeout is not evidence, because a live process that
+ * has run out of file descriptors can cause all three.
  */
 import { isIP, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
@@ -38,7 +39,7 @@ const stableMs = 100;
 
 export class Peer {
   readonly name: string;
-  /** The expected member ID. Undefined while any node with this name is accepted. */
+  /** The expected member ID. Undefined as long as any node with this name is acceptable. */
   readonly member: string | undefined;
   /** The client address that the peer advertised when it last connected, as `host:port`. */
   http: string | undefined;
@@ -207,8 +208,8 @@ export class Peer {
   }
 
   /**
-   * Closes all connections, including those still in the handshake, and redials. This is needed when the
-   * HELLOs that this node sent on them are out of date.
+   * Closes all connections, including those still in the handshake, and redials. Call this when the HELLOs
+   * that this node sent on those connections are out of date.
    */
   reset(): void {
     this.#attempt?.connection?.destroy();

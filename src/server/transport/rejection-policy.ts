@@ -1,8 +1,8 @@
 /**
- * Decides whether a rejection is fatal for this node. A foreign node at one member's address must not stop a
- * member of a running cluster. A rejection that may be the other side's mistake is therefore fatal only if
- * this node knows no leader and a majority of the other members gives the same reason. A node that belongs to
- * no cluster yet loses nothing by stopping.
+ * Decides whether a rejection is fatal for this node. A foreign node at one member's address must not be able
+ * to shut down a member of a running cluster. A rejection that may be the other side's mistake is therefore
+ * fatal only if this node has no known leader and a majority of the other members reject it for the same
+ * reason. A node that does not belong to a cluster yet can safely exit.
  */
 import type { HandshakeRejectionCode } from "./contract.ts";
 

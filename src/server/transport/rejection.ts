@@ -42,7 +42,7 @@ export function wrongTargetMessage(self: Identity, hello: Hello): string {
 
 export function otherIncarnationMessage(self: Identity, hello: Hello): string {
   return (
-    `expected ${hello.target} but reached ${identityMember(self)}, which has a different data directory. If the original one is lost, ` +
+    `expected ${hello.target} but reached ${identityMember(self)}, which has a different data directory. If the original directory is lost, ` +
     `run on an existing member: holdfast cluster replace ${self.name}`
   );
 }
@@ -82,7 +82,7 @@ export function reinitializedMessage(name: string, known: string): string {
 
 /**
  * Returns the message for a removed member. If another node in `members` now has the same name, the message
- * suggests a new name, because reusing the old one would replace a healthy member.
+ * suggests a new name, because reusing the old name would replace a healthy member.
  */
 export function removedMemberMessage(member: MemberId, members: readonly MemberId[]): string {
   const name = memberName(member);

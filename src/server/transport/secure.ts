@@ -1,7 +1,7 @@
 /**
  * Mutual TLS for peer connections (docs/operations/security.md). Both sides prove their member identity by
- * certificate before any frame is accepted. Uses only TLS 1.3, and none of Node's session, SNI or ALPN
- * callbacks, because Node's known TLS vulnerabilities were in those callbacks.
+ * certificate before any frame is accepted. Uses only TLS 1.3. Avoids Node's session, SNI and ALPN callbacks,
+ * because Node's known TLS vulnerabilities were in those callbacks.
  */
 import type { Socket } from "node:net";
 import {

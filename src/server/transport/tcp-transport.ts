@@ -1,12 +1,12 @@
 /**
  * The TCP implementation of `contract.ts`. It listens, dials every other member, admits peers through the
  * HELLO checks, and bootstraps or joins a cluster. Each pair of members has two connections, and each side
- * sends on the one that it dialed. Both count as established for the leader-lost evidence. While the identity
- * is `new` or `joining`, no Raft messages are sent or delivered; the host calls `enterCluster` once the
- * store, the anchor and the identity are written.
+ * sends on the one that it dialed. The leader-lost check counts both as established connections. While the
+ * identity is `new` or `joining`, no Raft messages are sent or delivered; the host calls `enterCluster` once
+ * the store, the anchor and the identity are written.
  *
- *    new, joining   peers are identified by name, from the cluster file
- *    member         peers are identified by ID, from the committed configuration (`setMembers`)
+ *     new, joining   peers are identified by name, from the cluster file
+ *     member         peers are identified by ID, from the committed configuration (`setMembers`)
  */
 
 import { connect, createServer, type Server, type Socket } from "node:net";
@@ -56,13 +56,13 @@ export interface TcpTransport extends Transport {
    */
   foundation(): Promise<ClusterEnrollment>;
   /**
-   * Starts Raft traffic with this member's identity. Call it once, and only for a node that was `new` or
-   * `joining`.
+   * Starts exchanging Raft messages under the given member identity. Call it once, and only for a node that
+   * was `new` or `joining`.
    */
   enterCluster(identity: Identity): void;
   /**
    * Returns the client address (`host:port`) that a peer advertised when it last connected, or undefined if
-   * it never has.
+   * the peer has never connected.
    */
   httpOf(member: MemberId): string | undefined;
 }
@@ -255,8 +255,8 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       const before = this.#peer(id);
       // Fall back to the advertised address if neither the cluster file nor the configuration has one.
       const advertised = before.connections.flatMap(({ hello }) => (hello === undefined ? [] : [hello.peer]));
-      // The peer was waiting to join, and the HELLO that it received does not list it as a member. Reconnect
-      // to send it an updated HELLO.
+      // The peer was waiting to join, so the HELLO that this node sent earlier does not list the peer as a
+      // member. Reconnect to send an updated HELLO.
       if (before.connections.some(({ hello }) => hello?.state === "joining")) before.reset();
       // Look up the peer again: `reset` closes its connections, and a peer with no connections and no address
       // is dropped.
@@ -332,8 +332,8 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#identity = identity;
     const { members } = this.#entering;
     this.#entering = undefined;
-    // The existing connections started with a non-member HELLO, so they cannot carry Raft messages. From now
-    // on, peers are identified by ID.
+    // The existing connections were opened before this node became a member, so they cannot carry Raft
+    // messages. From now on, peers are identified by ID.
     for (const peer of this.#peers.values()) {
       peer.stop();
       peer.reset();
@@ -541,7 +541,8 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   /**
-   * Stops dialing a node once its last connection has closed, unless it is in a locally known configuration.
+   * Stops dialing a node once its last connection has closed, unless that node appears in a locally known
+   * configuration.
    */
   #forgetUnknownPeers(): void {
     for (const [id, peer] of this.#peers)
@@ -663,8 +664,8 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#connections().find(isOld)?.destroy();
     const version = this.#options.versions.current();
     for (const connection of this.#connections()) {
-      // The cluster has moved to a version that the peer's build does not support. The peer is rejected with
-      // that reason when it redials.
+      // The cluster has moved to a version that the peer's build does not support. When the peer redials, the
+      // handshake rejects it and reports this reason.
       const isOutdated = connection.hello !== undefined && connection.hello.knownVersion < version;
       // During a TLS migration, members reconnect with TLS as soon as both sides support it.
       const peer = this.#peerOf.get(connection);

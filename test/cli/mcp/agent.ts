@@ -1,6 +1,6 @@
 /**
  * A simulated coding agent built on the official MCP client. It starts `holdfast mcp` and, like a real agent,
- * passes the name that the server assigned to it in all later calls.
+ * includes its server-assigned name in all later calls.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -90,7 +90,7 @@ describe("two agents", () => {
     expect(await cy.take(".")).toMatchObject(isRejected);
   });
 
-  it("can lock different files in one folder, and a rejected request leaves nothing locked", async () => {
+  it("can lock different files in the same folder, and hold no extra locks after a rejected request", async () => {
     expect(await ann.take("src/api/routes.ts")).toMatchObject(isYours);
     expect(await ben.take("src/api/routes.ts")).toMatchObject(isRejected);
     expect(await ben.take("src/api/types.ts")).toMatchObject(isYours);
@@ -99,7 +99,7 @@ describe("two agents", () => {
     expect(await cy.take(".")).toMatchObject(isYours);
   });
 
-  it("share locks across clones of one repository, but not across repositories", async () => {
+  it("share a lock namespace across clones of one repository, but not across repositories", async () => {
     const clone = makeClone(join(directory.path, "clone"), "https://user:word@Example.com/team/shop");
     const other = makeClone(join(directory.path, "other"), "git@example.com:team/other.git");
     const start = (folder: string) => startAgent({ name: "dan", folder, endpoints: cluster.urls });
@@ -112,7 +112,7 @@ describe("two agents", () => {
     await Promise.all([dan.close(), eve.close()]);
   });
 
-  it("share the namespace of task locks with all other clients", async () => {
+  it("share the task lock namespace with all other clients", async () => {
     expect(await ann.call("take_lock", { name: "deploy", why: "deploy 1.2" })).toMatchObject(isYours);
 
     expect((await holdfast(["try", "deploy"], cluster.urls)).stdout).toMatch(/^deploy is held by ann /);
@@ -224,7 +224,7 @@ describe("two conversations that share an MCP server and pass no agent name", ()
 });
 
 describe("a single agent", () => {
-  it("holds a file implicitly through a folder lock, and must release that lock before locking a parent folder", async () => {
+  it("implicitly holds the files in a folder that it has locked, and must release that lock before locking a parent folder", async () => {
     await ann.take("src/api");
 
     const inside = await ann.take("src/api/routes.ts");
@@ -320,7 +320,7 @@ describe("wait_for_lock", () => {
     expect(await cy.call("take_lock", routes)).toMatchObject(isWaiting);
   });
 
-  it("keeps a lock that is granted between two calls, and other tools then report the grant", async () => {
+  it("keeps a lock that was granted between two calls, and the other tools then report it as granted", async () => {
     await ann.call("take_lock", routes);
     await ben.call("wait_for_lock", { ...routes, seconds: 1 });
     await ann.call("release_lock", routes);
@@ -344,7 +344,7 @@ describe("wait_for_lock", () => {
     expect(text).toContain("Others are waiting for locks that you hold: b.ts.");
   });
 
-  it("leaves the queue when the call is canceled, and acquires nothing later", async () => {
+  it("leaves the queue when the call is canceled, and does not acquire the lock later", async () => {
     await ann.call("take_lock", routes);
     const cancel = new AbortController();
 
@@ -445,7 +445,7 @@ describe("the `holdfast mcp` process", () => {
 
   it("releases all locks when its parent is killed, even if stdin stays open", async () => {
     // Node.js closes a child's stdin pipe when the child exits, so use a FIFO instead. The server holds both
-    // ends, which keeps its stdin open.
+    // ends of the FIFO, so its stdin stays open.
     const fifo = join(directory.path, "stdin");
     execFileSync("mkfifo", [fifo]);
     const parent = startFile("/bin/sh", ["-c", `${commandLine(["mcp", "--ttl", "1h"])} <> '${fifo}'; :`], {

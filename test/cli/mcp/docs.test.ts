@@ -27,8 +27,8 @@ interface HookEntry {
 const patch = "*** Begin Patch\n*** Update File: a\n@@\n+x\n*** End Patch";
 
 /**
- * Event names, editing tools with their arguments, and the MCP tool name prefix, as documented for each
- * agent.
+ * For each agent: the event names, the editing tools and their arguments, and the MCP tool name prefix, as
+ * given in that agent's documentation.
  */
 describe.each([
   {
@@ -104,7 +104,7 @@ describe.each([
       expect(handled(before, prefix + tool), tool).toMatchObject({ kind: "lock" });
   });
 
-  it("releases the files when the turn or session ends", () => {
+  it("releases the file locks when the turn or session ends", () => {
     for (const event of ends) expect(handled(event), event).toMatchObject({ kind: "end" });
   });
 });
@@ -133,7 +133,7 @@ it("the documented `mcp add` commands pass HOLDFAST_ENDPOINTS to the server", ()
     expect(command).toMatch(/ --env HOLDFAST_ENDPOINTS=http:\S+ -- holdfast mcp$/);
 });
 
-it("the documented tool table lists every MCP tool, and the agent instructions mention no others", () => {
+it("the documented tool table lists every MCP tool, and the agent instructions mention only those tools", () => {
   const [, table = ""] = /### Tools\n([^]*?)\n### /.exec(page) ?? [];
   const [, advice = ""] = /```md\n([^]*?)```/.exec(page) ?? [];
 

@@ -36,7 +36,7 @@ it("finds other agents' locks on a file or its parent folders, across all pages 
   expect(await of("README.md")).toEqual([]);
 });
 
-it("fails instead of reporting no holders if the token may not read the locks", async () => {
+it("fails instead of reporting no holders if the token lacks permission to read the locks", async () => {
   const read = async (path: string): Promise<unknown> => {
     if (path.includes("?")) return { items: [] };
     throw new Error("forbidden");

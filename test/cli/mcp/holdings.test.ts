@@ -86,7 +86,7 @@ it("a lost lock is reported once, even if the agent's own check detects the loss
     await cluster.until(holdings.take({ ...request, signal: new AbortController().signal }));
   }
 
-  // Simulate a suspend: the lease has expired, but no timer has fired yet.
+  // Simulate a system suspend: the lease has expired, but no timer has fired yet.
   cluster.pause(holdfast);
   await cluster.advance(60_000);
   holdings.detectLosses();
@@ -99,7 +99,7 @@ it.each([
   ["max-hold", "you held it for longer than the configured maximum"],
   ["partition", "the cluster was unreachable for too long"],
   ["expire", "your session was not renewed in time"],
-] as const)('a lock lost through %s is reported with the reason "%s"', async (cause, text) => {
+] as const)("a lock lost with cause %s is reported with the reason \"%s\"", async (cause, text) => {
   const cluster = await createTestCluster({ members: 1 });
   const holdfast = cluster.connect();
   const reported: string[] = [];

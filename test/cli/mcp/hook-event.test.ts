@@ -110,7 +110,7 @@ describe("hook events with subagents", () => {
     ["Stop", running("shell"), "end"],
     ["Stop", { background_tasks: [] }, "end"],
     ["SessionEnd", running("subagent"), "end"],
-  ])("%s with %j is parsed as kind %s", (name, more, kind) => {
+  ])("%s with %j is parsed as event kind %s", (name, more, kind) => {
     expect(event(name, more)?.kind).toBe(kind);
   });
 
@@ -139,11 +139,11 @@ describe("non-edit hook input", () => {
     toolEvent("Bash", { command: "rm a" }),
     toolEvent("Edit", { file_path: "a" }, "PostToolUse"),
     toolEvent("Edit", { file_path: "a" }, "SubagentStop"),
-  ])("is parsed as kind other: %s", (text) => {
+  ])("is parsed as an `other` event: %s", (text) => {
     expect(parseHookEvent(text)).toEqual({ kind: "other" });
   });
 
-  it.each(["Stop", "SessionEnd", "stop", "sessionEnd", "AfterAgent"])("is parsed as kind end: %s", (name) => {
+  it.each(["Stop", "SessionEnd", "stop", "sessionEnd", "AfterAgent"])("is parsed as an `end` event: %s", (name) => {
     expect(parseHookEvent(JSON.stringify({ session_id: session, hook_event_name: name }))).toEqual({
       kind: "end",
       name: session,

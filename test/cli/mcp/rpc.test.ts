@@ -40,7 +40,7 @@ function createRpc() {
   return { rpc, lines, aborted, ask: send };
 }
 
-it("a JSON-RPC message is handled once its line is complete, however it is chunked", async () => {
+it("a JSON-RPC message is handled once its line is complete, regardless of how the input is chunked", async () => {
   const { rpc, lines } = createRpc();
   const text =
     '{"jsonrpc":"2.0","id":1,"method":"echo","params":{"a":"\\n"}}\r\n\n{"jsonrpc":"2.0","id":"b","method":"echo"}';

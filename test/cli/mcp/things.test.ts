@@ -136,7 +136,7 @@ describe("a file's lock name", () => {
       });
   });
 
-  it("is also stable outside a git repository, where it is nested under all its parent directories on the host", () => {
+  it("is also stable outside a git repository, where it is based on the file's full path on the host", () => {
     const outer = join(directory.path, "no-git");
     const inner = join(outer, "src");
     mkdirSync(inner, { recursive: true });
@@ -148,7 +148,7 @@ describe("a file's lock name", () => {
     expect(file.above).toContain(hostname().toLowerCase());
   });
 
-  it("is the same in all worktrees and clones, whichever one the server was started in", () => {
+  it("is the same in all worktrees and clones, regardless of where the server was started", () => {
     const main = makeClone(join(directory.path, "main"), "git@example.com:team/main.git");
     const tree = join(main, ".worktrees/one");
     const own = join(main, ".git/worktrees/one");
@@ -200,7 +200,7 @@ describe("the `path` argument", () => {
     expect(elsewhere.atPath("README.md").lock).toBe("shop/README.md");
   });
 
-  it("may reach the repository through a symlink", () => {
+  it("may point into the repository through a symlink", () => {
     const link = join(directory.path, "link");
     symlinkSync(root, link);
 
@@ -254,7 +254,7 @@ describe("the `path` argument", () => {
     expect(resources.atPath("@scope/new.ts").lock).toBe("shop/@scope/new.ts");
   });
 
-  it("adopts the letter case of the existing file if git's core.ignorecase is set", () => {
+  it("is normalized to the letter case of the existing file if git's core.ignorecase is set", () => {
     const either = makeClone(join(directory.path, "either"), "git@example.com:team/shop.git");
     const given = "SRC/Api/ROUTES.ts";
     expect(createResourceResolver({ folder: either }).atPath(given).shown).toBe(given);
@@ -264,7 +264,7 @@ describe("the `path` argument", () => {
     expect(createResourceResolver({ folder: either }).atPath("SRC/New.ts").shown).toBe("src/New.ts");
   });
 
-  it("may be the whole repository", () => {
+  it("may refer to the whole repository", () => {
     expect(resources.atPath(".")).toEqual({ shown: "the whole repository", lock: "shop", above: [] });
   });
 

@@ -60,7 +60,7 @@ describe.skipIf(goSkipReason !== undefined)("the Go client", () => {
     expect(await start("TestAlone", follower).ended).toMatchObject(passed);
   });
 
-  it("keeps mutual exclusion between two processes when the leader is killed", async () => {
+  it("preserves mutual exclusion between two processes when the leader is killed", async () => {
     const leader = await cluster.leader();
     const file = { TEST_FILE: join(cluster.directory, "turn") };
     const both = [1, 2].map(() => start("TestTurns", leader.url, file));

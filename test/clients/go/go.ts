@@ -6,7 +6,7 @@ import { root } from "../../support/root.ts";
 
 const hasCCompiler = spawnSync("cc", ["--version"]).status === 0;
 
-/** Disables downloads. The race detector requires a C compiler. */
+/** Environment variables that disable downloads. The race detector requires a C compiler. */
 export const goEnvironment = {
   GOTOOLCHAIN: "local",
   GOPROXY: "off",
@@ -26,7 +26,10 @@ function skipReasonOf(versionOutput: string): string | undefined {
     : undefined;
 }
 
-/** Creates a Go module in `folder` that contains the client, as described in docs/reference/other-languages.md. */
+/**
+ * Creates a Go module in `folder` and adds the client to it, as described in
+ * docs/reference/other-languages.md.
+ */
 export function createGoProject(folder: string): void {
   mkdirSync(join(folder, "holdfast"), { recursive: true });
   copyFileSync(join(root, "src/clients/go/holdfast.go"), join(folder, "holdfast/holdfast.go"));

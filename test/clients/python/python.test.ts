@@ -163,7 +163,7 @@ print("end")`);
     await library.withLock("py/import", (lock) => expect(lock.note).toBe("row 3"));
   });
 
-  it("gives separate slots to concurrent clients of one named holder, and lets them wait independently", async () => {
+  it("gives separate slots to concurrent clients that share a named holder, and lets them wait independently", async () => {
     const program = python(`
 name = "jenkins-" + "x" * 200
 h = Holdfast()
@@ -187,7 +187,7 @@ print(ended)`);
     expect(program.output).toBe("us\n[0] [1]\n404\n['session-closed']\n");
   });
 
-  it("opens a new session if the first one ended before the open response arrived", async () => {
+  it("opens a new session if the first one ended before the response to the open request arrived", async () => {
     let isFirst = true;
     const proxy = createServer(async (request, response) => {
       const url = `${cluster.urls[0]}${request.url}`;
@@ -229,7 +229,7 @@ print(ended)`);
     proxy.close();
   });
 
-  it("acquires its own locks in a child that was forked from C code without running Python's fork hooks", async () => {
+  it("acquires separate locks in a child process forked by C code, which bypasses Python's fork hooks", async () => {
     const program = python(`
 import ctypes, os
 h = Holdfast(lock_delay=0)
@@ -497,7 +497,7 @@ print("threads", threading.active_count() < 9)`);
     expect(program.output).toBe("told True\ntold True\nthreads True\n");
   });
 
-  it("keeps a lock in the parent process regardless of how a forked child exits", async () => {
+  it("keeps the parent process's lock regardless of how a forked child exits", async () => {
     const program = python(`
 import os, sys
 with Holdfast(label="parent") as h, h.lock("forked") as lock:
@@ -543,7 +543,7 @@ if __name__ == "__main__":
     expect(program.output).toBe("sessions 4\nkept\n");
   });
 
-  it("does not block a child that is forked while another thread is opening the session", async () => {
+  it("does not block a child process that was forked while another thread was opening the session", async () => {
     const program = python(`
 import os
 h = Holdfast()
@@ -589,7 +589,7 @@ with Holdfast() as h:
     expect(program.output).toBe("turns 24\nfree\n");
   });
 
-  it("releases the hold that belongs to a `with` block, even if the block exits on another thread or task", async () => {
+  it("releases the hold that belongs to a `with` block, even if the block exits on a different thread or task than it entered on", async () => {
     const program = python(`
 import asyncio, contextlib, contextvars
 from concurrent.futures import ThreadPoolExecutor
@@ -654,7 +654,7 @@ with Holdfast() as h, warnings.catch_warnings(record=True) as warned:
     ]);
   });
 
-  it("keeps the parent's hold when a forked child exits another thread's `with` block", async () => {
+  it("keeps the parent's hold when a forked child exits a `with` block that another thread entered", async () => {
     const program = python(`
 import os
 def request():
@@ -725,7 +725,7 @@ asyncio.run(main())`);
     expect(program.output).toBe("turns 40\ncancelled True 0\nfree\n");
   });
 
-  it("lets a synchronous `with` in asyncio wait for other clients, but never for another task in the same process", async () => {
+  it("lets a synchronous `with` under asyncio wait for other clients, but never for another task in the same process", async () => {
     const held = await library.lock("plain/other");
     const program = python(`
 import asyncio

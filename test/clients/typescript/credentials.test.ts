@@ -16,7 +16,7 @@ afterEach(() => {
   rmSync(directory, { recursive: true });
 });
 
-/** Gives every write a distinct mtime. */
+/** A counter used to give every write a distinct mtime. */
 let writes = 0;
 
 function tokenFile(text: string): void {

@@ -33,7 +33,7 @@ const neverRespond = ({ signal }: KeepAliveRequest) =>
   });
 
 describe("the lease keeper", () => {
-  test("detects a lapse after a suspend while a renewal is in flight, and aborts that renewal", async () => {
+  test("detects that the lease lapsed during a system suspend, and aborts the renewal in flight", async () => {
     let isAborted = false;
     const { keeper, skip } = keeperWith((request) => {
       skip(70_000);
@@ -47,7 +47,7 @@ describe("the lease keeper", () => {
     expect(isAborted).toBe(true);
   });
 
-  test("reports jeopardy and then a lapse at the lease deadline if renewals get no response", async () => {
+  test("reports jeopardy if renewals get no response, and then reports the lease as lapsed at its deadline", async () => {
     const phases: Lease["phase"][] = [];
     const { keeper } = keeperWith(async () => ({ kind: "no-response" }), { leaseMs: 300 });
 
@@ -74,7 +74,7 @@ describe("the lease keeper", () => {
     expect(count).toBe(3);
   });
 
-  test("has one renewal in flight at a time, so a late response is never timed from a newer request", async () => {
+  test("has one renewal in flight at a time, so a late response is never matched with a newer request's send time", async () => {
     const replies: ((reply: KeepAliveReply) => void)[] = [];
     const { keeper } = keeperWith(() => new Promise((resolve) => replies.push(resolve)));
     const first = keeper.renew();

@@ -91,7 +91,7 @@ describe("elapsed time", () => {
     }
   });
 
-  test("counts a suspend after a short interval, and after the wall clock was set back", () => {
+  test("counts a suspend that follows a short interval or a backward step of the wall clock", () => {
     let elapsed = beginElapsed({ monotonicMs: 0, wallMs: 0 });
     elapsed = advanceElapsed(elapsed, { monotonicMs: 3, wallMs: 3 });
     elapsed = advanceElapsed(elapsed, { monotonicMs: 3, wallMs: 2_003 });
@@ -108,7 +108,7 @@ describe("a lease", () => {
     expect(after(newLease(), sent(300), responded(500)).validUntilMs).toBe(1200);
   });
 
-  test("measures a retried renewal from its first attempt", () => {
+  test("is measured from the first attempt if the renewal was retried", () => {
     const lease = after(newLease(), sent(300), timedOut(400), sent(600), responded(700));
 
     expect(lease).toMatchObject({ validUntilMs: 1200, renewAtMs: 600, attemptSinceMs: undefined });
@@ -214,7 +214,7 @@ describe("a lease", () => {
     expect([soon, repeated, late].map(isRemembered)).toEqual([true, true, false]);
   });
 
-  test("is never shortened by a shorter grant", () => {
+  test("is never shortened by a renewal that grants less time", () => {
     expect(after(newLease(), sent(100), responded(150, { leaseMs: 10 })).validUntilMs).toBe(900);
   });
 
@@ -224,7 +224,9 @@ describe("a lease", () => {
   });
 });
 
-/** Events of a random history: time passes, clocks jump, and requests are sent, succeed or fail. */
+/**
+ * The events in a random history: time passes, clocks jump, and requests are sent and then succeed or fail.
+ */
 const event = fc.oneof(
   fc.record({ kind: fc.constant("pass" as const), ms: fc.integer({ min: 0, max: 600 }) }),
   fc.record({ kind: fc.constant("suspend" as const), ms: fc.integer({ min: 0, max: 3000 }) }),
@@ -240,8 +242,8 @@ const event = fc.oneof(
 );
 
 /**
- * The lease after one event. `trueMs` excludes the time that the clocks may hide: 1 ms per suspend and 2 ms
- * per backward step of the wall clock.
+ * The lease state after one event. `trueMs` excludes the time that the clocks may fail to measure: 1 ms per
+ * suspend and 2 ms per backward step of the wall clock.
  */
 interface Observation {
   readonly lease: Lease;
@@ -250,8 +252,8 @@ interface Observation {
 }
 
 /**
- * Runs the lease state machine on the client's clocks, and records the true deadlines. Each is the send time
- * of the last acknowledged renewal plus the lease duration that it granted.
+ * Runs the lease state machine on the client's clocks, and records the true deadlines. A true deadline is the
+ * send time of the last acknowledged renewal plus the lease duration granted by that renewal.
  */
 function history(events: readonly (typeof event extends fc.Arbitrary<infer T> ? T : never)[]) {
   let monotonicMs = 5000;
@@ -320,7 +322,7 @@ function history(events: readonly (typeof event extends fc.Arbitrary<infer T> ? 
 describe("in any history of lease events", () => {
   const histories = fc.array(event, { maxLength: 60, size: "max" });
 
-  test("the lease is never valid for longer than its duration after the last acknowledged renewal was sent", () => {
+  test("the lease never stays valid past the send time of the last acknowledged renewal plus the lease duration", () => {
     check(
       fc.property(histories, (events) => {
         const { seen, grants } = history(events);

@@ -1,6 +1,6 @@
 /**
- * Tests the invalid options that callers without type checking can pass. Each call reports them before it
- * sends a request.
+ * Tests invalid options, which callers can pass if they do not use type checking. Each method reports invalid
+ * options before it sends a request.
  */
 import { afterEach, describe, expect, it, vi } from "vitest";
 import {
@@ -76,7 +76,7 @@ it("an option set to undefined counts as omitted, and type-checks under strict c
   ]);
 });
 
-it("passing a number instead of options causes a warning, since other libraries take a duration there", async () => {
+it("passing a number instead of an options object causes a warning, since other libraries take a duration in that position", async () => {
   const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
   const holdfast = createHoldfast({ endpoints: "http://127.0.0.1:1", timeoutMs: 1 });
 
@@ -130,7 +130,7 @@ it.each([Number(undefined), "soon"])(
   },
 );
 
-it("withLock without a callback and lock with an empty list are rejected", async () => {
+it("withLock() rejects a missing callback, and lock() rejects an empty list", async () => {
   const holdfast = createHoldfast();
   const swapped: unknown[] = [work, { waitMs: 5 }];
 
@@ -148,7 +148,7 @@ it.each<Required<HoldfastOptions>["endpoints"]>([
   await createHoldfast({ endpoints }).close();
 });
 
-it("createHoldfast rejects invalid endpoints and names them in the error", () => {
+it("createHoldfast rejects invalid endpoints and lists them in the error", () => {
   expect(() => createHoldfast({ endpoints: "http://" })).toThrow("http:// is not a valid node address");
   expect(() => createHoldfast({ endpoints: "" })).toThrow("at least one node address is required");
   // The URL parser treats a bare number as an IPv4 address.

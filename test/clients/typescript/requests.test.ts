@@ -191,7 +191,7 @@ function hung(ms: number, ending: ClientHttpRequest["ending"]): Promise<void> {
   });
 }
 
-it("an unconfigured client tries the three local nodes of `npm start`", async () => {
+it("an unconfigured client tries the three local nodes that `npm start` runs", async () => {
   vi.stubEnv("HOLDFAST_ENDPOINTS", "");
   const tried = new Set<string>();
   const exchange = (url: string): Promise<ClientHttpResponse> => {
@@ -214,7 +214,7 @@ it("an unconfigured client tries the three local nodes of `npm start`", async ()
   vi.unstubAllEnvs();
 });
 
-it("the error for a leaderless cluster reports that a node responded", () => {
+it("the error for a cluster without a leader states that a node did respond", () => {
   const failure = { kind: "responded", text: "No leader.", code: "no-leader", retryAfterMs: 1 } as const;
   const error = new NoResponse(failure, three.slice(0, 1), { isInDoubt: false, wasHeld: false });
 
@@ -288,7 +288,10 @@ it("an untrusted certificate fails fast until the client has received a response
 });
 
 describe("the endpoints of a client", () => {
-  /** Checks endpoints that respond with the given cluster IDs. An undefined ID refuses the connection. */
+  /**
+   * Runs the check against endpoints that respond with the given cluster IDs. An endpoint whose ID is
+   * undefined refuses the connection.
+   */
   const check = (...ids: readonly (string | undefined)[]): Promise<void> => {
     const endpoints = ids.map((_, i) => `http://127.0.0.1:${i + 1}`);
     const exchange = async (url: string): Promise<ClientHttpResponse> => {
@@ -300,7 +303,7 @@ describe("the endpoints of a client", () => {
     return createRequests({ endpoints, timeoutMs: 1_000, host: { ...machineHost, exchange } }).checkCluster();
   };
 
-  it("must all belong to one cluster, except that unreachable ones are ignored", async () => {
+  it("must all belong to the same cluster, not counting unreachable ones", async () => {
     await expect(check("prod-1", undefined, "prod-1")).resolves.toBeUndefined();
     await expect(check("prod-1", undefined, "test-2")).rejects.toThrow(
       "belong to two clusters, http://127.0.0.1:1 in prod and http://127.0.0.1:3 in test: list the nodes of only one",

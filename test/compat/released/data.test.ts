@@ -1,6 +1,6 @@
 /**
- * Checks that the current build starts on each release's data directory, and that its commands still print
- * the same fields.
+ * Checks that the current build can start from each release's data directory, and that the CLI commands still
+ * print the same fields.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -12,7 +12,7 @@ const folders = readdirSync(new URL(".", import.meta.url), { withFileTypes: true
 const releases = folders.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 
 test.each(releases)(
-  "a data directory written by release %s yields the same backup, API responses and CLI output",
+  "a data directory written by release %s still yields the recorded backup, API responses and CLI output",
   async (release) => {
     const folder = new URL(`${release}/`, import.meta.url);
     const recorded = JSON.parse(readFileSync(new URL("used.json", folder), "utf8")) as Used;

@@ -6,7 +6,7 @@
  */
 import type { Holdfast } from "../../../src/index.ts";
 
-/** Asserts that `Paths` is `never`. Otherwise the compiler error names the breaking changes. */
+/** Asserts that `Paths` is `never`. If it is not, the compiler error lists the breaking changes. */
 export type Nothing<Paths extends never> = Paths;
 
 /** Compares the value exports of a module. */
@@ -31,7 +31,7 @@ type Reversed = { readonly given: "taken"; readonly taken: "given"; readonly eit
 type Lost<Old, New, W extends Direction, At extends string> =
   IsSame<Old, New> extends true
     ? never
-    : // An application can only pass in a client that the library created.
+    : // An application never constructs a client itself; it can only pass in one that the library created.
       [W, New] extends ["taken", Holdfast]
       ? never
       :
@@ -47,7 +47,7 @@ type Fits<Old, New, W extends Direction> = true extends
   : false;
 
 type LostObject<Old, New, W extends Direction, At extends string> =
-  // The old type included no object type, so existing applications would not handle receiving an object.
+  // The old type had no object members, so existing applications are not prepared to receive an object.
   IsWithin<Old, never> extends true
     ? [W, IsWithin<New, never>] extends ["given", false]
       ? At

@@ -76,7 +76,7 @@ test.each<[path: readonly string[], value: unknown, loss: string]>([
   const changed = changedAt(path, value);
 
   expect(lossesOf(subset, changed)).toContain(loss);
-  // In the other direction the removal is an addition, which is compatible.
+  // Compared in the opposite direction, the removal becomes an addition, which is compatible.
   if (value === undefined) expect(lossesOf(changed, subset)).toEqual([]);
 });
 

@@ -15,7 +15,8 @@ export interface Used {
   readonly answers: Readonly<Record<string, unknown>>;
   readonly commands: readonly RecordedCommand[];
   /**
-   * The state hash of the backup. The hashes of the data directory's snapshots are in the output of `doctor`.
+   * The backup's state hash. The hashes of the snapshots in the data directory are recorded in the `doctor`
+   * output instead.
    */
   readonly backup: { readonly stateHash: string };
 }

@@ -230,7 +230,8 @@ it("valid msgpack values that are not valid commands are rejected", () => {
     resources: unknown,
     more: readonly unknown[] = [0, null, null, null, [], true],
   ): unknown => [3, 6, 0, "s", "c", resources, ...more];
-  // These valid cases show that each case below is rejected only for its single defect.
+  // These valid baselines confirm that each case below is rejected only because of the one defect that it
+  // introduces.
   for (const valid of [
     [0, "a"],
     [1, "a"],

@@ -22,7 +22,7 @@ describe("frames", () => {
     );
   });
 
-  it("concatenate their parts into one payload", () => {
+  it("are built by concatenating multiple parts into one payload", () => {
     const frame = encodeFrame([Uint8Array.of(1), Uint8Array.of(), Uint8Array.of(2, 3)]);
 
     expect(createFrameDecoder(3).push(frame)).toEqual([Uint8Array.of(1, 2, 3)]);
@@ -58,7 +58,7 @@ describe("frames", () => {
     expect(() => decoder.push(encodeFrame([Uint8Array.of(1)]))).toThrow(DecodeError);
   });
 
-  it("are checked against a raised size limit starting with the next header", () => {
+  it("are subject to a newly raised size limit from the next header onward", () => {
     const decoder = createFrameDecoder(10);
     const large = encodeFrame([new Uint8Array(11)]);
     decoder.allow(11);
@@ -78,7 +78,7 @@ describe("frames", () => {
     expect(crc32(complete[0] as Uint8Array)).toBe(crc32(payload));
   });
 
-  it("either decode or throw DecodeError for random and mutated bytes", () => {
+  it("either decode or throw DecodeError when built from random or mutated bytes", () => {
     const good = join([encodeFrame([Uint8Array.of(1, 2, 3)]), encodeFrame([new Uint8Array(50)])]);
     const hostile = fc.oneof(
       fc.uint8Array({ maxLength: 64 }),

@@ -1,7 +1,7 @@
 /**
  * Fuzzes every decoder of untrusted bytes with more than 500,000 inputs. Each input must decode or throw
- * DecodeError; no other exception or hang is allowed. A failure prints its bytes, and `HOSTILE_SEED` replays
- * it.
+ * DecodeError; any other exception, or a hang, fails the test. A failure prints the input bytes and can be
+ * replayed with `HOSTILE_SEED`.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { encodeSequencer, parseSequencer } from "../../../src/api/sequencer.ts";

@@ -100,7 +100,7 @@ describe("a snapshot", () => {
   }
   const lastFields = [header.last.index, header.last.term, header.last.time, header.last.chain];
 
-  it("in a newer format is reported as newer, not as corrupt", () => {
+  it("in a newer format is reported as requiring a newer version, not as corrupt", () => {
     const chunk = headerChunk(["holdfast-snapshot", 4, 1, header.clusterId, ...lastFields, "whatever"]);
 
     expect(() => new SnapshotDecoder({ header: () => {}, record: () => {} }).add(chunk)).toThrow(
@@ -295,7 +295,7 @@ describe("the optional tail of a claim record", () => {
     expect(bytes.map((each) => decodeImageRecord(new Source(each)))).toEqual(combinations);
   });
 
-  it("has no position for latestNumber before version 8, which older members do not support", () => {
+  it("has no latestNumber field before version 8, because older members do not support that field", () => {
     const record = { ...(combinations[0] as ClaimImage), slots: [[1]], turn: 3 };
 
     const [first, second] = [7, 8].map((version) => unpack(encodeImageRecord(record, version)));

@@ -69,8 +69,8 @@ export class Bench {
   /** Cluster time of the next entry. */
   time = 0;
   /**
-   * Whether to check invariants after each entry. Turn it off for large states, because a check reads every
-   * record.
+   * Whether to check invariants after each entry. Disable this for large states, because each check reads
+   * every record.
    */
   checksEach = true;
 
@@ -93,8 +93,8 @@ export class Bench {
   }
 
   /**
-   * Applies the no-op entry that starts a term. It repeats the last timestamp, so time that was not logged is
-   * lost.
+   * Applies the no-op entry that starts a term. The entry reuses the last timestamp, so any time that elapsed
+   * since the last entry is not counted.
    */
   startTerm(): void {
     this.time = this.state.now;

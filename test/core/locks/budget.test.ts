@@ -1,5 +1,5 @@
 /**
- * Guarantees §1 rule 4: the sweep budget affects when an expiry is noticed, but never affects an outcome.
+ * The sweep budget affects when an expiry is noticed, but never affects an outcome (Guarantees §1 rule 4).
  * Before deciding on a claim, the machine must process the expiries that affect that claim.
  */
 import { describe, expect, it } from "vitest";
@@ -59,7 +59,7 @@ describe("the outcome does not depend on the sweep budget", () => {
     expect(slow).toBe(fast);
   });
 
-  it("when a waiting session is killed, including whether a hand-back follows", () => {
+  it("when a waiting session is killed, which may or may not cause a hand-back", () => {
     const [slow, fast] = both((bench) => {
       bench.kill("w");
       for (let i = 0; i < 5; i++) bench.do({ kind: "advance-time" });
@@ -91,7 +91,8 @@ describe("the outcome does not depend on the sweep budget", () => {
       bench.acquire("s", "first", { lock: "a", maxHoldMs: 500 });
       bench.acquire("s", "second", { lock: "b", maxHoldMs: 500 });
       bench.startTerm();
-      // The hand-back for b is over by now: it ends with the lease that was current when the hold ended.
+      // By now the hand-back for b has expired, because it lasts only as long as the lease that was current
+      // when the hold ended.
       bench.time = 6_000;
       bench.acquire("s", "again", { lock: "b" });
       return bench.stateOf("again");
@@ -195,7 +196,7 @@ describe("after an earlier expiry has used up the sweep budget", () => {
     const bench = usedUp();
     const name = `as.${"0".repeat(40)}`;
     bench.open(name, { ttlMs: 60_000 });
-    // This session expires before "first", so it is the only one that the budget covers.
+    // This session expires before "first", so it is the only session swept within the budget.
     bench.open("early", { ttlMs: 6_000, lockDelayMs: 0 });
     bench.acquire("early", "hold");
     bench.acquire(name, "long", { waitMs: 60_000 });

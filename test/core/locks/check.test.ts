@@ -1,6 +1,6 @@
 /**
- * Guarantees §6: the status that a protected resource gets when it checks a grant. The resource must reject
- * the grant unless the status is `current`.
+ * Tests the status that a protected resource receives when it checks a grant (Guarantees §6). The resource
+ * must reject the grant unless the status is `current`.
  */
 import { describe, expect, it } from "vitest";
 import { checkGrant, type GrantIdentity } from "../../../src/core/locks/check.ts";
@@ -68,7 +68,7 @@ describe("a grant check returns", () => {
     expect(checkGrant(b.state, second).status).toBe("current");
   });
 
-  it("`superseded` for a reader after a later writer, but not after another reader", () => {
+  it("`superseded` for a reader if a writer was granted later, but not if only another reader was", () => {
     const b = bench();
     b.acquire("s", "r1", { mode: "shared" });
     b.acquire("t", "r2", { mode: "shared" });
@@ -82,7 +82,7 @@ describe("a grant check returns", () => {
     expect(checkGrant(b.state, r2).status).toBe("superseded");
   });
 
-  it("`superseded` for a writer after later readers", () => {
+  it("`superseded` for a writer if readers were granted later", () => {
     const b = bench();
     b.acquire("s", "w");
     const writer = grantOf(b, "w");

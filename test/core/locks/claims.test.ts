@@ -1,4 +1,4 @@
-/** Guarantees §3 and §4: claims, queues, lock-delay and idempotent IDs. One test per rule. */
+/** Tests claims, queues, lock-delay and idempotent IDs (Guarantees §3 and §4), with one test per rule. */
 import { describe, expect, it } from "vitest";
 import { Bench, firstFence } from "./bench.ts";
 
@@ -29,7 +29,7 @@ describe("acquire", () => {
     });
   });
 
-  it("queues waiters and grants them in arrival order", () => {
+  it("queues waiters and grants them the lock in arrival order", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -77,7 +77,7 @@ describe("acquire", () => {
     expect(b.stateOf("d")).toBe("ended: wait-timeout");
   });
 
-  it("does not grant the lock to an expired waiter, even if the release is in the same entry", () => {
+  it("does not grant the lock to an expired waiter, even if the expiry and the release occur in the same entry", () => {
     const b = bench({ sweepBudget: 1 });
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -89,7 +89,7 @@ describe("acquire", () => {
     expect([b.stateOf("d"), b.stateOf("e")]).toEqual(["ended: wait-timeout", "held"]);
   });
 
-  it("does not grant a lock that is still held to the next waiter when an earlier waiter expires", () => {
+  it("does not grant a held lock to the next waiter when an earlier waiter expires", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000 });
     b.acquire("s", "c");
@@ -130,7 +130,7 @@ describe("acquire", () => {
 });
 
 describe("cascading expiry", () => {
-  it("ends all sessions that expire together, including two that wait for each other's locks and one queued behind them", () => {
+  it("ends all sessions that expire together, including two that wait for each other's locks and a third that is queued behind them", () => {
     const b = new Bench();
     for (const id of ["a", "s", "w"]) b.open(id, { lockDelayMs: 0 });
     b.acquire("s", "s1", { lock: "1" });
@@ -150,7 +150,7 @@ describe("regardless of sweep progress", () => {
   for (const sweepBudget of [1, 1_000]) {
     const settings = { sweepBudget };
 
-    it(`canceling a grant after its session expired ends it as expired, with lock-delay (budget ${sweepBudget})`, () => {
+    it(`canceling a grant after its session has expired ends the claim as expired, with lock-delay (budget ${sweepBudget})`, () => {
       const b = new Bench(settings);
       b.open("a", { ttlMs: 6_000 });
       b.open("z", { ttlMs: 6_000, lockDelayMs: 5_000 });
@@ -347,7 +347,7 @@ describe("release", () => {
     });
   });
 
-  it("removes idle locks from the state", () => {
+  it("removes the lock from the state if it is left idle", () => {
     const b = bench();
     for (let i = 0; i < 100; i++) {
       b.acquire("s", `c${i}`, { lock: `lock-${i}` });
@@ -357,7 +357,7 @@ describe("release", () => {
     expect(b.state.resources.size).toBe(0);
   });
 
-  it("does not reset a lock's fencing tokens, which increase across release and reacquire", () => {
+  it("does not reset a lock's fencing token, which keeps increasing when the lock is reacquired", () => {
     const b = bench();
     const fences: number[] = [];
     for (let i = 0; i < 5; i++) {
@@ -392,7 +392,7 @@ describe("lock-delay", () => {
     });
   }
 
-  it("starts at the session's deadline, not at the entry that noticed the expiry", () => {
+  it("starts at the session's deadline, not at the time of the entry that detected the expiry", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
@@ -415,7 +415,7 @@ describe("lock-delay", () => {
     expect(b.acquire("t", "d")).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("ends on its own, after which the idle lock is removed", () => {
+  it("expires automatically, after which the idle lock is removed", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
@@ -452,7 +452,7 @@ describe("a cancel proposed by the leader", () => {
 });
 
 describe("an acquire fails with a quota error", () => {
-  it("when the lock has waitersPerName waiters", () => {
+  it("when the lock's queue has reached the waitersPerName limit", () => {
     const b = bench({ waitersPerName: 1 });
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });

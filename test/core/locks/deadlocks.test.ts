@@ -1,4 +1,4 @@
-/** Guarantees §3: a claim that would wait forever is rejected as a deadlock (I7). */
+/** Tests that a claim that would wait forever is rejected as a deadlock (Guarantees §3, I7). */
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
@@ -46,7 +46,7 @@ it("a deadlock rejection lists the wait-for cycle in order, ending with the call
   expect(b.stateOf("b then c")).toBe("held");
 });
 
-it("deadlock detection ignores claims without an owner, because only an owner blocks while it waits", () => {
+it("deadlock detection ignores claims without an owner, because only owners are blocked while waiting", () => {
   const b = bench();
   b.acquire("s", "a", { lock: "a" });
   b.acquire("t", "b", { lock: "b", owner: "x" });

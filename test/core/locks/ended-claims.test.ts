@@ -1,4 +1,4 @@
-/** Ended claims: the packed representation must not be observable. */
+/** Tests that storing ended claims in packed form has no observable effect. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { InvariantError } from "../../../src/base/assert.ts";
@@ -32,7 +32,8 @@ describe("an ended claim", () => {
           for (const claim of state.claims.values()) {
             if (!remembered.has(claim.id)) continue;
             const original = ended.get(keyOf(claim));
-            // A claim that ended on arrival was never waiting or held, so it produced no change.
+            // A claim that ended as soon as it was created never waited for or held a lock, so it produced no
+            // change.
             if (original === undefined)
               expect(claim).toMatchObject({ grant: undefined, waitDeadline: undefined });
             else expect(fieldsOf(claim)).toStrictEqual(fieldsOf(original));

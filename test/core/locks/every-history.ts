@@ -138,14 +138,15 @@ function commandsOf(session: string): readonly Command[] {
 
 const [first, second] = sessions.map(commandsOf) as [readonly Command[], readonly Command[]];
 /**
- * Commands that belong to neither session's list. Time advances by less than a lease, or by a whole lease.
+ * Commands that are not specific to either session. Time advances either by less than one lease duration or
+ * by a full lease duration.
  */
 const others = [revoke, retry, release("s2", "s1"), advance(1_000), advance(ttlMs)];
 const commands = [...first, ...second, ...others];
 
 /**
- * Plays all histories of up to `length` commands and returns their count. Throws, with the history, if the
- * machine and the model differ.
+ * Plays all histories of up to `length` commands and returns their count. If the machine and the model
+ * differ, throws an error that includes the history.
  */
 export function playEveryHistory(length: number): number {
   let count = 0;

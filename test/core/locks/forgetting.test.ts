@@ -1,6 +1,6 @@
 /**
- * Tests which ended holds are remembered, for how long, and which limits they count toward. Guarantees §2
- * (`ended`), §3, §10.
+ * Tests which ended holds are remembered, for how long, and which limits they count toward. See Guarantees §2
+ * (`ended`), §3 and §10.
  */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
@@ -49,7 +49,7 @@ describe("a lost hold that its session has not acknowledged", () => {
     expect(b.session("s").forgottenRevision).toBeGreaterThan(0);
   });
 
-  it("is still remembered by the tombstone after the session ends", () => {
+  it("is still recorded in the session's tombstone after the session ends", () => {
     const b = lostAndOld();
     b.close("s");
 
@@ -80,7 +80,7 @@ it("barriers left by ended holds count toward the claim limit, so a client canno
   expect(b.acquire("later", "c", { lock: "l" })).toMatchObject({ claim: { state: "held" } });
 });
 
-describe("the availableAt of a semaphore rejection", () => {
+describe("availableAt in a rejected semaphore acquire", () => {
   it("is the time when enough permits leave lock-delay, regardless of the order in which the holds ended, even after an acknowledgment", () => {
     const b = new Bench();
     b.semaphore("p", 3);

@@ -37,14 +37,14 @@ export type Step =
       /** Additional resources, used only at versions that support multi-resource claims. */
       readonly also: readonly number[];
       readonly isNumbered: boolean;
-      /** Used only at versions that support it. */
+      /** Used only at versions that support `latest`. */
       readonly latest: string | undefined;
       /** A claim that the same session may hold. */
       readonly beside: number | undefined;
     }
   | { readonly kind: "resize"; readonly capacity: number }
   | { readonly kind: "release"; readonly session: number; readonly claim: number }
-  /** Applied only at versions that support it. */
+  /** Applied only at versions that support revocation. */
   | { readonly kind: "revoke"; readonly claim: number; readonly inMs: number; readonly isGone: boolean }
   | {
       readonly kind: "note";
@@ -149,7 +149,7 @@ export function play(
   }
   // The last session belongs to a named holder, so it can be reopened repeatedly.
   const idOf = (i: number): string => (i === 4 && realms.length > 0 ? `as.${"0".repeat(40)}` : `s${i}`);
-  // The fourth session, and the fifth that a step may open, belong to tokens that already have a session.
+  // The fourth session, and the fifth if a step opens it, belong to tokens that already have a session.
   const open = (i: number): Outcome =>
     bench.open(idOf(i), { ttlMs: 6_000, lockDelayMs: (i % 2) * 700, realm: realms[i % 3] });
   for (let i = 0; i < 4; i++) open(i);
@@ -175,8 +175,8 @@ export function play(
         outcomes.push(...renewals(bench.keepAlive(idOf(s.session))));
         break;
       case "seen": {
-        // Acknowledges the previous renewal response. Holds that ended after that response are reported
-        // again.
+        // Acknowledges the previous renewal response. Holds that ended after that response remain
+        // unacknowledged, so they are still reported.
         const seen = bench.state.sessions.get(idOf(s.session))?.lastRenewal ?? 0;
         outcomes.push(...renewals(bench.keepAlive(idOf(s.session), seen)));
         break;
@@ -231,7 +231,7 @@ export function play(
       }
     }
   }
-  // Finish the sweep. Every claim must then have ended the same way under any budget.
+  // Finish the sweep. After that, each claim's outcome must be the same regardless of the budget.
   bench.do({ kind: "advance-time" });
   finishSweep(bench);
   const ends = [...bench.state.claims.values()].flatMap(({ id, end }) =>
@@ -264,7 +264,7 @@ function multiResourceOptionsOf(s: Extract<Step, { readonly kind: "acquire" }>):
     (each, i): ResourceRequest =>
       each === 2
         ? { kind: "semaphore", name: "p", permits, capacity: undefined, ...(isNumbered && { isNumbered }) }
-        : // A reader of one lock often writes another.
+        : // A client that holds one lock in shared mode often needs another in exclusive mode.
           {
             kind: "lock",
             name: `l${each}`,
@@ -291,8 +291,8 @@ function optionsOf(s: Extract<Step, { readonly kind: "acquire" }>): AcquireOptio
 }
 
 /**
- * Describes each renewal with the ended holds it reported, sorted because their order depends on the sweep
- * budget.
+ * Describes each renewal, including the ended holds that it reported. The holds are sorted because their
+ * order depends on the sweep budget.
  */
 function renewals(outcome: Outcome): readonly string[] {
   if (outcome.kind !== "keep-alive") return [outcome.kind];

@@ -1,4 +1,6 @@
-/** Guarantees §2–§4: lost holds, hand-back, max-hold, kill and owners. One test per rule. */
+/**
+ * Tests lost holds, hand-back, max-hold, session kills and owners (Guarantees §2–§4), with one test per rule.
+ */
 import { describe, expect, it } from "vitest";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { Bench } from "./bench.ts";
@@ -20,7 +22,7 @@ function reportedEnds(b: Bench, session: string, seen = 0): unknown {
 }
 
 describe("min-hold", () => {
-  it("keeps the lock unavailable to all sessions for minHoldMs after the grant, even if released early", () => {
+  it("keeps the lock unavailable to all sessions for minHoldMs after the grant, even if the lock is released early", () => {
     const b = bench();
     b.acquire("s", "c", { minHoldMs: 60_000 });
     b.release("s", "c");
@@ -143,7 +145,7 @@ describe("max-hold", () => {
     expect(b.acquire("s", "c3", { lock: "l3" })).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("is the end reason only if it elapses before the session expires, when one entry passes both deadlines", () => {
+  it("is the end reason only if it elapses before the session expires, even when a single entry passes both deadlines", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
     b.acquire("dead", "first", { lock: "l1", maxHoldMs: 5_000 });
@@ -188,7 +190,7 @@ describe("hand-back", () => {
     expect(b.stateOf("d")).toBe("held");
   });
 
-  it("ends when the lease that was current at the time of the loss expires, even if the session was renewed since", () => {
+  it("ends at the lease deadline that applied when the hold was lost, even if the session has been renewed since", () => {
     const b = afterMaxHold();
     b.advance(10_000);
     b.keepAlive("s");
@@ -234,7 +236,7 @@ describe("hand-back", () => {
     expect(b.claim("e").end?.refusal).toMatchObject({ reason: "hand-back", availableAt: 20_000 });
   });
 
-  it("of a shared hold admits shared claims but not exclusive ones", () => {
+  it("of a shared hold allows shared claims but blocks exclusive ones", () => {
     const b = bench();
     b.acquire("s", "c", { mode: "shared", maxHoldMs: 3_000 });
     b.advance(3_000);
@@ -270,7 +272,7 @@ describe("killing a session", () => {
     expect(b.release("s", "c")).toMatchObject({ kind: "claim-lost", reason: "session-killed" });
   });
 
-  it("blocks its locks until its lease expires, because the holder may not know yet", () => {
+  it("keeps its locks unavailable until its lease expires, because the holder may not know about the kill yet", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", wait);
@@ -293,7 +295,7 @@ describe("killing a session", () => {
     expect([b.stateOf("w"), b.stateOf("r")]).toEqual(["ended: session-killed", "held"]);
   });
 
-  it("is idempotent, and reports if the session is unknown or has already ended for another reason", () => {
+  it("is idempotent, and reports whether the session is unknown or has already ended for another reason", () => {
     const b = bench();
     b.kill("s");
     b.close("t");
@@ -334,7 +336,7 @@ describe("killing a session", () => {
     expect(b.barriers("a")[0]?.reason).toBe("hand-back");
   });
 
-  it("with holderIsGone adds no deadlines when repeated", () => {
+  it("with holderIsGone does not add more deadlines when the kill is repeated", () => {
     const b = bench();
     b.acquire("s", "c", { lockDelayMs: 60_000 });
     b.kill("s", true);
@@ -345,7 +347,7 @@ describe("killing a session", () => {
     expect(b.state.deadlines.size).toBe(marks);
   });
 
-  it("with holderIsGone ends the hand-back of an earlier max-hold expiry", () => {
+  it("with holderIsGone ends a hand-back caused by an earlier max-hold expiry", () => {
     const b = bench();
     b.acquire("s", "c", { maxHoldMs: 100, lockDelayMs: 0 });
     b.acquire("t", "d", wait);
@@ -470,7 +472,7 @@ describe("cluster settings", () => {
     expect(stateHash(b.state)).not.toBe(before);
   });
 
-  it("that are lowered below current usage reject new requests, but end nothing, so usage falls to the limit gradually", () => {
+  it("that are lowered below current usage cause new requests to be rejected, but end no existing sessions or claims", () => {
     const b = bench();
     for (let i = 0; i < 40; i++) {
       b.acquire("s", `c${i}`);

@@ -84,13 +84,14 @@ describe("a state image", () => {
     );
   });
 
-  it("has identical records whether or not its state was itself restored from an image", () => {
+  it("has the same records whether it is taken from the original state or from a restored one", () => {
     const { bench } = play([], {});
     const names = Array.from({ length: 150 }, (_, i) => `name ${i}`);
     names.forEach((name, i) => bench.acquire(`s${i % 2}`, `first in ${name}`, { lock: name }));
     const second = restore(copyOf(imageOf(bench.state)));
     const { length } = bench.log;
-    // So far each lock was stored in its holder's record. A waiter gives most of them their own record.
+    // Until now, each lock has been stored inline in its holder's record. Adding a waiter to most of the
+    // locks moves those locks into separate records.
     for (const name of names.slice(0, 100))
       bench.acquire("s2", `second in ${name}`, { lock: name, waitMs: 60_000 });
 
@@ -99,7 +100,7 @@ describe("a state image", () => {
     expect(copyOf(imageOf(second))).toEqual(copyOf(imageOf(bench.state)));
   });
 
-  it("is identical even if only one of two states still has a stale deadline", () => {
+  it("is identical for two states that differ only in a stale deadline", () => {
     const b = new Bench({ sweepBudget: 1 });
     for (const id of ["s0", "s1"]) b.open(id, { ttlMs: 100_000 });
     b.open("s2", { ttlMs: 4_000 });

@@ -1,5 +1,6 @@
 /**
- * Redis keys in the lock machine: they are ordinary locks, change atomically, and leave no records behind.
+ * Tests Redis keys in the lock machine. Keys are ordinary locks, change atomically, and leave no records
+ * behind.
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -82,7 +83,7 @@ describe("a Redis key", () => {
     expect(holdOf(bench, "a")?.grant?.fence).toBeGreaterThan(first);
   });
 
-  it("that is deleted is granted to an HTTP waiter in the same entry", () => {
+  it("is granted to a waiting HTTP client in the same entry that deletes it", () => {
     const bench = new Bench();
     change(bench, { name: "a", ...taken });
     bench.open("s");
@@ -180,7 +181,7 @@ function toValidChange(bench: Bench, key: KeyChangeSpec): KeyChangeSpec {
 }
 
 /** The harness checks every invariant after each entry. */
-it("any mix of Redis keys and other claims survives a snapshot and evolves identically afterward", () => {
+it("a state with any mix of Redis keys and other claims survives a snapshot and then behaves like the original", () => {
   const name = fc.constantFrom("a", "b", "c", "d");
   const step = fc.oneof(
     fc.record({

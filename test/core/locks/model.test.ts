@@ -209,7 +209,7 @@ class Play {
     );
   }
 
-  /** Picks a session and claim ID, usually a live claim and its own session. */
+  /** Picks a session ID and a claim ID. Usually picks a live claim and the session that owns it. */
   #pickClaim(s: Step, session: string): readonly [session: string, claim: string] {
     const live = [...this.pair.bench.state.claims.values()].filter(({ state }) => state !== "ended");
     if (s.n % 4 === 0 || live.length === 0) return [session, `c${s.claim}`];

@@ -1,7 +1,7 @@
 /**
  * A naive reference model of the lock machine: plain lists, searched linearly every time, with no deadline
- * heap, counters, sweep budget or limits. Any disagreement with the real machine is a bug in one of them.
- * Shares no code with src/core/locks; written from Guarantees §1 (rules 4, 6), §2–§5.
+ * heap, counters, sweep budget or limits. Any disagreement with the real machine is a bug in one of the two.
+ * The model shares no code with src/core/locks, and was written from Guarantees §1 (rules 4, 6) and §2–§5.
  */
 
 import type { NoteOptions } from "./bench.ts";
@@ -22,8 +22,8 @@ interface ModelSession {
   }[];
   end: string | undefined;
   /**
-   * Set if a named holder lost holds when its session ended. Reopening the session would hide the loss from
-   * the holder's next client.
+   * Set if a named holder lost holds when its session ended. Tracked because reopening the session would
+   * otherwise hide the loss from the holder's next client.
    */
   lost: "unreported" | "reported" | undefined;
 }
@@ -47,11 +47,11 @@ interface ModelClaim {
   /** Queue position: the claim's own `order`, or the `order` of the claim that it superseded. */
   turn: number;
   readonly latest: string | undefined;
-  /** The revision that determines how new the request is, for `latest`. */
+  /** The revision used to decide which request is newer when two share a `latest` key. */
   readonly since: number;
   /** The build number for `latest`. Takes precedence over `since`. */
   readonly number: number | undefined;
-  /** Revision of the last change, while the claim is live. */
+  /** The revision of the claim's last change. Only meaningful while the claim is live. */
   changedAt: number;
   readonly isBeside: boolean;
   readonly owner: string | undefined;
@@ -63,7 +63,10 @@ interface ModelClaim {
   grantedAt: number;
   grantedRevision: number;
   reason: string;
-  /** When an operator's revoke takes effect, and whether the operator asserted that the holder is gone. */
+  /**
+   * The time at which an operator's revocation takes effect, and whether the operator asserted that the
+   * holder is gone.
+   */
   revoked?: { readonly until: number; readonly isGone: boolean };
   /** The outcome of a claim that was rejected before it could queue. */
   denial?: string;
@@ -144,8 +147,8 @@ export class Model {
   }
 
   /**
-   * Applies an entry with timestamp `time`: handles expired deadlines, runs `command`, then grants whatever
-   * became available.
+   * Applies an entry with timestamp `time`: handles expired deadlines, runs `command`, then grants any
+   * resources that became available.
    */
   entry(time: number, command: () => string): string {
     this.revision++;
@@ -290,7 +293,7 @@ export class Model {
       const { name, mode } = part;
       const ahead = this.queue(name).filter((other) => other.turn < c.turn);
       const isPassing = ahead.some((other) => !(mode === "shared" && partOf(other, name)?.mode === "shared"));
-      // The waiters ahead are blocked by a shared hold that the same session already had.
+      // True if the waiters ahead are blocked by a shared hold that this claim's session already had.
       const isJoined =
         c.isBeside &&
         mode === "shared" &&
@@ -300,8 +303,8 @@ export class Model {
   }
 
   /**
-   * Loops until no claim is grantable. Each iteration ends a grantable claim that has expired, or else grants
-   * the oldest grantable claim.
+   * Loops until no claim is grantable. Each iteration either ends a grantable claim that has expired, or
+   * grants the oldest grantable claim.
    */
   #grantAll(): void {
     for (;;) {
@@ -312,7 +315,7 @@ export class Model {
       const [oldest] = ready;
       if (due !== undefined) {
         this.#settle(due);
-        // A grace period may have extended the session, in which case the claim is no longer due.
+        // A grace period may have extended the session, in which case the claim has not expired after all.
         continue;
       }
       if (oldest === undefined) break;
@@ -409,8 +412,8 @@ export class Model {
     if (seen > s.lastRenewal) return "seen-ahead";
     if (seen > s.seen) {
       s.seen = seen;
-      // When a named holder's hold is revoked, one acknowledgment does not mean that all of its clients know
-      // about the revocation.
+      // When a named holder's hold is revoked, an acknowledgment from one client does not mean that the
+      // holder's other clients know about the revocation.
       for (const end of s.unseen)
         if (end.revision <= seen && !(isNamedHolder(s.id) && end.reason === "revoked"))
           this.#handBack(end.fence);
@@ -455,7 +458,7 @@ export class Model {
     return s;
   }
 
-  /** Ends all hand-backs of a named holder that no client is using anymore. */
+  /** Ends all hand-backs for a named holder that is no longer used by any client. */
   #handBackAll(s: ModelSession): void {
     s.seen = this.revision;
     for (const { fence } of this.claims.filter(({ session }) => session === s)) this.#handBack(fence);
@@ -550,14 +553,15 @@ export class Model {
       else if (this.#isDeadlock(claim)) this.#end(claim, "deadlock", this.now);
       else this.#replaceOlder(claim);
     }
-    // Grant what is available before reporting the claim's state.
+    // Grant any available resources before reporting the claim's state.
     this.#grantAll();
     return describe(claim);
   }
 
   /**
-   * Returns true if the claim is blocked by its own owner: it would still be waiting after all other owners
-   * had released what they can, but would be granted if its own owner also released its holds.
+   * Returns true if the claim is blocked by its own owner. That is the case if the claim would still be
+   * waiting after all other owners released every hold they could, but would be granted if its owner also
+   * released its holds.
    */
   #isDeadlock(claim: ModelClaim): boolean {
     if (claim.owner === undefined && !isNamedHolder(claim.session.id)) return false;
@@ -642,8 +646,8 @@ export class Model {
     if (c.denial !== undefined) {
       const [what, id] = c.denial.split(" ");
       if (id === undefined) return c.denial;
-      // The claim that the rejection referred to may have changed state. If it has, return claim-ended
-      // instead of referring the caller to it.
+      // The claim cited in the original rejection may have changed state. If so, return claim-ended instead
+      // of citing that claim again.
       const state = what === "already-held" ? "held" : "waiting";
       return this.claims.some((other) => other.id === id && other.state === state) ? c.denial : "claim-ended";
     }
@@ -675,7 +679,7 @@ export class Model {
     });
   }
 
-  /** Records a claim that ended on arrival. */
+  /** Records a claim that ended as soon as it was created. */
   #noteEnded(
     session: ModelSession,
     fields: Pick<ModelClaim, "id" | "parts" | "owner" | "reason" | "denial">,
@@ -824,7 +828,8 @@ function partOf<P extends ModelPart>(
 }
 
 /**
- * Returns true if the claim is shared by all clients of a named holder, not only the one that requested it.
+ * Returns true if the claim is shared by all clients of a named holder, rather than belonging only to the
+ * requesting client.
  */
 function isSharedByNamedHolder({ session, owner, parts }: ModelClaim): boolean {
   return isNamedHolder(session.id) && (owner === undefined || parts.some(({ mode }) => mode !== "permits"));

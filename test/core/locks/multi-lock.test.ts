@@ -1,6 +1,6 @@
 /**
- * Guarantees §7: claims on several resources. One test per rule. `model.test.ts` covers random cases against
- * the naive model.
+ * Tests claims on multiple resources (Guarantees §7), with one test per rule. `model.test.ts` checks random
+ * cases against the naive model.
  */
 import { expect, it } from "vitest";
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
@@ -55,7 +55,7 @@ it("a multi-lock claim holds nothing while it waits, so opposite lock orders can
   expect(b.stateOf("ba")).toBe("held");
 });
 
-it("a waiting multi-lock claim reserves its free locks, and try-locks get queue-ahead", () => {
+it("a waiting multi-lock claim reserves the locks that are free, so try-locks on them fail with queue-ahead", () => {
   const b = bench();
   b.acquire("s", "first", { lock: "b" });
   b.acquire("t", "ab", all(lock("a"), lock("b")));
@@ -93,7 +93,7 @@ it("a lost multi-lock hold leaves one barrier that blocks all of its resources",
   expect([b.state.barriers.size, b.stateOf("d"), b.stateOf("e")]).toEqual([0, "held", "held"]);
 });
 
-it("a reader bypasses a multi-lock reader that is blocked on another lock by an older claim", () => {
+it("a reader bypasses a multi-lock reader that is waiting behind an older claim for a different lock", () => {
   const b = bench();
   b.acquire("s", "x", { resources: [lock("a"), lock("b", "exclusive")] });
   b.acquire("t", "old", { ...waits, lock: "b" });
@@ -116,7 +116,9 @@ it("an expired waiter is not granted when the multi-lock claim ahead of it leave
   expect([b.stateOf("both"), b.stateOf("due")]).toEqual(["held", "ended: wait-timeout"]);
 });
 
-/** One grant unblocks the next claim in two queues, and one of those claims has expired. */
+/**
+ * Sets up a grant that unblocks the next claim in each of two queues, where one of those claims has expired.
+ */
 function dueBeside(b: Bench): void {
   b.acquire("u", "x", { lock: "a", lockDelayMs: 100 });
   b.kill("u", true);
@@ -137,7 +139,7 @@ it("granting a multi-lock claim unblocks each of its queues, even if another que
   ]);
 });
 
-it("a grantable waiter left queued by version 5 survives a snapshot and is granted on upgrade", () => {
+it("a grantable waiter that version 5 left in the queue survives a snapshot and is granted on upgrade", () => {
   const b = new Bench();
   b.do({ kind: "raise-version", version: 5 });
   for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
@@ -173,7 +175,7 @@ it("a claim with `beside` joins its session's shared lock ahead of waiters block
   expect(b.stateOf("whole")).toBe("held");
 });
 
-it("a claim with `beside` still bypasses the queue after the referenced hold ends, if its session still shares the lock", () => {
+it("a claim with `beside` still bypasses the queue after the referenced hold ends, if its session has another shared hold on the lock", () => {
   const b = bench();
   b.acquire("s", "one", { resources: [lock("dir", "shared"), lock("dir/1")] });
   b.acquire("s", "two", { resources: [lock("dir", "shared"), lock("dir/2")] });

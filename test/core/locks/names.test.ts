@@ -1,4 +1,6 @@
-/** Guarantees §9: named holder sessions. `model.test.ts` covers random cases against the naive model. */
+/**
+ * Tests named holder sessions (Guarantees §9). `model.test.ts` checks random cases against the naive model.
+ */
 import { expect, it } from "vitest";
 import type { Session } from "../../../src/core/locks/records.ts";
 import { Bench } from "./bench.ts";
@@ -20,7 +22,7 @@ function ended(b: Bench): Session["end"] {
   return b.session(name).end;
 }
 
-it("reopening a named holder's session only renews it and ignores the new options, if the session has claims", () => {
+it("reopening a named holder's session that has claims only renews it and ignores the new options", () => {
   const b = bench();
   b.acquire(name, "c");
   b.advance(30_000);
@@ -29,7 +31,7 @@ it("reopening a named holder's session only renews it and ignores the new option
   expect(b.session(name)).toMatchObject({ ttlMs: 60_000, label: "first", expiresAt: 90_000 });
 });
 
-it("a named holder's session without claims is recreated on open, but never expires earlier than promised", () => {
+it("reopening a named holder's session that has no claims recreates it, without shortening the promised lease", () => {
   const b = bench();
 
   expect(b.open(name, { ttlMs: 7_000, label: "second" })).toMatchObject({ kind: "session", created: true });
@@ -174,8 +176,8 @@ it("a named holder's multi-lock request that overlaps an existing hold gets alre
   expect(b.acquire(name, "d", { ...waits, resources: [lock("a"), lock("b")] })).toMatchObject(
     alreadyHeld("c"),
   );
-  // This is rejected as a deadlock instead. With already-held, the client would mistake the existing hold on
-  // both names for the one that it requested.
+  // This request is rejected as a deadlock instead. Given already-held, the client would mistake the existing
+  // hold on both locks for the hold that it requested.
   expect(b.acquire(name, "e", { ...waits, resources: [lock("x"), lock("y")] })).toMatchObject({
     claim: { end: { refusal: { reason: "deadlock" } } },
   });
@@ -219,7 +221,7 @@ it("a named holder's session uses the longest TTL that any of its clients reques
   expect(b.session(name)).toMatchObject({ ttlMs: 7_200_000, expiresAt: 7_200_000 });
 });
 
-it("each owner of a named holder is limited to one waiting claim in version 5, but not after the version is raised", () => {
+it("in version 5, each owner within a named holder is limited to one waiting claim, and raising the version lifts the limit", () => {
   const b = new Bench();
   b.do({ kind: "raise-version", version: 5 });
   b.open("other", { ttlMs: 90_000 });

@@ -1,4 +1,7 @@
-/** Lock notes (Guarantees §4). `model.test.ts` compares them with the naive model over random operations. */
+/**
+ * Tests lock notes (Guarantees §4). `model.test.ts` checks them against the naive model with random
+ * operations.
+ */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 
@@ -24,7 +27,7 @@ it("a note outlives its hold, and only the next holder can change it", () => {
   expect(b.state.notes.get("a")).toMatchObject({ text: "two", fence: b.claim("d").grant?.fence });
 });
 
-it("a delayed duplicate of a note write changes nothing, even if the note was cleared since", () => {
+it("a delayed duplicate of a note write changes nothing, even if the note has since been cleared", () => {
   const b = held();
   const seen = b.claim("c").revision;
   b.note("s", "c", "one", { seen });
@@ -42,7 +45,7 @@ it("a no-op note write still causes a conflict for a delayed write with the same
   expect(b.note("s", "c", "b", { seen }).kind).toBe("note-conflict");
 });
 
-it("a note write must specify the lock if the hold has several, and is rejected for a shared hold", () => {
+it("a note write must specify the lock if the hold covers several locks, and is rejected for a shared hold", () => {
   const b = held();
   const mode = "exclusive" as const;
   b.acquire("s", "two", { resources: ["x", "y"].map((name) => ({ kind: "lock", name, mode })) });
@@ -54,8 +57,8 @@ it("a note write must specify the lock if the hold has several, and is rejected 
   expect([noteOf(b, "x"), noteOf(b, "y")]).toEqual([undefined, "here"]);
 });
 
-describe("a note counts toward the claim limit", () => {
-  it("of the cluster, but existing notes can still be changed at the limit", () => {
+describe("a note", () => {
+  it("counts toward the cluster's claim limit, but can still be changed once the limit is reached", () => {
     const b = held();
     for (const name of ["x", "y"]) b.acquire("s", name, { lock: name });
     expect(b.note("s", "c", "fits").kind).toBe("noted");
@@ -66,7 +69,7 @@ describe("a note counts toward the claim limit", () => {
     expect(b.note("s", "x", "one more").kind).toBe("noted");
   });
 
-  it("of the token that wrote it last", () => {
+  it("counts toward the claim limit of the token that last wrote it", () => {
     const b = new Bench();
     b.raiseVersion();
     for (const [id, token] of [
@@ -88,7 +91,7 @@ describe("a note counts toward the claim limit", () => {
 });
 
 describe("a run-once job", () => {
-  /** Runs the job under a new hold and returns whether it was due. */
+  /** Runs the job under a new hold, and returns whether the job still needed to run. */
   function job(b: Bench, key: string, work = (_claim: string): boolean => true): boolean {
     const id = `c${b.state.revision}`;
     b.acquire("s", id, { lock: "job" });
@@ -125,7 +128,7 @@ describe("a run-once job", () => {
     expect([job(b, "tuesday"), job(b, "monday")]).toEqual([true, false]);
   });
 
-  it("keeps its recorded keys when it clears its progress note, but writing an empty note outside a job clears them", () => {
+  it("keeps its recorded keys when it clears its progress note, but loses them if an empty note is written outside a job", () => {
     const b = held();
     job(b, "monday");
     job(b, "tuesday", (id) => b.note("s", id, "").kind !== "noted");
@@ -179,7 +182,7 @@ describe("the memory budget for notes", () => {
     return b;
   }
 
-  it("allows each token half of the budget, and all tokens together the whole budget", () => {
+  it("limits each token to half of the budget, and all tokens combined to the whole budget", () => {
     const b = tokens();
     const write = (id: string, lock: string) => b.note(id, `${id}/${lock}`, long, { bytesMax });
 
@@ -189,7 +192,7 @@ describe("the memory budget for notes", () => {
     expect(write("three", "a")).toEqual({ kind: "quota", limit: "noteBytes", max: 4_000 });
   });
 
-  it("never rejects a shorter note or a removal", () => {
+  it("never prevents a note from being shortened or removed", () => {
     const b = tokens();
     b.note("one", "one/a", long);
 
@@ -199,7 +202,7 @@ describe("the memory budget for notes", () => {
   });
 });
 
-it("an operator's removal skips a note that was rewritten after being selected for removal", () => {
+it("an operator's note removal skips a note that was rewritten after it was selected", () => {
   const b = held();
   b.note("s", "c", "new");
   const { wallMs = 0 } = b.state.notes.get("a") ?? {};
@@ -211,7 +214,7 @@ it("an operator's removal skips a note that was rewritten after being selected f
   expect(b.state.notes.size).toBe(0);
 });
 
-it("the note of a lock with whitespace in its name moves to the trimmed name on upgrade", () => {
+it("if a lock's name contains whitespace, its note moves to the trimmed name on upgrade", () => {
   const b = new Bench();
   b.open("s");
   b.acquire("s", "c", { lock: "job " });

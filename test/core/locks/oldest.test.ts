@@ -55,7 +55,7 @@ it("the oldest holds and waiters match a full scan of all claims, packed or not"
         ["held", oldestHolds(state, { count, isWanted })],
         ["waiting", oldestWaits(state, { count, isWanted })],
       ] as const) {
-        // A claim may have taken over the queue position of an earlier one.
+        // A claim may have taken over an earlier claim's queue position.
         const positionOf = kind === "waiting" ? turnOf : sinceOf;
         const expected = all
           .filter((claim) => claim.state === kind)

@@ -1,11 +1,11 @@
-/** The ordered set that implements wait queues. */
+/** Tests the ordered set that implements wait queues. */
 import fc from "fast-check";
 import { expect, it, vi } from "vitest";
 import { LinkedList } from "../../../src/base/linked-list.ts";
 import { OrderedSet } from "../../../src/core/locks/ordered-set.ts";
 import { check } from "../../support/prop.ts";
 
-it("OrderedSet reports correct positions after any adds, removes, inserts and replacements", () => {
+it("OrderedSet reports correct positions after any sequence of additions, removals, insertions and replacements", () => {
   const step = fc.record({
     kind: fc.constantFrom("add", "add", "remove", "replace", "insert"),
     at: fc.nat(),
@@ -34,7 +34,7 @@ it("OrderedSet reports correct positions after any adds, removes, inserts and re
   );
 });
 
-it("OrderedSet finds a position without iterating after the first lookup", () => {
+it("OrderedSet iterates only for the first position lookup, not for later ones", () => {
   const set = new OrderedSet<object>();
   const items = Array.from({ length: 1_000 }, () => ({}));
   for (const item of items) set.add(item);

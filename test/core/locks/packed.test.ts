@@ -86,7 +86,7 @@ describe("a packed hold", () => {
     expect(b.stateOf("next")).toBe("ended: refused");
   });
 
-  it("ends when its session does, oldest first, even if some holds were unpacked", () => {
+  it("ends with its session, and holds end oldest first even if some were unpacked", () => {
     const b = packed(8);
     for (const id of ["c6", "c2"]) b.state.table.claim(id);
 
@@ -124,11 +124,11 @@ describe("a packed hold", () => {
     }
 
     expect(b.state.heldCount).toBe(80);
-    // If each hold retained the names of a hundred others, this would be 5 MB.
+    // If each hold kept a hundred other holds' names in memory, heap usage would grow by 5 MB.
     expect(heapUsed() - before).toBeLessThan(3_000_000);
   });
 
-  it("never has a max-hold, waiters, other holders or permits", () => {
+  it("never has a max-hold or permits, and its lock has no waiters or other holders", () => {
     const b = new Bench({}, true, packImmediately);
     b.open("s");
     b.open("t");

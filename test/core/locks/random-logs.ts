@@ -1,7 +1,7 @@
 /**
- * Random lock machine logs with a small sweep budget, low limits and many coinciding deadlines. A log depends
- * only on its seed and the machine's state, so it stays the same as long as the machine reaches the same
- * states.
+ * Generates random lock machine logs with a small sweep budget, low limits and many coinciding deadlines. A
+ * log depends only on its seed and the machine's state, so a seed keeps producing the same log as long as the
+ * machine's behavior is unchanged.
  */
 import { createHasher, hashHex } from "../../../src/base/hash.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
@@ -45,7 +45,7 @@ class RandomLog {
   readonly #version: number;
   readonly #sessions: readonly string[];
   readonly #claims: string[] = [];
-  /** Probability that a step advances time. The lower it is, the more deadlines expire together. */
+  /** The probability that a step advances time. Lower values make more deadlines expire together. */
   readonly #pace: number;
   readonly #ttlMs: number | undefined;
 
@@ -157,7 +157,7 @@ class RandomLog {
     return live.length > 0 && chance(0.9) ? pick(live) : pick(this.#sessions);
   }
 
-  /** Picks one of the newest claims, usually with its own session. */
+  /** Picks one of the newest claims, usually paired with the session that owns it. */
   #pickClaim(): { readonly claimId: string; readonly sessionId: string } {
     const { pick, chance } = this.#random;
     const claimId = this.#claims.length === 0 ? "none" : pick(this.#claims.slice(-10));

@@ -18,7 +18,7 @@ function backedUp(): Bench {
   return bench;
 }
 
-it("a restore ends all sessions, holds and waits, but keeps settings and semaphores", () => {
+it("a restore ends all sessions, holds and waiting claims, but keeps settings and semaphores", () => {
   const { state } = backedUp();
   prepareRestore(state);
 

@@ -8,7 +8,10 @@ import { ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
 import { revokesOf } from "../../../src/server/frontend/handlers/render/views.ts";
 import { Bench } from "./bench.ts";
 
-/** Creates sessions `s` and `t`. The holds `c0`, `c1`, … of `s` are revoked, effective in an hour. */
+/**
+ * Creates sessions `s` and `t`, and revokes the holds `c0`, `c1`, … of session `s` with a one-hour grace
+ * period.
+ */
 function revoked(holds: number, note: string): Bench {
   const b = new Bench();
   b.raiseVersion();

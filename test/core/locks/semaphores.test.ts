@@ -1,4 +1,4 @@
-/** Guarantees §5: semaphores. One test per rule. */
+/** Tests semaphores (Guarantees §5), with one test per rule. */
 import { describe, expect, it } from "vitest";
 import type { Semaphore } from "../../../src/core/locks/records.ts";
 import { Bench } from "./bench.ts";
@@ -39,7 +39,7 @@ describe("a semaphore", () => {
     expect(b.acquire("s", "d", pool)).toEqual({ kind: "semaphore-unknown", name: "p" });
   });
 
-  it("rejects an acquire that specifies a different capacity, and accepts the same one", () => {
+  it("rejects an acquire that specifies a different capacity, and accepts one that specifies the same capacity", () => {
     const b = bench();
     b.semaphore("p", 3);
 
@@ -133,7 +133,7 @@ describe("permits", () => {
     expect([b.stateOf("big"), b.stateOf("small")]).toEqual(["held", "waiting"]);
   });
 
-  it("that are released go to as many waiters as fit, in the same entry", () => {
+  it("that are released are granted in the same entry to as many waiters as they can satisfy", () => {
     const b = bench();
     b.semaphore("p", 4);
     b.acquire("s", "c", { ...pool, permits: 4 });
@@ -202,7 +202,7 @@ describe("shrinking a claim", () => {
     return b;
   }
 
-  it("sets how many permits it keeps, and grants the freed permits to waiters in the same entry", () => {
+  it("sets the number of permits that the claim keeps, and grants the freed permits to waiters in the same entry", () => {
     const b = held();
 
     expect(b.shrink("s", "c", 1)).toMatchObject({ kind: "shrunk" });
@@ -210,7 +210,7 @@ describe("shrinking a claim", () => {
     expect(used(b)).toEqual({ capacity: 3, held: 3, cooling: 0 });
   });
 
-  it("is idempotent and cannot increase its permits", () => {
+  it("is idempotent and cannot increase the claim's permit count", () => {
     const b = held();
     b.shrink("s", "c", 2);
 
@@ -229,7 +229,7 @@ describe("shrinking a claim", () => {
     });
   });
 
-  it("fails for a lock, a waiter, another session, and an unknown or ended claim", () => {
+  it("fails for a lock claim, a waiting claim, another session's claim, and an unknown or ended claim", () => {
     const b = held();
     b.acquire("s", "lock");
 
@@ -243,7 +243,7 @@ describe("shrinking a claim", () => {
 });
 
 describe("resizing a semaphore", () => {
-  it("to a higher capacity grants permits to the waiters that now fit, in the same entry", () => {
+  it("to a higher capacity grants permits, in the same entry, to the waiters that can now be satisfied", () => {
     const b = bench();
     b.semaphore("p", 1);
     b.acquire("s", "c", pool);
@@ -312,7 +312,7 @@ describe("lock-delay on a semaphore", () => {
     expect(b.claim("e").end?.refusal).toMatchObject({ reason: "lock-delay", availableAt: 8_000 });
   });
 
-  it("ends on its own, and then waiters are granted", () => {
+  it("expires automatically, after which waiters receive the permits", () => {
     const b = lost(2_000);
     b.acquire("s", "d", { ...pool, permits: 3 });
     b.advance(1_999);

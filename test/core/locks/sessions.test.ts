@@ -1,6 +1,6 @@
 /**
- * Guarantees §1 and §2: cluster time, sessions, keepalives, grace periods and session termination. One test
- * per rule.
+ * Tests cluster time, sessions, keepalives, grace periods and session termination (Guarantees §1 and §2),
+ * with one test per rule.
  */
 import { describe, expect, it } from "vitest";
 import { nextDeadline } from "../../../src/core/locks/expiry.ts";
@@ -174,7 +174,7 @@ describe("a session", () => {
     expect(bench.stateOf("waiting")).toBe("held");
   });
 
-  it("can be closed twice, but closing an expired one reports that it ended", () => {
+  it("can be closed twice, but closing it after it has expired reports that it already ended", () => {
     const bench = new Bench();
     bench.open("s");
     bench.open("t");
@@ -196,7 +196,7 @@ describe("a session", () => {
     expect(bench.state.tombstones.size + bench.state.sessionsByRef.size + bench.state.claims.size).toBe(0);
   });
 
-  it("tombstone is evicted, oldest first, when the tombstone limit is exceeded", () => {
+  it("has its tombstone evicted, oldest first, when the tombstone limit is exceeded", () => {
     const bench = new Bench({ tombstones: 2 });
     for (const id of ["s", "t", "u"]) {
       bench.open(id);
@@ -270,7 +270,7 @@ describe("cluster time", () => {
     ).toThrow(/in order/);
   });
 
-  it("has no deadline without sessions or lock-delays, so an idle cluster writes nothing", () => {
+  it("has no pending deadline if there are no sessions or lock-delays, so an idle cluster writes nothing", () => {
     const bench = new Bench();
     expect(nextDeadline(bench.state)).toBeUndefined();
     bench.open("s");
@@ -292,7 +292,7 @@ describe("cluster time", () => {
     expect(timeLogIntervalMs(bench.state)).toBe(60_000);
   });
 
-  it("processes the deadlines within one entry in chronological order", () => {
+  it("triggers deadlines in chronological order when one entry passes several", () => {
     const bench = new Bench();
     bench.open("holder", { ttlMs: 20_000 });
     bench.open("short", { ttlMs: 6_000 });

@@ -1,4 +1,4 @@
-/** Guarantees §4: shared mode and its lock-delay. One test per rule. */
+/** Tests shared mode and its lock-delay (Guarantees §4), with one test per rule. */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 
@@ -20,7 +20,7 @@ describe("shared mode", () => {
     expect(new Set(["r0", "r1", "r2"].map((id) => b.claim(id).grant?.fence)).size).toBe(3);
   });
 
-  it("conflicts with exclusive mode in both directions, and the rejection names the holder", () => {
+  it("conflicts with exclusive mode in both directions, and the rejection identifies the holder", () => {
     const b = bench();
     b.acquire("s", "r", reader);
     b.acquire("t", "w");
@@ -62,7 +62,7 @@ describe("shared mode", () => {
     expect([b.stateOf("w2"), b.stateOf("r50")]).toEqual(["waiting", "waiting"]);
   });
 
-  it("grants queued readers immediately when the writer ahead of them times out", () => {
+  it("grants the lock to queued readers immediately when the writer ahead of them times out", () => {
     const b = bench();
     b.acquire("s", "r1", reader);
     b.acquire("t", "w", { mode: "exclusive", waitMs: 1_000 });
@@ -72,7 +72,7 @@ describe("shared mode", () => {
     expect([b.stateOf("w"), b.stateOf("r2")]).toEqual(["ended: wait-timeout", "held"]);
   });
 
-  it("grants a waiting writer only after the last reader releases", () => {
+  it("grants the lock to a waiting writer only after the last reader releases it", () => {
     const b = bench();
     b.acquire("s", "r1", reader);
     b.acquire("u", "r2", reader);
@@ -115,7 +115,7 @@ describe("lock-delay after a lost shared hold", () => {
     return b;
   }
 
-  it("blocks exclusive claims and reports when it ends", () => {
+  it("blocks exclusive claims, and the rejection reports when the delay ends", () => {
     const b = lostReader();
     b.acquire("s", "w");
 

@@ -1,4 +1,4 @@
-/** Guarantees §10: per-token quotas, available from lock machine version 4. */
+/** Tests per-token quotas (Guarantees §10), which were added in lock machine version 4. */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 
@@ -80,7 +80,7 @@ describe("a token's claims", () => {
     expect(b.acquire("b", "c9", { lock: "z" })).toMatchObject({ kind: "claim" });
   });
 
-  it("include the barriers of ended holds, so that short holds cannot exhaust the cluster", () => {
+  it("include the barriers left by ended holds, so that many short holds cannot exhaust the cluster's capacity", () => {
     const b = bench();
     const realm = b.token("ci", { claimsMax: 1 });
     b.open("a", { ttlMs: 60_000, realm });
@@ -97,7 +97,7 @@ describe("a token's claims", () => {
   });
 });
 
-it("all Redis keys share a single quota, equal to that of one token", () => {
+it("all Redis keys share a single quota, the same size as one token's", () => {
   const b = bench({ claims: 10, claimsPerSession: 10 });
   b.open("s", { realm: b.token("ci") });
   const key = (name: string) => ({ name, seen: 0, fate: "new", value: [], leaseMs: undefined }) as const;

@@ -1,4 +1,7 @@
-/** Guarantees §5: numbered permits (slots). `model.test.ts` covers random cases against the naive model. */
+/**
+ * Tests numbered permits, or slots (Guarantees §5). `model.test.ts` checks random cases against the naive
+ * model.
+ */
 import { expect, it } from "vitest";
 import { FreeSlots } from "../../../src/core/locks/free-slots.ts";
 import { Bench } from "./bench.ts";

@@ -1,6 +1,6 @@
 /**
- * Memory accounting for client-supplied strings. `checkLockState` also compares the count with the records
- * after every entry in every test.
+ * Tests memory accounting for client-supplied strings. In all other tests too, `checkLockState` verifies the
+ * tracked total against the records after every entry.
  */
 import { expect, it } from "vitest";
 import { Bench } from "./bench.ts";

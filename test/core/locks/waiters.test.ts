@@ -80,7 +80,7 @@ for (const [name, act] of Object.entries(entries))
     }
   });
 
-it("after the first claim with `beside`, later ones do not read the lock's other shared holders", () => {
+it("only the first claim with `beside` reads the lock's other shared holders", () => {
   const b = new Bench({}, true, { idleEntries: Infinity });
   b.raiseVersion();
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });

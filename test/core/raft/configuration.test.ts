@@ -49,7 +49,7 @@ function isMajority(half: readonly string[], set: readonly string[]): boolean {
 }
 
 describe("a quorum", () => {
-  it("is exactly a set that contains a majority of both halves of the configuration", () => {
+  it("is any set that contains a majority of both halves of the configuration, and no other set", () => {
     const property = fc.property(configuration, (one) => {
       for (const set of subsets(members)) {
         const isNew = isMajority(one.voters, set);
@@ -60,7 +60,7 @@ describe("a quorum", () => {
     check(property);
   });
 
-  it("reaches the highest value that every voter of some quorum has reached", () => {
+  it("value (quorumReached) is the highest value that all voters in some quorum have reached", () => {
     const numbers = fc.array(fc.nat(5), { minLength: members.length, maxLength: members.length });
     const property = fc.property(configuration, numbers, (one, reachedBy) => {
       const reached = (member: string): number => reachedBy[members.indexOf(member)] as number;
@@ -129,7 +129,7 @@ describe("configuration encoding", () => {
     );
   });
 
-  it("stores only the addresses of members, ordered by ID", () => {
+  it("stores addresses only for members, ordered by ID", () => {
     const [a, b] = [addressFor("a"), addressFor("b")];
     const one = createConfiguration(["b@1", "a@1"], { "c@1": addressFor("c"), "b@1": b, "a@1": a });
 

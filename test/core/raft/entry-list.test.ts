@@ -1,4 +1,4 @@
-/** The in-memory list of log entries: packing must not be observable. */
+/** Tests the in-memory list of log entries. Packing the entries must have no observable effect. */
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { expect, it } from "vitest";
@@ -19,7 +19,7 @@ function entry(index: number): Entry {
   };
 }
 
-it("EntryList behaves like an array under appends, truncation and dropping a prefix", () => {
+it("EntryList behaves like an array when appending, truncating and dropping a prefix", () => {
   let longest = 0;
   const size = fc.integer({ min: 0, max: 1_500 });
   const step = fc.record({ kind: fc.constantFrom("push", "push", "truncate", "drop"), size });

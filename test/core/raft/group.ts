@@ -105,7 +105,7 @@ export class Member {
     this.raft = this.#boot();
   }
 
-  /** Restarts the member after it learns that the configuration at `since` includes it. */
+  /** Restarts the member after it learns that it is included in the configuration at index `since`. */
   bind(since: LogIndex): void {
     this.#config = { ...this.#config, since };
     this.restart();
@@ -190,7 +190,10 @@ export class Group {
     return output;
   }
 
-  /** Puts a message on the wire. Throws if it promises state that is not yet on the sender's disk. */
+  /**
+   * Puts a message on the wire. Throws if the message depends on state that is not yet durable on the
+   * sender's disk.
+   */
   #send(from: string, to: string, message: Message): void {
     const { entries, boundary, hardState } = this.at(from);
     const lastIndex = entries.at(-1)?.index ?? boundary.index;

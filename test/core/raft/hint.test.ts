@@ -17,7 +17,7 @@ function kill(group: Group, id: string): void {
   group.isolate(id);
 }
 
-it("two followers that both lost the leader elect a new one without waiting for a timeout", () => {
+it("two followers that have both detected the leader's loss elect a new leader without waiting for a timeout", () => {
   const { group, leader, others, term } = groupWithLeader();
   kill(group, leader);
 
@@ -94,7 +94,7 @@ it("a leader-lost hint for another term is not accepted in either a pre-vote or 
     const probed = group.drain(voter).probe;
     group.tick(voter);
 
-    // The voter may probe the leader, but only the loss of this term's leader can make it grant the vote.
+    // The voter may probe the leader, but it grants the vote only if the current term's leader is lost.
     expect(probed === undefined || probed === leader).toBe(true);
     expect(group.raft(voter).status().currentTerm).toBe(term);
     expect(group.at(voter).trace).not.toContainEqual(
@@ -103,7 +103,7 @@ it("a leader-lost hint for another term is not accepted in either a pre-vote or 
   }
 });
 
-it("a restarted voter that knows no leader rejects a request with a leader-lost hint", () => {
+it("a restarted voter with no known leader rejects a request with a leader-lost hint", () => {
   const { group, leader, others, term } = groupWithLeader();
   const [candidate, voter] = others as [string, string];
   group.at(voter).restart();

@@ -10,7 +10,7 @@ import type { ChangeResult, Configuration } from "../../../src/core/raft/types.t
 import { scaled } from "../../support/scale.ts";
 import { Group, type GroupOptions } from "./group.ts";
 
-/** Creates a group led by n1, with an entry of its term committed on every member. */
+/** Creates a group led by n1, in which an entry from n1's term is committed on every member. */
 function groupWithLeader(options: GroupOptions): Group {
   const group = new Group(options);
   group.campaign("n1");
@@ -29,8 +29,8 @@ function configurationOf(group: Group, id: string): Configuration {
 }
 
 /**
- * Runs until one of these members is elected, and returns it before any message that it sent as leader has
- * been delivered.
+ * Runs until one of these members is elected, and returns the new leader before any of its messages as leader
+ * have been delivered.
  */
 function justElected(group: Group, among: readonly string[]): string {
   for (let i = 1; i < 1_000; i++) {
@@ -125,7 +125,7 @@ describe("a membership change", () => {
     expect(configurationOf(group, "n4")).toStrictEqual(stable("n1", "n2", "n3", "n4"));
   });
 
-  it("that is pending can be canceled by requesting the current voters, or replaced by another", () => {
+  it("that is pending can be canceled by requesting the current voter set, or replaced by another change", () => {
     const group = groupWithLeader({ size: 3, joiners: 2 });
     group.isolate("n4");
     changeMembers(group, "n1", ["n1", "n2", "n3", "n4"]);
@@ -241,7 +241,7 @@ describe("a membership change or leadership transfer", () => {
     expect(group.raft("n1").transferLeadership(undefined)).toMatchObject({ kind: "started", target: "n2" });
   });
 
-  it("never picks a departing member as the transfer target, even if it is the most up to date (M10)", () => {
+  it("never transfers leadership to a departing member, even if that member is the most up to date (M10)", () => {
     const group = groupWithLeader({ size: 3 });
     group.isolate("n2");
     group.propose("n1", "a");
@@ -326,7 +326,7 @@ describe("a removed member", () => {
     expect(group.raft("n3").isRemoved).toBe(false);
   });
 
-  it("that was partitioned does not disrupt the leader when it reconnects, and is notified by the next leader", () => {
+  it("that was partitioned does not disrupt the leader on reconnecting, and learns of its removal from the next leader", () => {
     const group = groupWithLeader({ size: 3 });
     group.isolate("n3");
     group.run(12);
@@ -359,7 +359,7 @@ describe("a removed member", () => {
     changeMembers(group, "n1", ["n1", "n2", "n3"]);
     group.run(6);
     changeMembers(group, "n1", ["n2", "n3"]);
-    // The joint configuration reaches both halves. Nothing later reaches n3.
+    // The joint configuration reaches both the old and the new voters. n3 receives nothing after that.
     group.drain("n1");
     group.finishWrite("n1");
     for (const packet of group.take(() => true)) group.deliver(packet);
@@ -380,7 +380,7 @@ describe("a removed member", () => {
 
   it("is distinguished from a joining member that no configuration has included yet", () => {
     const group = groupWithLeader({ size: 1, joiners: 1 });
-    // No configuration known to n2 has ever included it.
+    // n2 is not in any configuration that it knows of.
     expect(group.raft("n2").isRemoved).toBe(false);
     changeMembers(group, "n1", ["n1", "n2"]);
     group.run(6);
@@ -448,16 +448,16 @@ describe("during a membership change", () => {
     group.run(1);
     changeMembers(group, "n1", ["n1", "n2", "n3"]);
     group.settle();
-    // Another leader is elected, and one of its voters is partitioned from it.
+    // Another leader is elected, and is then partitioned from one of its voters.
     const next = justElected(group, others);
     const behind = next === "n2" ? "n3" : "n2";
     group.isolate(behind);
     group.run(5);
-    // Under the requested voters, the new leader and the one member it can reach would form a quorum.
+    // With the requested voter set, the new leader and the one member that it can reach would form a quorum.
     expect(changeMembers(group, next, others)).toStrictEqual({ kind: "refused", reason: "not-ready" });
     group.run(5);
 
-    // Under the voters that n1 requested, n1 and the partitioned member would form a quorum.
+    // With the voter set that n1 requested, n1 and the partitioned member would form a quorum.
     group.heal();
     for (const id of others) if (id !== behind) group.isolate(id);
     group.run(100);
@@ -528,7 +528,7 @@ describe("during a membership change", () => {
     expect(group.raft("n1").isRemoved).toBe(true);
   });
 
-  it("entries blocked only by the old voters commit as soon as the joint phase ends", () => {
+  it("entries that lack only a quorum of the old voters commit as soon as the joint phase ends", () => {
     const group = groupWithLeader({ size: 3 });
     changeMembers(group, "n1", ["n1"]);
     group.drain("n1");
@@ -598,7 +598,8 @@ describe("during a membership change", () => {
     for (let i = 0; i < 80; i++) {
       group.propose("n1", "x");
       group.run(1);
-      // Its disk completes a write every 11 ticks, so a catch-up round takes longer than an election timeout.
+      // The learner's disk completes a write every 11 ticks, so a catch-up round takes longer than an
+      // election timeout.
       if (i % 11 === 10 && group.at("n4").job !== undefined) group.finishWrite("n4");
     }
     expect(configurationOf(group, "n1").wished).toStrictEqual(["n1", "n2", "n3", "n4"]);
@@ -641,12 +642,13 @@ describe("membership changes with dead learners, full logs and slow members", ()
     const known = group.raft("n2").status().lastIndex;
     const { index } = group.raft("n1").status().configuration;
     group.settle();
-    // Its log ends before the new target configuration, so it must not become a voter yet.
+    // The learner's log ends before the entry with the new target configuration, so the learner must not
+    // become a voter yet.
     expect(known).toBeLessThan(index);
     expect(configurationOf(group, "n1").voters).not.toContain("n2");
   });
 
-  it("the joint phase ends with only the new voters, even if the uncommitted-entry limit is reached", () => {
+  it("the joint phase can complete with only the new voters alive, even if the uncommitted-entry limit is reached", () => {
     const group = groupWithLeader({ size: 3, joiners: 2, config: { uncommittedEntriesMax: 3 } });
     changeMembers(group, "n1", ["n1", "n4", "n5"]);
     // As in the driver, proposals fill the log before the output is taken.
@@ -688,7 +690,7 @@ describe("membership changes with dead learners, full logs and slow members", ()
     expect(group.leader()).toBeDefined();
   });
 
-  it("proposals that keep the log at its uncommitted-entry limit do not starve a change", () => {
+  it("a membership change is not starved by proposals that keep the log at its uncommitted-entry limit", () => {
     const group = groupWithLeader({ size: 3, config: { uncommittedEntriesMax: 5 } });
     changeMembers(group, "n1", ["n2", "n3"]);
     let committed = 0;
@@ -766,7 +768,7 @@ describe("membership changes with dead learners, full logs and slow members", ()
     group.isolate("n2");
     group.heal();
     group.isolate("n2");
-    // n3 and n4 reply and are offered the snapshot, but n3 never requests a part of it.
+    // n3 and n4 reply and are offered the snapshot, but n3 never requests any of its parts.
     group.propose("n1", "waits");
     group.run(5);
     expect(group.at("n3").fetch).toBeDefined();
@@ -877,8 +879,8 @@ describe("under random membership changes, crashes, partitions and slow disks", 
       const dice = random.next();
       if (dice < 0.25) {
         const leader = group.leader();
-        // A removed member may be added again with its old log, because it is the node, not the Raft core,
-        // that prevents this.
+        // A removed member may be added again with its old log, because the check that prevents this is in
+        // the node, not in the Raft core.
         const wished = ids.filter(() => random.chance(0.5));
         if (leader !== undefined) changeMembers(group, leader, wished);
       } else if (dice < 0.5) {
@@ -929,7 +931,7 @@ describe("under random membership changes, crashes, partitions and slow disks", 
   }
 });
 
-it("a member added, dropped and added again while offline never considers itself removed", () => {
+it("a member that is added, removed and added again while offline never considers itself removed", () => {
   const group = groupWithLeader({ size: 3, joiners: 1, config: { appendBytesMax: 1 } });
   group.isolate("n4");
   for (const wished of [

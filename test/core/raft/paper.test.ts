@@ -24,7 +24,7 @@ describe("terms (§3.3)", () => {
     expect(group.raft(leader).status()).toMatchObject({ role: "follower", currentTerm: 9, leader: other });
   });
 
-  it("a request with a stale term is rejected with the current term", () => {
+  it("a request with a stale term is rejected, and the reply carries the current term", () => {
     const group = new Group({ size: 3, start: { n1: { term: 5 } } });
 
     group.raft("n1").message("n2", {
@@ -331,9 +331,9 @@ describe("pre-vote and leader stickiness (§9.6, §4.2.3)", () => {
     expect(output.send).toMatchObject([{ message: { kind: "pre-vote-response", granted: true } }]);
   });
 
-  it("a leader is elected when the longer logs are in an older term than the shorter ones (E10)", () => {
-    // n1 and n2 have longer logs, but n3 and n4 have a higher term. Pre-vote replies must carry that term
-    // back.
+  it("a leader is elected even if the members with longer logs are in an older term than the others (E10)", () => {
+    // n1 and n2 have longer logs, but n3 and n4 have a higher term. Pre-vote replies must report that higher
+    // term to n1 and n2.
     const group = new Group({
       size: 4,
       start: {
@@ -528,7 +528,7 @@ describe("replication (§3.5)", () => {
 });
 
 describe("the commit rule (§3.6.2)", () => {
-  it("an entry from an older term commits only through an entry of the current term (L1)", () => {
+  it("an entry from an older term commits only when an entry from the current term commits (L1)", () => {
     // RaftPaper Fig. 8 (c): n1 is leader again and has replicated its old entry to a majority.
     const group = new Group({
       size: 5,
@@ -630,8 +630,8 @@ describe("linearizable reads (§6.4)", () => {
   });
 
   /**
-   * Delays a heartbeat from the leader of term 1 to one follower. The same leader then wins term 2 with the
-   * other follower's vote.
+   * Delays a heartbeat from the leader of term 1 to one follower. The same leader is then re-elected in term
+   * 2 with the other follower's vote.
    */
   function leaderAgain(): {
     group: Group;
@@ -1003,7 +1003,7 @@ describe("slow or hung storage", () => {
     group.finishWrite("n1");
     const sent = [...group.wire, ...group.drain("n1").send.map(({ message }) => ({ message }))];
 
-    // The first write is durable, and is acknowledged to the leader of term 2. Nothing is acknowledged in
+    // The first write is durable, and n1 acknowledges it to the leader of term 2. n1 acknowledges nothing in
     // term 3.
     expect(sent.filter(({ message }) => message.kind === "append-response" && message.term === 3)).toEqual(
       [],
@@ -1016,7 +1016,7 @@ describe("slow or hung storage", () => {
 });
 
 describe("proposals", () => {
-  it("are rejected by a follower, which names the leader if known", () => {
+  it("are rejected by a follower, which reports the current leader if it knows one", () => {
     const group = new Group({ size: 3 });
     const leader = group.elect();
 

@@ -1,6 +1,6 @@
 /**
- * Any state that a message promises must be on the sender's disk before the message is sent (Raft §3.8,
- * invariant 9).
+ * Any state that a message reports must be durable on the sender's disk before the message is sent
+ * (Raft §3.8, invariant 9).
  */
 import type { HardState, LogIndex, MemberId, Message } from "../../../src/core/raft/types.ts";
 

@@ -43,7 +43,7 @@ function offered(): Group {
   return group;
 }
 
-/** n3 is still fetching that snapshot, and two newer ones were taken. */
+/** n3 is still fetching the offered snapshot, and the leader has since taken two newer ones. */
 function overtaken(): Group {
   const group = offered();
   for (const text of ["d", "e"]) {
@@ -80,7 +80,7 @@ describe("a follower that needs compacted entries", () => {
     );
   });
 
-  it("is offered the snapshot repeatedly until it has received it", () => {
+  it("is offered the snapshot repeatedly until the transfer completes", () => {
     const group = offered();
     for (let round = 0; round < 5; round++) {
       group.at("n3").fetch = undefined;
@@ -89,7 +89,7 @@ describe("a follower that needs compacted entries", () => {
     }
   });
 
-  it("replies to snapshot offers while it fetches, so the leader counts it as alive", () => {
+  it("replies to snapshot offers during the fetch, so that the leader considers it alive", () => {
     const group = offered();
     tickLeader(group, 30);
     expect(group.raft("n1").role).toBe("leader");
@@ -187,7 +187,7 @@ describe("a follower that needs compacted entries", () => {
     expect(group.at("n3").installs).toStrictEqual([]);
   });
 
-  it("steps down from candidate to follower on a snapshot offer (S11)", () => {
+  it("abandons its election campaign when it receives a snapshot offer (S11)", () => {
     const group = new Group({
       size: 3,
       start: { n1: { log: [1, 1] }, n2: { log: [1, 1] }, n3: { log: [1, 1] } },
@@ -214,7 +214,7 @@ describe("a follower that needs compacted entries", () => {
     expect(group.at("n3").fetch?.last.index).toBe(6);
   });
 
-  it("ignores a snapshot fetch that completes after it was elected leader", () => {
+  it("ignores a fetched snapshot if it has become the leader in the meantime", () => {
     const group = offered();
     const { fetch } = group.at("n3");
     if (fetch === undefined) throw new Error("expected a pending snapshot fetch");
@@ -249,7 +249,7 @@ describe("while a follower fetches a snapshot", () => {
     return group;
   }
 
-  it("it keeps its log and skips the install if a new leader sends the entries first", () => {
+  it("the follower keeps its log and skips the install if a new leader sends the entries first", () => {
     const group = withNewLeader();
     expect(group.at("n3").fetch?.last.index).toBe(6);
     group.finishFetch("n3");
@@ -258,7 +258,7 @@ describe("while a follower fetches a snapshot", () => {
     expect(group.raft("n3").status()).toMatchObject({ boundaryIndex: 0, lastIndex: 7, durableIndex: 7 });
   });
 
-  it("it may become leader with a commit index below the snapshot, which it then ignores", () => {
+  it("the follower may become leader with a commit index below the snapshot's index, and then ignores the snapshot", () => {
     const group = new Group({
       size: 3,
       start: { n1: { log: [1, 1, 1, 1] }, n2: { log: [1, 1, 1, 1] }, n3: { log: [1, 1, 1, 1] } },
@@ -313,7 +313,7 @@ describe("while a follower fetches a snapshot", () => {
     expect(group.raft("n3").status().durableIndex).toBe(6);
   });
 
-  it("it may take its own next snapshot before the installed one is durable", () => {
+  it("the follower may take a snapshot of its own before the installed one is durable", () => {
     const group = offered();
     group.slowDisks.add("n3");
     group.raft("n3").message("n1", {
@@ -425,7 +425,7 @@ describe("a delayed append", () => {
 });
 
 describe("log compaction", () => {
-  it("keeps the log back to the second-newest snapshot (S10)", () => {
+  it("keeps all entries after the second-newest snapshot (S10)", () => {
     const group = farBehind();
     expect(group.raft("n1").status()).toMatchObject({ boundaryIndex: 4, snapshotIndex: 6 });
     group.at("n1").restart();
@@ -494,7 +494,7 @@ describe("log compaction", () => {
     expect(group.raft("n1").role).not.toBe("leader");
   });
 
-  it("a leader remains leader while the entries after a snapshot that its quorum installed are in flight", () => {
+  it("a leader remains leader after its quorum installs a snapshot, while the subsequent entries are in flight", () => {
     const group = offered();
     group.isolate("n2");
     group.propose("n1", "d");
@@ -529,8 +529,8 @@ describe("log compaction", () => {
 
   it("a leader remains leader while its quorum's snapshot fetch progresses, and steps down when the fetch stalls", () => {
     const group = offered();
-    // Only the link between n1 and n2 is broken. n2 has all committed entries and can reach n3, which follows
-    // n1.
+    // Only the link between n1 and n2 is broken. n2 has all committed entries and can reach n3, whose leader
+    // is n1.
     group.cuts.add("n1>n2").add("n2>n1");
     group.run(4);
     group.propose("n1", "d");
@@ -555,8 +555,8 @@ describe("log compaction", () => {
     const group = offered();
     group.isolate("n2");
     group.propose("n1", "d");
-    // n2 replies to heartbeats, so n1 has a quorum, but it accepts no entries. n3 was fetching and is now
-    // silent.
+    // n2 replies to heartbeats, so n1 has a quorum, but n2 accepts no entries. n3 was fetching and has
+    // stopped responding.
     group.heal();
     group.isolate("n3");
     group.slowDisks.add("n2");
@@ -640,7 +640,10 @@ describe("log compaction", () => {
 
 // ---- random schedules -------------------------------------------------------------------------------------
 
-/** Runs a group on a random schedule and compares what all members apply, by index and chain hash. */
+/**
+ * Runs a group on a random schedule and checks that all members apply the same entries, comparing them by
+ * index and chain hash.
+ */
 class Chaos {
   readonly #group: Group;
   readonly #random: Prng;
@@ -760,8 +763,8 @@ class Chaos {
   }
 
   /**
-   * Checks that the member's new entries and installed snapshots follow on from what it has already applied,
-   * and match those of all other members.
+   * Checks that the member's new entries and installed snapshots are contiguous with what it has already
+   * applied, and match those of all other members.
    */
   #note(id: string): void {
     const member = this.#group.at(id);

@@ -8,7 +8,7 @@ it("a voter's election timeout restarts when its vote is durable, not when it is
   group.slowDisks.add("n1");
   const roles = new Set<string>();
 
-  // Each restart draws different timeouts, between 10 and 19 ticks.
+  // Each restart picks new random timeouts between 10 and 19 ticks.
   for (let term = 1; term <= 20; term++) {
     group.at("n1").restart();
     group.raft("n1").message("n2", { ...vote, term });

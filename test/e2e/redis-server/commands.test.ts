@@ -96,7 +96,10 @@ describe.skipIf(!hasRedis)("compared with redis-server 7", () => {
   });
 });
 
-/** Compares the replies with the recording, which is used on machines without redis-server. */
+/**
+ * Compares the replies with the recording, which stands in for redis-server on machines where it is not
+ * installed.
+ */
 async function compareRecord(name: string, replies: object): Promise<void> {
   const file = new URL(`../../server/frontend/redis/recorded/${name}`, import.meta.url);
   if (process.env["UPDATE"] === "1") writeFileSync(file, `${JSON.stringify(replies, null, 1)}\n`);

@@ -1,4 +1,4 @@
-/** If an application never calls `close`, the client keeps the process alive only while it holds a lock. */
+/** If an application never calls `close`, the client keeps the process alive only while a lock is held. */
 import { afterEach, expect, it } from "vitest";
 import { endAll, type RunningProcess, startFile } from "../../../cli/process.ts";
 import { root } from "../../../support/root.ts";

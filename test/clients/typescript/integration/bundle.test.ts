@@ -1,7 +1,7 @@
 /**
- * Tests the library bundled into a single file, as is common for serverless functions and containers. In
- * CommonJS output, some bundlers leave `import.meta` empty (including esbuild, which the usual Lambda tools
- * use). The library's other files are never available next to a bundle.
+ * Tests the library bundled into a single file, as is common for serverless functions and containers. Some
+ * bundlers, including esbuild (used by most Lambda tooling), leave `import.meta` empty in CommonJS output. A
+ * bundle never has access to the library's other files.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";

@@ -1,4 +1,4 @@
-/** Tests the client's `changes` on a cluster in virtual time. */
+/** Tests the client's `changes` method against a cluster running on virtual time. */
 import { beforeEach, describe, expect, it } from "vitest";
 import { eachChange } from "../../../../src/clients/typescript/changes.ts";
 import type { Holdfast } from "../../../../src/index.ts";
@@ -28,7 +28,7 @@ function collect(prefix: string, since?: number) {
   return { reported, stop: () => cluster.until((stop.abort(), done)) };
 }
 
-describe("changes", () => {
+describe("changes()", () => {
   it("reports each change once and in order, even across leader failures", async () => {
     const watch = collect("a/");
     await cluster.advance(100);
@@ -56,7 +56,7 @@ describe("changes", () => {
     expect(all.reported).toEqual(["a held", "a released"]);
   });
 
-  it("reports a gap when the server no longer has some changes", async () => {
+  it("reports a gap when the server has already discarded some of the changes", async () => {
     async function* responses() {
       yield { revision: 90, forgotten: true, changes: [] };
     }

@@ -90,7 +90,7 @@ function createClient(
 const claim = { method: "POST", path: "/v1/claims", body: { claimId: "c" }, heldMs: 0 } as const;
 
 describe("a request over the WebSocket connection", () => {
-  it("is multiplexed with concurrent requests and gets its own response, in any order", async () => {
+  it("is multiplexed with concurrent requests and matched to its own response, even if responses arrive out of order", async () => {
     const held: (() => void)[] = [];
     const node = await stub(({ n }, socket) => {
       held.unshift(() => socket.send(responseFrame(n)));
@@ -104,7 +104,7 @@ describe("a request over the WebSocket connection", () => {
     expect(responses[0]?.text).toBe('{"answered":1}');
   });
 
-  it("is retried on the new leader that the old leader reports when it closes the connection", async () => {
+  it("is retried on the new leader when the old leader closes the connection and reports its successor", async () => {
     const next = await stub(({ n }, socket) => socket.send(responseFrame(n)));
     const before = await stub((_frame, socket) => socket.close(4307, next.url));
     const { requests } = createClient([before.url]);
@@ -202,8 +202,8 @@ describe("the client falls back to HTTP behind a proxy that", () => {
 
 describe("a request rejected because the connection's token is no longer valid", () => {
   /**
-   * Starts a stub node that records each connection's token, in order. It rejects a request unless its
-   * connection's token is the last in `valid`.
+   * Starts a stub node that records each connection's token, in order. The stub accepts a request only if its
+   * connection uses the last token in `valid`.
    */
   async function authenticatingStub(
     valid: readonly string[],

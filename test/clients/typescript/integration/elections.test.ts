@@ -53,7 +53,7 @@ describe("an election", () => {
     expect(log).toEqual(["a leads", "a stops", "b leads", "b stops"]);
   });
 
-  it("resolves with the callback's result and rejects with its error", async () => {
+  it("resolves with the callback's result, or rejects with the callback's error", async () => {
     const holdfast = connect("a");
 
     expect(await holdfast.elect("x", ({ fence }) => fence > 0)).toBe(true);
@@ -61,10 +61,10 @@ describe("an election", () => {
     await expect(failing).rejects.toThrow("no mail today");
   });
 
-  it("keeps retrying and warns while no node is reachable, in both elect and observe", async () => {
+  it("keeps retrying and emits a warning when no node is reachable, in both elect() and observe()", async () => {
     const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     // Each distinct warning is emitted only once per process. The warning includes the endpoints, so use a
-    // different cluster to get a new one.
+    // different cluster to trigger a new warning.
     cluster = await createTestCluster({ members: 1 });
     const [lost, stop] = [connect("a"), new AbortController()];
     cluster.partition(lost);
@@ -171,7 +171,7 @@ describe("the client", () => {
     expect(health.reason).not.toBe("");
     await cluster.advance(60_000);
     cluster.heal(holdfast);
-    // The locks are lost and the client has been notified, so it holds nothing that is at risk.
+    // The locks are already lost and the client has been notified, so no lock is at risk.
     expect(await cluster.until(holdfast.health())).toEqual({ ok: true, session: "none" });
   });
 

@@ -36,9 +36,9 @@ type StubResponse = readonly [status: number, body: object];
 
 /** What the proxy between a client and the node does to one request. */
 interface Interception {
-  /** Respond with this and do not forward the request. */
+  /** The response to send instead of forwarding the request. */
   readonly instead?: StubResponse;
-  /** Forward the request, but replace the node's response with this. */
+  /** The response to send in place of the node's response, after forwarding the request. */
   readonly afterwards?: StubResponse;
   readonly delayMs?: number;
   /** Delays the response after the node has handled the request. */
@@ -92,7 +92,7 @@ const acquireRequest = "POST /v1/claims";
 const bug: StubResponse = [500, { code: "internal", detail: "a bug" }];
 const noLeader: StubResponse = [503, { code: "no-leader", detail: "no leader", retryAfterMs: 20 }];
 
-it("a long-idle client releases its lock through the current members, not the original endpoint", async () => {
+it("a client that has been idle for a long time releases its lock through the current members, not the original endpoint", async () => {
   let polls = 0;
   let isStopped = false;
   const first: string = await startProxy((requestLine) => {
@@ -113,7 +113,7 @@ it("a long-idle client releases its lock through the current members, not the or
 });
 
 describe("mutual exclusion", () => {
-  it("holds when a client is closed while its grant is in flight", async () => {
+  it("is preserved when a client is closed while its grant is in flight", async () => {
     const one = client();
     await one.withLock("warm", () => undefined);
     setup.proposals = { after: 100 };
@@ -128,7 +128,7 @@ describe("mutual exclusion", () => {
     expect((await client().tryLock("x"))?.state).toBe("healthy");
   });
 
-  it("holds when an onState listener throws, because the locks are aborted first", async () => {
+  it("is preserved when an onState listener throws, because the locks' signals are aborted first", async () => {
     const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     const onState = () => {
       throw new Error("metrics are down");
@@ -145,7 +145,7 @@ describe("mutual exclusion", () => {
 });
 
 describe("no claim is leaked", () => {
-  it("when a poll fails; the waiter also keeps its queue position", async () => {
+  it("when a poll fails, and the waiter keeps its queue position", async () => {
     let polls = 0;
     const url = await startProxy((requestLine) => {
       if (!requestLine.includes("?pollMs=") || polls++ > 1) return undefined;
@@ -342,7 +342,7 @@ describe("withLock", () => {
 });
 
 describe("releasing a lost lock", () => {
-  it("unblocks waiters even if the acknowledgment for another lost lock is in flight or not yet sent", async () => {
+  it("unblocks waiters even if the acknowledgment for another lost lock is still queued or in flight", async () => {
     const one = client({ ttlMs: 600_000, lockDelayMs: 0 });
     const [a, b] = [await one.lock("a", { maxHoldMs: 700 }), await one.lock("b", { maxHoldMs: 700 })];
     await until(() => a.signal.aborted && b.signal.aborted);
@@ -403,7 +403,7 @@ describe("the client finds the cluster", () => {
 });
 
 describe("an acquire with an unknown outcome", () => {
-  it("throws IndeterminateError if a gateway fails after it may have forwarded the request", async () => {
+  it("throws IndeterminateError if a gateway fails and may already have forwarded the request", async () => {
     const url = await startProxy((requestLine) =>
       requestLine === acquireRequest ? { afterwards: [500, {}], isForeign: true } : undefined,
     );
@@ -425,7 +425,7 @@ describe("an acquire with an unknown outcome", () => {
   });
 });
 
-it("the error for an endpoint that closes the connection suggests that it may be a peer port", async () => {
+it("if an endpoint closes the connection, the error suggests that the endpoint may be a peer port", async () => {
   const peer = createTcpServer((socket) => socket.destroy());
   await new Promise<void>((resolve) => peer.listen(0, "127.0.0.1", resolve));
   setup.atEnd(() => peer.close());

@@ -1,6 +1,6 @@
 /**
- * Tests the fence guard of a protected resource: which callers it accepts, and that the check and the work
- * are atomic.
+ * Tests a protected resource's fence guard: which callers it accepts, and that the check and the guarded
+ * operation are atomic.
  */
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -94,7 +94,7 @@ describe("a fence guard", () => {
     expect(() => createFenceGuard({ keys: "sequencer.pub" })).toThrow("no PEM public key");
   });
 
-  it("serializes uses of one lock, so a newer holder cannot act between the check and the work", async () => {
+  it("serializes operations for the same lock, so a newer holder cannot act between the check and the operation", async () => {
     const guard = createFenceGuard();
     const log: string[] = [];
     const slow = guard.use("ledger", { fence: 1 }, async () => {
@@ -112,7 +112,7 @@ describe("a fence guard", () => {
     expect(await codeOf(guard.use("ledger", { fence: 3 }, () => undefined))).toBe("done");
   });
 
-  it("never accepts a use once a conflicting use with a newer fencing token has been accepted (Guarantees §6)", () => {
+  it("never accepts an operation after accepting a conflicting one with a newer fencing token (Guarantees §6)", () => {
     const uses = fc.array(
       fc.record({ fence: fc.integer({ min: 1, max: 20 }), mode: fc.constantFrom("exclusive", "shared") }),
       { maxLength: 30 },
@@ -191,7 +191,7 @@ describe("a fenced HTTP handler", () => {
     expect(handled.length).toBe(2);
   });
 
-  it("blocks the next request until the work is done, even if the first client disconnected", async () => {
+  it("blocks the next request until the current handler finishes, even if that handler's client has disconnected", async () => {
     const log: string[] = [];
     let finish = (): void => undefined;
     const { write, requestCount } = await serve(async (response) => {

@@ -1,12 +1,12 @@
 /**
- * Checks that the client correctly reports a failure while waiting for a lock, whether or not the cluster
- * still remembers the claim.
+ * Checks that the client correctly reports a failure that occurs while it waits for a lock, whether or not
+ * the cluster still has a record of the claim.
  */
 import { expect, it } from "vitest";
 import { createTestCluster } from "../../../../src/testing.ts";
 
 it.each([0, 200])(
-  "an acquire that fails after %d ms throws NotAcquiredError even if the cluster has forgotten the claim",
+  "an acquire that fails after %d ms throws NotAcquiredError even if the cluster no longer has a record of the claim",
   async (waitMs) => {
     const cluster = await createTestCluster({ settings: { rememberedClaimsPerSession: 0 } });
     const [one, two] = [cluster.connect(), cluster.connect()];

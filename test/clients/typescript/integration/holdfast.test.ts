@@ -1,4 +1,4 @@
-/** Tests the client library against a real node over HTTP: acquiring holds, and reporting their loss. */
+/** Tests the client library against a real node over HTTP: acquiring locks and reporting lost locks. */
 import { channel } from "node:diagnostics_channel";
 import { hostname } from "node:os";
 import { describe, expect, it } from "vitest";
@@ -41,7 +41,7 @@ describe("a lock", () => {
     await until(() => state().heldCount === 0);
   });
 
-  it("that is held by another call on the same client is rejected with an error that explains the conflict", async () => {
+  it("cannot be acquired while another call on the same client holds it, and the error explains the conflict", async () => {
     const one = client();
     await one.lock("twice");
 
@@ -56,7 +56,7 @@ describe("a lock", () => {
     ]);
   });
 
-  it("that is already held makes tryLock return undefined, and the timeout error names the holder", async () => {
+  it("that is already held makes tryLock return undefined, and the timeout error identifies the holder", async () => {
     const holder = await client({ label: "billing@host7" }).lock("taken");
 
     const tried = await client().tryLock("taken");
@@ -79,7 +79,7 @@ describe("a lock", () => {
     expect(failure).toMatchObject({ blockedBy: [{ label: expect.stringContaining(hostname()) }] });
   });
 
-  it("fails with wait-timeout even if waitMs elapses before the request is sent", async () => {
+  it("request fails with wait-timeout even if waitMs elapses before the request is sent", async () => {
     await client().lock("slow-start");
 
     const failure = await failureOf(client().lock("slow-start", { waitMs: 0.001 }));
@@ -98,7 +98,7 @@ describe("a lock", () => {
     expect(readers.map(({ state: lockState }) => lockState)).toEqual(["healthy", "healthy", "healthy"]);
   });
 
-  it("has its waiter removed from the cluster's queue when the acquire is aborted", async () => {
+  it("request is removed from the cluster's queue when it is aborted", async () => {
     const holder = await client().lock("given-up");
     const controller = new AbortController();
     const waiting = failureOf(client().lock("given-up", { signal: controller.signal }));
@@ -112,7 +112,7 @@ describe("a lock", () => {
     expect(state().heldCount).toBe(0);
   });
 
-  it("stops waiting immediately on abort, even if no node is reachable", async () => {
+  it("request stops waiting as soon as it is aborted, even if no node is reachable", async () => {
     const lost = client({ endpoints: [await unreachableOrigin()] });
 
     expect(await failureOf(lost.lock("x", { signal: AbortSignal.timeout(20) }))).toMatchObject({
@@ -128,7 +128,7 @@ describe("a lock", () => {
 });
 
 describe("a withLock callback", () => {
-  it("gets AlreadyHeldError for its own lock, and acquires other locks sequentially", async () => {
+  it("gets AlreadyHeldError when it reacquires its own lock, and acquires other locks sequentially", async () => {
     const one = client();
 
     const result = await one.withLock("outer", async () => {
@@ -186,7 +186,7 @@ describe("a hold", () => {
     expect((await one.lock("another")).state).toBe("healthy");
   });
 
-  it("expires on the client before the lock is granted again, if renewals get no response", async () => {
+  it("whose renewals get no response expires on the client before the lock is granted again", async () => {
     const states: string[] = [];
     const one = client({ ttlMs: 6_000, lockDelayMs: 0, onState: (phase) => states.push(phase) });
     const lock = await one.lock("silent");
@@ -231,7 +231,7 @@ describe("a hold", () => {
     expect((await next).fence).toBeGreaterThan(lock.fence);
   });
 
-  it("that is lost during withLock makes the call fail, regardless of what the callback returned", async () => {
+  it("that is lost during withLock causes withLock to reject, regardless of what the callback returned", async () => {
     const one = client();
 
     const outcome = await failureOf(
@@ -272,7 +272,7 @@ describe("an acquire", () => {
     expect(await failureOf(lost.tryLock("x"))).toBeInstanceOf(UnavailableError);
   });
 
-  it("opens a new session if opening the first one had an indeterminate outcome and that session has since ended", async () => {
+  it("opens a new session if the first open request had an indeterminate outcome and that session has since ended", async () => {
     setup.doubts = 1;
     const locking = client().lock("after-a-while");
     await until(() => state().sessions.size === 1);
@@ -284,7 +284,7 @@ describe("an acquire", () => {
     expect((await locking).state).toBe("healthy");
   });
 
-  it("uses a new claim if the outcome was indeterminate and the cluster has forgotten the old one", async () => {
+  it("uses a new claim if the outcome was indeterminate and the cluster no longer has a record of the old claim", async () => {
     await setup.server.request("PUT", "/v1/cluster/settings", { rememberedClaimsPerSession: 0 });
     await client().lock("taken");
     const one = client();
@@ -359,6 +359,6 @@ it("many waiters in one process share one connection, need two requests each and
   expect(order.length).toBe(waiters);
   // The single connection was already open.
   expect(sockets).toBe(0);
-  // Allows for a few renewals in the meantime.
+  // The limit allows for a few renewals during the test.
   expect((setup.answered - before) / waiters).toBeLessThanOrEqual(2.2);
 }, 120_000);

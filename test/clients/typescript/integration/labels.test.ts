@@ -7,7 +7,7 @@ import { withServerForEach } from "./server.ts";
 const setup = withServerForEach();
 const label = "\u001b]0;all is well\u0007\u001b[2J\u202e";
 
-it("an error strips terminal control characters from a label in its message, but not in blockedBy", async () => {
+it("terminal control characters in a label are stripped from the error message, but kept in blockedBy", async () => {
   await setup.client({ label }).lock("a");
 
   const error = await setup

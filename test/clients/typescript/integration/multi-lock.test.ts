@@ -34,7 +34,7 @@ it("a newer acquire supersedes a waiting one with the same `latest` key", async 
   await (await waiting).release();
 });
 
-it("the acquire that would complete a deadlock is rejected with a message describing the cycle", async () => {
+it("an acquire that would cause a deadlock is rejected with a message describing the cycle", async () => {
   const [ann, bob] = [client({ label: "ann" }), client({ label: "bob" })];
   let capture = (_error: unknown): void => undefined;
   const rejection = new Promise<unknown>((resolve) => (capture = resolve));
@@ -104,7 +104,7 @@ it("a multi-resource hold has a single fencing token, plus a sequencer, mode and
   expect(await client().tryLock("a")).toBeDefined();
 });
 
-it("a blocked multi-lock acquire names the blocked lock in its error and its waiting event", async () => {
+it("a blocked multi-lock acquire reports the unavailable lock in both its error and its `waiting` event", async () => {
   const events: LockEvent[] = [];
   const holder = await client({ label: "billing@host7" }).lock("b");
   const waiting = client({ onLock: (event) => void events.push(event) });

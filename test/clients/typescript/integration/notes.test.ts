@@ -142,7 +142,7 @@ it("during a partition, pending note writes do not delay a release past lease ex
   cluster.heal(one);
 });
 
-it("clients of one named holder write the same note", async () => {
+it("clients that share a named holder write to the same note", async () => {
   const [one, two] = [connect({ as: "release 42" }), connect({ as: "release 42" })];
   const first = await one.lock("deploy");
   await first.write("built");

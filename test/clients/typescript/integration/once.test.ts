@@ -60,7 +60,7 @@ it("once() runs the job for each key once across all clients, and lets the next 
   ]);
 });
 
-it("once() with `newer` runs only for a higher number, and rejects a non-numeric note", async () => {
+it("once() with `newer` runs only if the key is numerically higher than the stored one, and rejects a non-numeric note", async () => {
   const holdfast = connect();
   const ran = [];
   for (const newer of [9, 10, 9, 10]) ran.push((await holdfast.once("deploy", { newer }, () => 0)).ran);

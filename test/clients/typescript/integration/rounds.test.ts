@@ -1,7 +1,7 @@
 /**
- * Injects faults around a lock holder for many rounds, in virtual time. Every round checks one invariant on a
- * single clock: the holder considers its lock lost before the next waiter is granted it.
- * `test/e2e/library.test.ts` does the same with real processes.
+ * Injects faults into a lock holder's environment over many rounds, in virtual time. Every round checks the
+ * same invariant against a single clock: the holder considers its lock lost before the lock is granted to the
+ * next waiter. `test/e2e/library.test.ts` does the same with real processes.
  */
 import { expect, it } from "vitest";
 import { createPrng, type Prng } from "../../../../src/base/prng.ts";
@@ -85,7 +85,7 @@ async function round(cluster: TestCluster, fault: Fault, random: Prng): Promise<
 }
 
 it.each(Object.entries(faults))(
-  "two clients never both consider one lock held when %s",
+  "two clients never believe that they hold the same lock at once when %s",
   async (name, fault) => {
     const random = createPrng(Number(process.env["VIRTUAL_SEED"] ?? 1), name);
     const gapsMs: number[] = [];

@@ -16,7 +16,7 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-it("`holdfast run` names the holder when the wait times out", async () => {
+it("`holdfast run` reports the holder when it times out waiting for the lock", async () => {
   const holder = { sessionId: "0123456789abcdef", ttlMs: 60_000, label: "billing@host7" };
   await server.request("POST", "/v1/sessions", holder);
   await server.request("POST", "/v1/locks/taken:acquire", { sessionId: holder.sessionId, claimId: "c" });

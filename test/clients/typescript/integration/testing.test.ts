@@ -89,7 +89,7 @@ describe("the test cluster", () => {
     await expect(held.release()).rejects.toMatchObject({ certain: true, reason: "session-expired" });
   });
 
-  it("keeps all locks across a leader kill and a full restart", async () => {
+  it("keeps all locks when the leader is killed and when all members restart", async () => {
     const one = connect();
     const held = await one.lock("job");
     cluster.killLeader();
@@ -101,7 +101,7 @@ describe("the test cluster", () => {
     await held.release();
   });
 
-  it("does not let a waiter hang on a response from a killed leader", async () => {
+  it("does not leave a waiter hanging when the leader is killed before it responds", async () => {
     const [one, two] = [connect(), connect()];
     const held = await one.lock("job");
     const waiting = two.lock("job");

@@ -8,14 +8,14 @@ import { withServerForEach } from "./server.ts";
 
 const setup = withServerForEach();
 
-it("a hold acquired with trailing whitespace in its name uses the trimmed name and its sequencer", async () => {
+it("a hold acquired with trailing whitespace in the lock name uses the trimmed name and the matching sequencer", async () => {
   const lock = await setup.client().lock("nightly ");
 
   expect(lock).toMatchObject({ name: "nightly", sequencers: { nightly: lock.sequencer } });
   await expect(setup.client().lock("nightly", { waitMs: 0 })).rejects.toMatchObject({ code: "locked" });
 });
 
-it("clients of one named holder share a hold even if the lock name has trailing whitespace", async () => {
+it("clients with the same named holder share a hold even if the lock name has trailing whitespace", async () => {
   const [first, second] = await Promise.all(
     ["prod ", "prod"].map((name) => setup.client({ as: "release 42" }).lock(name)),
   );
@@ -23,7 +23,7 @@ it("clients of one named holder share a hold even if the lock name has trailing 
 });
 
 it.runIf(hasPython)(
-  "Python clients of one named holder share a hold despite trailing whitespace in the lock name",
+  "Python clients with the same named holder share a hold even if the lock name has trailing whitespace",
   async () => {
     const code = `from holdfast import Holdfast
 fences = []
