@@ -64,7 +64,7 @@ describe.skipIf(!canRelease)("a release", () => {
     temporary.remove();
   });
 
-  it("warns if the archive includes a Node.js that the manual advises against", () => {
+  it("warns if the archive bundles a Node.js version that the manual advises against", () => {
     const isAdvised = /^v(2[2468]|[3-9][02468])\./.test(process.version);
 
     expect(warnings).toEqual(isAdvised ? [] : [expect.stringContaining(process.version)]);
@@ -141,7 +141,7 @@ describe.skipIf(!canRelease)("a release", () => {
 
     const added = await startFile(node, [program, ...one.words, file], { cwd: folder }).ended;
 
-    // npm 12 also warns about local npm settings that older npm versions need.
+    // npm 12 also warns about local npm settings that are only there for older npm versions.
     const localConfigWarning = /^npm warn Unknown (user|env) config .*\n/gm;
     expect(added.code).toBe(0);
     expect(added.stderr.replace(localConfigWarning, "")).toBe("");

@@ -135,7 +135,7 @@ it.skipIf(!hasCurator)("Curator's recipes behave the same with the bridge as wit
 });
 
 it.skipIf(!python)(
-  "a kazoo lock survives a restart of each ZooKeeper bridge, as well as a leader hang followed by a crash",
+  "a kazoo lock survives a restart of each ZooKeeper bridge, and a leader that hangs and then crashes",
   async () => {
     const first = hold("/kept");
     await first.waitForOutput("stdout", /held/);
@@ -180,7 +180,7 @@ it.skipIf(!python)("Holdfast clients and ZooKeeper clients exclude each other on
 });
 
 it.skipIf(!python)(
-  "a ZooKeeper writer that lists the contenders first does not overtake an earlier reader",
+  "a ZooKeeper writer does not overtake an earlier reader, even if the writer lists the contenders first",
   async () => {
     const program = `
 import sys

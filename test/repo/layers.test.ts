@@ -22,8 +22,8 @@ interface Layer {
 }
 
 /**
- * The top-level groups of src, each with the groups that it may import. `layers` restricts this further,
- * including within a group.
+ * Maps each top-level group in src to the groups that it may import. `layers` adds further restrictions,
+ * including on imports within a group.
  */
 const groups: Readonly<Record<string, readonly string[]>> = {
   base: [],
@@ -481,7 +481,7 @@ describe("the src tree", () => {
     expect(readers).toEqual(["clients/typescript/responses.ts"]);
   });
 
-  it("assembles a node in one place for the server and one for tests", () => {
+  it("assembles a node in only two places: one for the server and one for tests", () => {
     const all = [...files, ...filesBelow(join(root, "test")).filter((file) => !file.includes("artifacts"))];
     const callers = all.filter((file) => /[ .]createNode\(/.test(readFileSync(file, "utf8")));
     expect(callers.map((file) => relative(root, file)).sort()).toEqual([

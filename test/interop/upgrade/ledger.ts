@@ -15,7 +15,9 @@ export class Ledger {
   /** The last acknowledged note of each lock. */
   readonly notes = new Map<string, string>();
   readonly #holds = new Map<string, readonly Granted[]>();
-  /** For each lock, the highest fencing token across all holds, and the highest across exclusive holds. */
+  /**
+   * For each lock, the highest fencing token of any hold and the highest fencing token of any exclusive hold.
+   */
   readonly #fences = new Map<string, { readonly any: number; readonly exclusive: number }>();
 
   /** `floor` is the value that `highestFence` had when the acquire was first sent. */

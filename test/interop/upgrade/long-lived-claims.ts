@@ -15,7 +15,7 @@ export interface LongLivedClaims {
   resolve(): Promise<void>;
 }
 
-/** `name` is the lock's name, and the prefix of all other names and IDs. */
+/** `name` is used as the lock name and as the prefix for all other names and IDs. */
 export async function createLongLivedClaims(
   api: Api,
   name: string,

@@ -34,7 +34,8 @@ export async function restartBehindLog(
   // the number of entries ever in flight.
   const beyondFollower = (await revisionOf(await cluster.leader())) + 30;
   const compact = async (node: ClusterNode): Promise<void> => {
-    // A node keeps its log back to the second-newest snapshot, so compaction takes two snapshots.
+    // A node keeps its log back to the second-newest snapshot, so two snapshots are needed to compact the
+    // log.
     const isCompacted = async (): Promise<boolean> => {
       if ((await revisionOf(node)) <= beyondFollower) return false;
       await takeSnapshot(node);
@@ -83,7 +84,10 @@ async function revisionOf(node: ClusterNode): Promise<number> {
   return Number(present(status["revision"], "the revision"));
 }
 
-/** Returns the number captured from the last matching log line since the node started, or 0. */
+/**
+ * Returns the number that `pattern` captures in the last matching log line since the node started, or 0 if no
+ * line matches.
+ */
 function lastLogged(node: ClusterNode, pattern: RegExp): number {
   return Number([...node.stderr.matchAll(pattern)].at(-1)?.[1] ?? 0);
 }

@@ -37,7 +37,7 @@ export class Workload {
     this.#running = Promise.all(this.#clients.map((client) => this.#run(client)));
   }
 
-  /** Waits until every client has completed a few more holds. Throws the first failure of any client. */
+  /** Waits until every client has completed a few more holds. If any client fails, throws the first error. */
   async progress(): Promise<void> {
     const goals = this.#clients.map(({ holds }) => holds + 4);
     const isReached = async (): Promise<boolean> => {

@@ -35,7 +35,7 @@ const names = code.flatMap((text) => [
   ...(text.match(/^[a-z]+Ms$|^\w+Error$/) ?? []),
 ]);
 
-test("the tables in docs/guides/migrating.md yield flags and API names to check", () => {
+test("finds flags and API names to check in the tables of docs/guides/migrating.md", () => {
   expect([flags.length > 4, names.length > 25]).toEqual([true, true]);
 });
 

@@ -1,6 +1,6 @@
 /**
- * Tests writing and loading the certificate directory. `holdfast cert` writes it, and a node loads it
- * completely or not at all.
+ * Tests writing and loading the certificate directory. `holdfast cert` writes the directory, and a node loads
+ * either all of its files or none.
  */
 import { X509Certificate } from "node:crypto";
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -105,7 +105,7 @@ describe("cluster certificates", () => {
     expect(read("n1").ca).not.toContain(old.trim());
   });
 
-  it("recover from an expired CA by rotation, as the node's error message advises", () => {
+  it("can be rotated to replace an expired CA, as the node's error message advises", () => {
     renewCertificates(folder, members, { now });
     const later = inDays(4_000);
     expect(() => readNodeFolder(file("n1"), self, later)).toThrow(
@@ -168,7 +168,7 @@ describe("cluster certificates", () => {
   });
 });
 
-describe("errors for an invalid certificate directory", () => {
+describe("loading an invalid certificate directory", () => {
   beforeEach(() => void renewCertificates(folder, members, { now }));
 
   const read = (at = now): unknown => readNodeFolder(file("n1"), self, at);
@@ -235,7 +235,7 @@ describe("errors for an invalid certificate directory", () => {
     expect(read).toThrow(message);
   });
 
-  it("rejects another node's directory, and expired or not yet valid certificates", () => {
+  it("rejects another node's directory, and certificates that are expired or not yet valid", () => {
     expect(() => readNodeFolder(file("n2"), self, now)).toThrow(
       /belongs to n2 of cluster test, but this node is n1/,
     );
@@ -266,7 +266,7 @@ describe("certificate reloading", () => {
 
   beforeEach(() => void logged.splice(0));
 
-  it("loads valid files; on invalid files, keeps the old certificates and logs once", () => {
+  it("loads valid files, but keeps the old certificates and logs once if the files are invalid", () => {
     renewCertificates(folder, members, { now });
     const reloader = startReloader();
     const first = reloader.current;

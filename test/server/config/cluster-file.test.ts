@@ -513,7 +513,7 @@ describe("config overrides from the environment and flags", () => {
   });
 });
 
-test("every replicated setting except the derived one is a cluster file key", () => {
+test("every replicated setting has a cluster file key, except for the derived setting", () => {
   expect([...fileSettingNames, "electionTimeoutMaxMs"].sort()).toEqual([...settingNames].sort());
   const inFile = fields.flatMap(({ path }) => (path.startsWith("settings.") ? [path.slice(9)] : []));
   expect(inFile.sort()).toEqual([...fileSettingNames].sort());

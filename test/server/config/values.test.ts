@@ -149,7 +149,7 @@ describe("addresses", () => {
   });
 });
 
-test("closest suggests the intended key for a typo and nothing for an unrelated word", () => {
+test("`closest` suggests the intended key for a typo and nothing for an unrelated word", () => {
   const words = ["tickMs", "heartbeatMs", "electionTimeoutMs"];
 
   expect(closest("ticMs", words)).toBe("tickMs");

@@ -69,7 +69,7 @@ describe("session metrics", () => {
     expect(valuesOf(counted.counts.granted)).toEqual({ exclusive: 1 });
   });
 
-  it("count opens, closes, kills and expiries, even of sessions without claims", () => {
+  it("count opened, closed, killed and expired sessions, including those without claims", () => {
     const counted = new CountedMachine();
     for (const id of ["closes", "is-killed", "expires", "lives"])
       counted.run((bench) => bench.open(id, { ttlMs: id === "expires" ? 2_000 : 60_000 }));
@@ -141,7 +141,7 @@ describe("claim metrics", () => {
 });
 
 describe("log replay at startup", () => {
-  it("is not counted in metrics, but replayed sessions and holds are counted when they later end", () => {
+  it("is not counted in metrics, but replayed sessions and holds are counted when they end later", () => {
     const counted = new CountedMachine();
     counted.counts.noteStart({ index: counted.bench.state.revision + 3, term: 1 }, 0);
     counted.run((bench) => bench.open("s", { ttlMs: 2_000 }));

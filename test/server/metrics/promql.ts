@@ -51,7 +51,8 @@ export function validatePromql(expr: string): readonly string[] {
 }
 
 /**
- * Finds the metric that a series belongs to. A histogram matches only with a _bucket, _sum or _count suffix.
+ * Finds the metric that a series belongs to. A series matches a histogram only if its name ends in _bucket,
+ * _sum or _count.
  */
 function metricOf(series: string): KnownMetric | undefined {
   const name = series.slice(metricPrefix.length);

@@ -39,7 +39,7 @@ const revisionsIn = (list: readonly Change[]): readonly number[] => [
 ];
 
 describe("the change history", () => {
-  it("records waits, grants and end reasons, but not failed try-locks", () => {
+  it("records queued claims, grants and end reasons, but not failed try-locks", () => {
     const machine = new RecordingMachine();
     machine.acquireAndRecord("first");
     machine.acquireAndRecord("try");
@@ -90,7 +90,7 @@ describe("the change history", () => {
     expect(machine.feed.list.map(({ state }) => state)).toEqual(["held", "ended"]);
   });
 
-  it("keeps the newest changes within its size limits, and tracks the revision after which no change is missing", () => {
+  it("keeps the newest changes within its size limits, and tracks the revision after which it is complete", () => {
     const machine = new RecordingMachine({ count: 100, bytes: 1_000_000 });
     const begin = machine.feed.completeAfter;
     const all: number[] = [];

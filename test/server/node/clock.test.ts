@@ -1,4 +1,4 @@
-/** The cluster clock (Guarantees rule 2). */
+/** Tests the cluster clock (Guarantees rule 2). */
 import { expect, it } from "vitest";
 import { createClusterClock } from "../../../src/server/node/clock.ts";
 

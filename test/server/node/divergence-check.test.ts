@@ -1,6 +1,6 @@
 /**
- * Tests divergence detection when members reach different states from the same entries: which members detect
- * it, and which must stop.
+ * Tests divergence detection when members reach different states after applying the same entries. Checks
+ * which members detect the divergence and which must stop.
  */
 import { describe, expect, it } from "vitest";
 import type { Tally } from "../../../src/core/codec/message.ts";
@@ -99,7 +99,7 @@ describe("the divergence check", () => {
     expect(check.compare(spanEntries, joint)).toMatchObject({ isAstray: true });
   });
 
-  it("compares a lagging member again once it catches up, and ignores removed members", () => {
+  it("resumes comparing hashes with a lagging member once that member catches up, and ignores removed members", () => {
     const check = new DivergenceCheck("n1");
     for (let span = 1; span <= 20; span++)
       check.noteReported("n2", { kind: "tally", index: span * spanEntries, hash: 1 });

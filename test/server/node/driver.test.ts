@@ -17,7 +17,7 @@ import { DriverFixture, tickMs } from "./harness.ts";
 const three = { initialMembers: ["n1@1", "n2@1", "n3@1"] };
 
 describe("cluster bootstrap", () => {
-  it("the first leader proposes the settings once, after its term's no-op entry", () => {
+  it("the first leader proposes the settings once, after the no-op entry for its term", () => {
     const fixture = new DriverFixture().lead();
 
     expect(fixture.kinds()).toEqual(["noop", "found"]);
@@ -79,7 +79,7 @@ describe("proposal batching", () => {
     expect(second - first).toBeGreaterThanOrEqual(200);
   });
 
-  it("keepalives are delayed no later than the next tick, and share one entry", () => {
+  it("keepalives are delayed until the next tick at most, and share one entry", () => {
     const fixture = new DriverFixture().lead();
     fixture.open("s");
     fixture.open("t");
@@ -97,7 +97,7 @@ describe("proposal batching", () => {
     for (const { reply } of renewals) expect(reply).toMatchObject({ outcome: { kind: "renewed" } });
   });
 
-  it("frequent renewals share one entry every fifth tick, unless a session has an ended claim that has not been reported", () => {
+  it("frequent renewals are batched into one entry every five ticks, unless a session has an ended claim that has not been reported", () => {
     const fixture = new DriverFixture().lead();
     for (const id of ["s", "t", "u"]) fixture.open(id);
     fixture.propose({
@@ -132,7 +132,7 @@ describe("proposal batching", () => {
     expect(renewals()).toBe(6);
   });
 
-  it("a pending keepalive precedes the command that it is batched with", () => {
+  it("a pending keepalive is ordered before the command that it is batched with", () => {
     const fixture = new DriverFixture().lead();
     fixture.open("s");
     fixture.settle();
@@ -154,7 +154,7 @@ describe("cluster time", () => {
     expect(fixture.kinds()).toEqual(["noop", "found"]);
   });
 
-  it("is written to the log every quarter TTL while a session is alive, and the session expires on time", () => {
+  it("is written to the log four times per TTL while a session is alive, and the session expires on time", () => {
     const fixture = new DriverFixture().lead();
     fixture.open("s", 8_000);
     fixture.settle();
@@ -202,7 +202,7 @@ describe("driver responses", () => {
     );
   });
 
-  it("on losing leadership, appended proposals are indeterminate and queued ones get not-leader", () => {
+  it("when the node loses leadership, appended proposals are indeterminate and queued ones fail with not-leader", () => {
     const fixture = new DriverFixture(three).winElection();
     fixture.isDiskSlow = true;
     const appended = fixture.open("s");
@@ -244,7 +244,7 @@ describe("driver responses", () => {
   });
 });
 
-/** Simulates a retried acquire that reaches this leader after its connection has closed. */
+/** Simulates a retried acquire that reaches this leader after the client's connection has closed. */
 function retryAndDisconnect(fixture: DriverFixture): void {
   fixture.acquire("s", "c");
   fixture.commit();
@@ -253,8 +253,8 @@ function retryAndDisconnect(fixture: DriverFixture): void {
 }
 
 /**
- * Sets up session `s` with the claim `waits` queued behind its own hold. The disconnect grace period is one
- * second.
+ * Sets up session `s` with the claim `waits` queued behind the session's own hold. The disconnect grace
+ * period is one second.
  */
 function leaderWithWaiter(): DriverFixture {
   const fixture = new DriverFixture({ settings: { disconnectGraceMs: 1_000 } }).lead();
@@ -380,7 +380,7 @@ describe("client disconnects", () => {
     fixture.acquire("s", "c", 0, () => fixture.node.abandon("c"));
     fixture.settle();
     const retry = fixture.acquire("s", "c");
-    // A hold that stays untouched this long is moved to packed storage, so the response must not be built
+    // A hold that is not accessed for this long is moved to packed storage, so the response must not be built
     // from the hold's old record.
     for (let i = 0; i < 12_000; i++)
       fixture.node.propose({ kind: "release", sessionId: "s", claimId: `x${i}` }, () => undefined);
@@ -491,7 +491,7 @@ describe("client disconnects", () => {
     expect(fixture.claimState("d")).toBe("ended");
   });
 
-  it("claim watchers are notified once when the claim is granted, and are notified when leadership is lost", () => {
+  it("claim watchers are notified once when the claim is granted, and also when leadership is lost", () => {
     const fixture = new DriverFixture().lead();
     fixture.contend();
     const notified: (string | undefined)[] = [];
@@ -547,7 +547,7 @@ describe("the lock machine version", () => {
     ]);
   });
 
-  it("writes no log entry if no member supports a newer version", () => {
+  it("is not written to the log if no member supports a newer version", () => {
     const fixture = new DriverFixture().lead();
 
     fixture.pass(5_000);
@@ -602,7 +602,7 @@ describe("a connected but silent member", () => {
   const states = ({ node }: DriverFixture): readonly string[] =>
     node.status().members.map(({ state }) => state);
 
-  it("is reported down by the leader after several seconds without a heartbeat response", () => {
+  it("is reported as down by the leader after several seconds without a heartbeat response", () => {
     const fixture = new DriverFixture(three).winElection();
     fixture.peers = [connected("n2", 0), connected("n3", 0)];
     /** Advances time by `ms`. Only the members in `names` respond to heartbeats. */
@@ -630,7 +630,7 @@ describe("a connected but silent member", () => {
     ]);
   });
 
-  it("is reported down by followers after the same period without any message from it", () => {
+  it("is reported as down by followers after the same period without any message", () => {
     const follower = new DriverFixture(three);
     follower.peers = [connected("n2", unreachableAfterMs - 1), connected("n3", unreachableAfterMs)];
 
@@ -700,7 +700,7 @@ describe("a long log", () => {
     expect(Math.max(...steps)).toBeLessThanOrEqual(1_500);
   });
 
-  it("is no longer applied once a snapshot beyond its last entry is installed", () => {
+  it("stops being applied once a snapshot beyond its last entry is installed", () => {
     const log = logOf(4_100);
     const { term, time, chain } = log[4_099] as Entry;
     const last = { index: 4_100, term, time, chain };
@@ -771,7 +771,7 @@ describe("a follower's count of missing entries", () => {
     expect([before, notified, missing(follower)]).toEqual([25, 25, 0]);
   });
 
-  it("includes entries that the leader has committed since then, except for a small backlog in flight", () => {
+  it("includes entries that the leader committed later, except for a small backlog in flight", () => {
     const follower = new DriverFixture(three);
     const committed = (leaderCommit: number): number => {
       follower.node.message("n2@1", { kind: "append", ...common, ...previous, entries: log, leaderCommit });
@@ -1021,7 +1021,7 @@ describe("driver limits", () => {
     expect(fixture.sessions()).toBe(0);
   });
 
-  it("an exhausted log accepts nothing and pauses cluster time, so no session expires", () => {
+  it("an exhausted log accepts no entries and pauses cluster time, so no session expires", () => {
     const fixture = new DriverFixture({ logBytes: 1_000 }).lead();
     fixture.contend();
     fixture.logBytes = 1_100;
@@ -1104,7 +1104,7 @@ describe("driver limits", () => {
         fixture.release("s", `c-${i}`);
         fixture.commit();
         fixture.pass(tickMs);
-        // n3 is up and responds, but lacks the beginning of the log.
+        // n3 is up and responding, but is missing the earliest log entries.
         for (const { to, message } of fixture.sent.splice(0)) {
           if (to === "n2@1") fixture.respondAsN2(message);
           if (to !== "n3@1" || !("echo" in message)) continue;

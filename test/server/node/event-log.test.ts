@@ -102,7 +102,7 @@ describe("logging of involuntarily ended holds", () => {
     expect(recorder.ofEnds(bench, bench.kill("s", true))).toEqual([holderGone]);
   });
 
-  it("reports a hold that reached its max-hold", () => {
+  it("reports a hold that reached its max-hold limit", () => {
     const bench = new Bench();
     bench.open("s", { ttlMs: 60_000 });
     bench.acquire("s", "c", { lock: "x", maxHoldMs: 2_000 });
@@ -121,7 +121,7 @@ describe("logging of involuntarily ended holds", () => {
     expect(recorder.ofEnds(bench, bench.close("s"))).toEqual([]);
   });
 
-  it("is rate-limited per second, and then reports how many lines were dropped", () => {
+  it("is limited to a fixed number of lines per second, and reports how many lines were dropped", () => {
     const bench = new Bench();
     const recorder = new LogRecorder();
     for (let i = 0; i <= endLogsPerSecondMax + 5; i++) {

@@ -43,7 +43,7 @@ export class DriverFixture {
   readonly traced: NodeEvent[] = [];
   monotonicMs = 1_000_000;
   failure: Error | undefined;
-  /** The index at which the node's state diverged from the quorum's state. */
+  /** The log index at which the node's state diverged from that of the quorum. */
   divergedAt: number | undefined;
   isRemoved = false;
   logBytes = 0;
@@ -143,7 +143,7 @@ export class DriverFixture {
     done?.(error);
   }
 
-  /** Makes the disk fast again and completes everything that was waiting for it. */
+  /** Makes the disk fast again and completes all pending disk operations. */
   resumeDisk(): void {
     this.isDiskSlow = false;
     this.finishWrite();
@@ -165,7 +165,7 @@ export class DriverFixture {
     return this;
   }
 
-  /** Makes n1 the serving leader of three members by responding on behalf of n2. */
+  /** Makes n1 the serving leader of a three-member cluster by responding on behalf of n2. */
   winElection(): this {
     for (let i = 0; i < 300 && !this.node.status().isServing; i++) {
       this.pass(tickMs);

@@ -150,7 +150,7 @@ describe("membership change planning", () => {
 });
 
 describe("membership reporting", () => {
-  it("gives the quorum size and the number of tolerated failures", () => {
+  it("reports the quorum size and the number of failures that the cluster tolerates", () => {
     expect(
       [1, 2, 3, 4, 5].map((n) => quorumSummaryOf(Array.from({ length: n }, (_, i) => `n${i}@x`))),
     ).toMatchObject([
@@ -162,7 +162,7 @@ describe("membership reporting", () => {
     ]);
   });
 
-  it("resolves a name that two members share to the leader, or else to the incoming member; resolves a member ID to itself", () => {
+  it("resolves a name shared by two members to the leader or else to the incoming member, and resolves a member ID to itself", () => {
     const replacing = withTargetVoters(stable, ["n1@a", "n2@a", "n3@b"]);
 
     expect(resolveMember(replacing, "n3", "n3@a")).toBe("n3@a");
@@ -171,7 +171,7 @@ describe("membership reporting", () => {
     expect(resolveMember(stable, "n9", undefined)).toBeUndefined();
   });
 
-  it("gives the phase of a change", () => {
+  it("reports the phase of a membership change", () => {
     const at = (configuration: Configuration): string => phaseOf({ index: 1, configuration });
 
     expect(at(stable)).toBe("at-rest");

@@ -1,4 +1,4 @@
-/** Tests how heartbeat responses are matched to measure round-trip times. */
+/** Tests how responses are matched to heartbeats in order to measure round-trip times. */
 import { expect, it } from "vitest";
 import { RoundTrips } from "../../../src/server/node/round-trips.ts";
 
@@ -18,7 +18,7 @@ it("the round-trip time is the smoothed delay from a heartbeat to its response",
   expect(trips.of("n3@a")).toBeUndefined();
 });
 
-it("round-trip measurement ignores responses to other heartbeats, whether lost or late", () => {
+it("round-trip measurement ignores responses to heartbeats other than the one being timed", () => {
   const trips = new RoundTrips();
   trips.noteSent("n2@a", echo(5), 100);
   trips.noteSent("n2@a", echo(10), 200);

@@ -34,7 +34,7 @@ it("the snapshot process keeps a priority that is already lower", () => {
   expect(priorityChanges(77, 15)).toEqual([["/proc/77/autogroup", "10"]]);
 });
 
-it("lowering the snapshot process's priority is skipped if not permitted or if there is no PID", () => {
+it("the snapshot process's priority is left unchanged if lowering it is not permitted or the process has no PID", () => {
   expect(priorityChanges(77, 0, true)).toEqual([]);
   expect(priorityChanges(undefined, 0)).toEqual([]);
 });

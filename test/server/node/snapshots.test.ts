@@ -1,7 +1,7 @@
 /**
- * Tests a member's snapshots: creation by a second state machine that trails the live one, loading at
- * startup, and transfer between members. The focus is on corruption, restarts and lost messages. Files are in
- * memory, and the test runs disk operations one at a time.
+ * Tests how a member creates, loads and transfers snapshots. Snapshots are created by a second state machine
+ * that trails the live one. The tests focus on corruption, restarts and lost messages. Files are kept in
+ * memory, and disk operations run one at a time.
  */
 import { beforeEach, describe, expect, it } from "vitest";
 import { createPrng } from "../../../src/base/prng.ts";
@@ -431,7 +431,7 @@ class Member {
 }
 
 describe("the snapshot manager", () => {
-  it("takes one snapshot at a time, whenever enough has been applied since the last snapshot", () => {
+  it("takes one snapshot at a time, whenever enough of the log has been applied since the last snapshot", () => {
     const member = new Member(4_000);
     member.apply(20);
     expect(member.kinds()).toEqual([]);
@@ -473,8 +473,8 @@ describe("the snapshot manager", () => {
     expect(responses).toEqual([undefined, undefined, undefined]);
     member.disk.settle();
 
-    // The second and third requests arrived during the first snapshot, and each needs a later index than the
-    // previous request.
+    // The second and third requests arrived while the first snapshot was being taken, and each needs a later
+    // index than the request before it.
     expect(member.taken).toEqual([boundaryAt(20), boundaryAt(50), boundaryAt(60)]);
     expect(responses).toEqual([20, 50, 60].map((index) => ({ kind: "made", index })));
     request();
@@ -583,7 +583,7 @@ describe("the snapshot manager", () => {
     expect(orders).toEqual([false, false, false, ...Array.from({ length: 16 }, () => true), false]);
   });
 
-  it("keeps a snapshot that a backup is reading until no reads have occurred for a while", () => {
+  it("keeps a snapshot that a backup is reading until the snapshot has gone unread for a while", () => {
     const member = new Member(4_000);
     for (const index of [50, 100, 150]) member.disk.make(0, index);
     member.restart();
@@ -759,7 +759,7 @@ describe("a snapshot transfer", () => {
     expect(pair.to.kinds()).toEqual(["fetch-begun", "fetch-dropped", "fetch-begun", "fetch-done"]);
   });
 
-  it("never completes from a corrupt source, but does not stop the node", () => {
+  it("never completes if the source is corrupt, but does not stop the node", () => {
     pair.from.disk.damage(last.index);
     pair.run(50);
 
@@ -810,7 +810,7 @@ describe("a snapshot transfer", () => {
     expect(pair.to.fetched).toEqual([]);
   });
 
-  it("tolerates requests past the end or for a missing snapshot, and ignores unsolicited parts", () => {
+  it("tolerates requests for a missing snapshot or for data past the end of the file, and ignores unsolicited parts", () => {
     const { from, to } = pair;
     from.snapshots.handleRequest("n2@1", { kind: "snapshot-request", index: last.index, offset: 1e9 });
     from.snapshots.handleRequest("n2@1", { kind: "snapshot-request", index: 5, offset: 0 });

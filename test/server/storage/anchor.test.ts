@@ -37,7 +37,10 @@ function readOnce(): AnchorState {
   return anchor.state;
 }
 
-/** Creates an anchor with `start` and writes it `writes` times. The final step is `1 + writes`. */
+/**
+ * Creates an anchor with the state `start`, then writes to the anchor `writes` times. The final step number
+ * is `1 + writes`.
+ */
 async function written(writes: number): Promise<AnchorState> {
   const anchor = createAnchorFile(path, start);
   for (let i = 0; i < writes; i++) {
@@ -149,7 +152,7 @@ describe("the anchor", () => {
     expect(() => openAnchorFile(path)).toThrow(DamageError);
   });
 
-  test("reports a newer format with a valid CRC as a newer format, not as damage", async () => {
+  test("is reported as a newer format, not as damaged, if it has a newer format number and a valid CRC", async () => {
     await written(3);
     const bytes = readFileSync(path);
     bytes.writeUInt16LE(2, 4);

@@ -34,7 +34,7 @@ describe("a store that compacted 32 MiB of log", () => {
 
   afterEach(() => temporary.remove());
 
-  /** Returns the total size of the store's files. LevelDB may delete one concurrently. */
+  /** Returns the total size of the store's files. LevelDB may delete a file while this function runs. */
   function storeBytes(): number {
     const store = join(path, "store");
     const sizes = readdirSync(store).map(
@@ -113,11 +113,11 @@ describe("a store that compacted 32 MiB of log", () => {
 
     await storage.close();
     const infoLog = readFileSync(join(path, "store/LOG"), "latin1");
-    // The second log line comes from LevelDB finding that there is nothing left to compact.
+    // LevelDB logs the second line when it finds that there is nothing left to compact.
     expect(infoLog.match(/Manual compaction at level-0/g)).toHaveLength(2);
   });
 
-  test("after its next snapshot, reclaims space from entries that an older version deleted but never compacted", async () => {
+  test("reclaims space at the next snapshot from entries that an older version deleted but never compacted", async () => {
     const { storage } = await bootstrapAt(path);
     const last = await fill(storage, 32);
     const [next] = entriesAfter(last, { count: 1, term: 1 });
@@ -204,7 +204,7 @@ describe("the compactor", () => {
     await compactor.end();
   });
 
-  test("compacts a large backlog in ranges, and waits only for the current range when it is closed", async () => {
+  test("compacts a large backlog in ranges, and on close waits only for the current range", async () => {
     const store = new FakeStore(mebibyte);
     const compactor = new Compactor(store);
     compactor.free(1_000, rethrow);

@@ -134,7 +134,7 @@ describe("compacted log entries", () => {
     return stale.reduce((sum, { from, to }) => sum + to - from + 1, 0);
   }
 
-  test("are deleted incrementally by later writes, across restarts and installs", async () => {
+  test("are deleted incrementally by later writes, even across restarts and snapshot installs", async () => {
     const all = entriesAfter(undefined, { count: 3_000, term: 1 });
     let storage = (await bootstrapAt(path())).storage;
     await mustWrite(storage, { hardState: hardState(1), entries: all });

@@ -89,7 +89,7 @@ export function storageContract(name: string, createHarness: () => StorageHarnes
       await second.close();
     });
 
-    test("the log accumulates across many steps and reopens", async () => {
+    test("the log accumulates entries over many steps, even if the storage is reopened in between", async () => {
       const all = entriesAfter(undefined, { count: 60, term: 2 });
       let storage = await harness.open();
       await mustWrite(storage, { hardState: hardState(2) });
@@ -212,7 +212,7 @@ export function storageContract(name: string, createHarness: () => StorageHarnes
       await third.close();
     });
 
-    test("a log can be compacted up to its last entry, and a step can write and snapshot an entry", async () => {
+    test("a log can be compacted up to its last entry, and a single step can write an entry and record a snapshot that covers it", async () => {
       const all = entriesAfter(undefined, { count: 9, term: 1 });
       const first = await harness.open();
       await mustWrite(first, { hardState: hardState(1), entries: all.slice(0, 4) });

@@ -69,8 +69,8 @@ interface Result {
   readonly damage: Case;
   readonly outcome: Outcome;
   /**
-   * The outcome of opening the same copy a second time, which checks that a failure persists. If the first
-   * open succeeded, only every eighth case is reopened.
+   * The outcome of opening the same copy a second time, to check that a failure persists. Of the cases whose
+   * first open succeeded, only one in eight is reopened.
    */
   readonly again: Outcome | undefined;
 }
@@ -89,7 +89,7 @@ const fresh = {
   founders: undefined,
   since: undefined,
 } as const;
-/** Number of steps by which the anchor of `crashed` lags its store. */
+/** Number of steps by which the anchor lags the store in the `crashed` directory. */
 const lag = 3;
 
 beforeAll(async () => {
@@ -251,7 +251,10 @@ function runChild(args: readonly string[]): Promise<ChildEnd> {
   });
 }
 
-/** Returns the results that violate the guarantee, given the oldest step that an open may restore. */
+/**
+ * Returns the results that violate the guarantee, given the oldest step that opening the directory may
+ * restore.
+ */
 function violations(results: readonly Result[], oldestStep: number): readonly Result[] {
   const isAllowed = (outcome: Outcome): boolean => {
     if (outcome.kind === "died") return true;

@@ -85,7 +85,7 @@ async function withHistory(): Promise<void> {
 }
 
 describe("initializing a data directory", () => {
-  test("creates the directory and its parents, and the directory then opens in the new state", async () => {
+  test("creates the directory and its parents, and the directory then opens in the `new` state", async () => {
     path = join(path, "deep", "er");
     const identity = initDataDirectory({ path, ...expected });
 
@@ -162,7 +162,7 @@ describe("initializing a data directory", () => {
 });
 
 describe("bootstrapping a data directory", () => {
-  test("binds it to the cluster permanently and starts at step 1", async () => {
+  test("binds the directory to the cluster permanently and starts at step 1", async () => {
     initDataDirectory({ path, ...expected });
     const opened = await openNew();
     const founded = await opened.bind(bootstrapParamsOf(opened.identity));
@@ -288,7 +288,7 @@ describe("a data directory initialized from a backup", () => {
     await again.close();
   });
 
-  test("must be bound at the backup's index, whereas a directory without a backup rejects that index", async () => {
+  test("must be bound at the backup's index, and a directory without a backup cannot be bound at that index", async () => {
     initDataDirectory({ path, ...expected, backup: backup() });
     const opened = await openNew();
     await expect(opened.bind(bootstrapParamsOf(opened.identity))).rejects.toThrow(
@@ -520,7 +520,7 @@ describe("opening a data directory", () => {
     await expectRejection("lost", { exitCode: 70, text: /write-ahead log is missing/ });
   });
 
-  test("and closing it again writes no step", async () => {
+  test("and then closing it writes no step", async () => {
     await withHistory();
     for (let i = 0; i < 3; i++) {
       const storage = await reopenAt(path);

@@ -66,7 +66,7 @@ test("every acknowledged step survives repeated kill -9 during writes", {
 });
 
 test.each([64, 200])(
-  "a disk that fills up after %i KiB fails the storage but loses no acknowledged step",
+  "a disk that fills up after %i KiB causes a storage failure, but no acknowledged step is lost",
   async (kib) => {
     const limited = `ulimit -f ${kib * 2}; exec "$0" "$@"`;
 
@@ -86,8 +86,8 @@ test.each([64, 200])(
 
 test("a failed anchor write is reported as a storage error", async () => {
   const limited = `ulimit -f 8; exec "$0" "$@"`;
-  // The second slot lies beyond the 4,096-byte file size limit, so either the write during open or the
-  // following write fails.
+  // The second slot lies beyond the 4,096-byte file size limit, so one of two writes fails: the one made
+  // while opening the storage, or the next one.
   const child = spawnSync("sh", ["-c", limited, process.execPath, script, path], { encoding: "utf8" });
 
   const lines = child.stdout.trim().split("\n");

@@ -51,7 +51,7 @@ beforeEach(() => {
 afterEach(() => temporary.remove());
 
 test.each([fresh, founded, joining, joined, removed, seeded])(
-  "an identity round-trips through its file ($state)",
+  "an identity in the state $state is written and read back unchanged",
   (identity) => {
     writeIdentity(temporary.path, identity);
 
@@ -100,7 +100,7 @@ test("identities that need format 2 are written in that format, and a mismatched
   expect(() => decodeIdentity(withFormat(encodeIdentity(founded), 2))).toThrow(DamageError);
 });
 
-test("an identity's backup seed must be a valid hash and is allowed only in the new state", () => {
+test("an identity's backup seed must be a valid hash and is allowed only in the `new` state", () => {
   expect(() => decodeIdentity(encodeIdentity({ ...fresh, seed: "abc" }))).toThrow(DamageError);
   expect(() => encodeIdentity({ ...joining, seed: "ab".repeat(32) })).toThrow("only a new identity");
 });

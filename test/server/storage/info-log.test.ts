@@ -38,7 +38,7 @@ test("finds errors in LevelDB's info log after another process rotated the log b
   await db.close();
 });
 
-test("ignores info log errors from an earlier open", async () => {
+test("ignores info log errors from an earlier attempt to open the store", async () => {
   writeFileSync(join(store, "LOG"), `${complaint}\n`);
   const before = infoLogAt(store);
   const db = await openDatabase(store, false);

@@ -40,8 +40,8 @@ describe("the LevelDB write-ahead log scan", () => {
   });
 
   test("handles any amount of padding at the end of a block", async () => {
-    // One block, minus the record header, the batch header, one operation with its key and lengths, and
-    // `left`.
+    // The value size is one block minus the record header, the batch header, the operation's tag, key and
+    // length fields, and `left`.
     for (let left = 0; left < 16; left++) {
       const bytes = await logOf([32768 - 7 - 12 - 1 - 1 - 5 - 3 - left, 50, 60]);
 

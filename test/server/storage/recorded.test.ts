@@ -95,7 +95,7 @@ test("a removed member's recorded directory is rejected with exit code 72", asyn
   await expect(opening).rejects.toMatchObject({ code: "removed", exitCode: 72 });
 });
 
-test("the recorded backup is intact and has the same state", async () => {
+test("the recorded backup is intact and has the same state as the recorded directory", async () => {
   const { loaded, sha256 } = await readBackup(join(recorded, "all.backup"));
 
   expect(sha256).toBe("2ebb3c770a2bde6a36348f819c691bbae877355f7a4ea7d972c379dd483d7ea9");

@@ -165,7 +165,7 @@ export function snapshotFilesContract(name: string, folder: () => { open(): Snap
       expect(await files.list()).toEqual([4]);
     });
 
-    it("complete pending writes before a file is abandoned, and order directory changes", async () => {
+    it("complete pending writes before a file is abandoned, and apply directory changes in order", async () => {
       const files = new Files(folder().open());
       const file = await files.create(8, "fetched");
       const order: string[] = [];

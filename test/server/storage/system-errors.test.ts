@@ -143,7 +143,7 @@ describe("storage error classification", () => {
     ["Input/output error", "unusable"],
     ["Invalid argument", "unusable"],
   ])(
-    "reports in-use only for lock errors that indicate that another process holds the lock: %s",
+    "reports in-use only if the lock error shows that another process holds the lock: %s",
     (text, code) => {
       const error = levelError("LEVEL_LOCKED", `IO error: lock data/store/LOCK: ${text}`);
 
@@ -160,7 +160,7 @@ describe("storage error classification", () => {
   });
 });
 
-describe("rereading on damage", () => {
+describe("rereading after damage is detected", () => {
   /**
    * Runs `rereadOnDamage` on reads that yield `outcomes` in order. Returns the result and the number of
    * unused outcomes.

@@ -135,7 +135,7 @@ describe("bootstrap after disk loss", () => {
     expect(beside).toMatchObject({ kind: "refuse", refusal: { code: "reinitialised" } });
   });
 
-  it("a wiped majority cannot form a cluster: it waits for the surviving member, which rejects it", () => {
+  it("a wiped majority cannot form a cluster: the wiped nodes wait for the surviving member, which rejects them", () => {
     const last = helloOf(bootstrappedIdentity("n1", three));
 
     expect(decideWiped("n2", wiped("n3"))).toMatchObject({ kind: "waiting", missing: ["n1"] });
@@ -152,7 +152,7 @@ describe("bootstrap after disk loss", () => {
 });
 
 describe("the bootstrap digest", () => {
-  it("ignores member order and changes with every other input", () => {
+  it("ignores member order but changes if any other input changes", () => {
     const of = (more: object): string =>
       bootstrapDigest({ clusterName: "test", clusterKey: undefined, members, ...more });
     const moved = members.map((member, i) => (i === 0 ? { ...member, port: 9999 } : member));

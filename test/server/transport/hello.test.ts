@@ -217,7 +217,7 @@ describe("HELLO validation", () => {
       { ...atBootstrapped, stepFloor: 1 },
       "rolled-back",
     ],
-  ])("gives the expected verdict for %s", (_name, hello, context, expected) => {
+  ])("returns the expected result for %s", (_name, hello, context, expected) => {
     expect(outcome(checkHello(hello, context))).toBe(expected);
   });
 
@@ -472,7 +472,7 @@ describe("per-member boot tracking", () => {
   });
 });
 
-describe("a peer's rejection", () => {
+describe("a rejection received from a peer", () => {
   const alone = { isMember: true, others: ["n2"], knowsLeader: false, code: "wrong-cluster" } as const;
 
   it("is final if the rejected node is new, or if only the rejected node can be at fault", () => {
@@ -491,7 +491,7 @@ describe("a peer's rejection", () => {
     expect(weight.classify({ ...alone, from: "n2", code: "other-incarnation" })).toBe("warn");
   });
 
-  it("is otherwise final only if a majority of peers agree and no leader is known", () => {
+  it("is final in all other cases only if a majority of peers agree and no leader is known", () => {
     const weight = new RejectionPolicy();
     const soft = { ...alone, others: ["n2", "n3", "n4", "n5"] };
 
@@ -506,7 +506,7 @@ describe("a peer's rejection", () => {
     expect(weight.classify({ ...soft, from: "n3" })).toBe("final");
   });
 
-  it("from the only other member counts as a majority", () => {
+  it("counts as a majority if that peer is the only other member", () => {
     expect(new RejectionPolicy().classify({ ...alone, from: "n2" })).toBe("final");
   });
 });

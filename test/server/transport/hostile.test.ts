@@ -211,7 +211,7 @@ describe("the peer port keeps serving members despite", () => {
     await expectServing();
   });
 
-  it("a peer that floods it with pings and never reads", async () => {
+  it("a peer that sends a flood of pings and never reads", async () => {
     const attacker = await attack(helloOfN3());
     await until(() => attacker.got.length > 0);
     attacker.socket.pause();

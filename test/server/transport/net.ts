@@ -136,7 +136,7 @@ export interface TestMember {
   readonly lost: MemberId[];
   readonly refusals: TransportRejection[];
   readonly notices: string[];
-  /** Forwarded client messages, and the members whose connection closed. */
+  /** Forwarded client messages, and the members whose connections have closed. */
   readonly ofClients: string[];
   readonly cut: MemberId[];
 }

@@ -175,7 +175,7 @@ describe("a peer with several addresses", () => {
     expect(addresses).toEqual(["h:1", "other:2", "other:2"]);
   });
 
-  it("is probed at its last working address, and is reported lost only based on that address", () => {
+  it("is probed at its last working address, and only that address determines whether the peer is reported as lost", () => {
     peer.setAddresses(["h:1", "other:2"]);
     fail(last(), "ECONNREFUSED");
     vi.advanceTimersByTime(20);
@@ -261,7 +261,7 @@ describe("dialing a peer", () => {
     expect(dials).toHaveLength(1);
   });
 
-  it("ends on stop()", () => {
+  it("stops when stop() is called", () => {
     peer.dial();
     fail(last(), "ECONNREFUSED");
 

@@ -138,7 +138,7 @@ describe("peer messages", () => {
     expect(n2.refusals).toEqual([]);
   });
 
-  it("from one event loop turn share a write, and the newest are dropped when the queue is full", async () => {
+  it("from the same event loop turn are sent in one write, and the newest are dropped when the queue is full", async () => {
     const writes: Buffer[] = [];
     let finishWrite: (() => void) | undefined;
     const socket = new Duplex({
@@ -186,7 +186,7 @@ describe("peer messages", () => {
 });
 
 describe("the peer listener", () => {
-  it("fails with an error that names the port if it is in use", async () => {
+  it("fails with an error that names the port if the port is in use", async () => {
     const members = await freeAddresses(names);
     const squatter = await listenOn((members[0] as MemberAddress).port);
 
@@ -262,7 +262,7 @@ it("forwarded client messages cannot crowd Raft messages out of the send queue",
   expect(n1.transport.sendProxied(n2.id, "again")).toBe(true);
 });
 
-describe("a leader is reported lost", () => {
+describe("a leader is reported as lost", () => {
   it("when its connections close and the next connection attempt is refused", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
@@ -335,7 +335,7 @@ describe("a leader is reported lost", () => {
   });
 });
 
-describe("a leader is not reported lost", () => {
+describe("a leader is not reported as lost", () => {
   it("when its connections are reset while it is still listening", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
@@ -420,7 +420,7 @@ describe("bootstrap over TCP", () => {
     expect(n1?.notices.join()).toContain("its clients may consider their locks valid");
   });
 
-  it("gives all members the same cluster, and delivers messages only afterwards", async () => {
+  it("binds all members to the same cluster, and delivers messages only afterward", async () => {
     const three = ["n1", "n2", "n3"];
     const members = await freeAddresses(three);
     const nodes = await Promise.all(three.slice(0, 2).map((name) => startMember(newIdentity(name), members)));
@@ -467,7 +467,7 @@ describe("bootstrap over TCP", () => {
     expect(clusterId).toMatch(/^[0-9a-f]{32}$/);
   });
 
-  it("is adopted by a member that crashed before it learned the result", async () => {
+  it("completes on a member that crashed before it learned the result", async () => {
     const members = await freeAddresses(names);
     await startMember(founded("n1"), members);
     const n2 = await startMember(newIdentity("n2"), members);
@@ -744,7 +744,7 @@ describe("peer rejections", () => {
     expect(n1.refusals).toEqual([]);
   });
 
-  it("stop a node on a copied directory that is behind the last step that the original node reported after connecting", async () => {
+  it("stop a node that runs on a copied directory if the copy is behind the last step that the original node reported while connected", async () => {
     const members = await freeAddresses(names);
     let step = 50;
     const n1 = await startMember(founded("n1"), members);
@@ -761,7 +761,7 @@ describe("peer rejections", () => {
     expect(older.refusals[0]).toMatchObject({ code: "rolled-back", exitCode: 70 });
   });
 
-  it("stop a second process on a copied data directory while the first is alive", async () => {
+  it("stop a second process that runs on a copied data directory while the first process is still running", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members);

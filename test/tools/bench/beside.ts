@@ -1,8 +1,8 @@
 /**
- * Benchmarks another system in the same run. That system's `--beside` command is started once, keeps its
- * servers warm, and measures one window per request. The benchmark and the command exchange JSON lines, as
- * described in `npm run bench -- --help`. The command stops its servers when its stdin closes. It runs in its
- * own process group, so that leftover processes can be killed.
+ * Benchmarks another system in the same run. The `--beside` command for that system is started once, keeps
+ * its servers warm, and runs one measurement window per request. The benchmark and the command exchange JSON
+ * lines, as described in `npm run bench -- --help`. The command stops its servers when its stdin closes. The
+ * command runs in its own process group, so that leftover processes can be killed.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
@@ -43,7 +43,7 @@ export interface BesideSystem {
   stop(): Promise<void>;
 }
 
-/** The windows measured so far for each other system. */
+/** The measurement windows completed so far, for each of the other systems. */
 export type BesideWindows = ReadonlyMap<BesideSystem, BesideRow[]>;
 
 export function besideResults(theirs: BesideWindows): readonly BesideResult[] {

@@ -23,7 +23,7 @@ export interface ClusterOptions {
 }
 
 export class BenchCluster {
-  /** Rejects when a node exits unexpectedly. Never resolves. */
+  /** A promise that rejects when a node exits unexpectedly, and never resolves. */
   readonly failure: Promise<never>;
   /** Stops all nodes and removes their files. Idempotent. */
   readonly destroy: () => Promise<void>;

@@ -24,7 +24,7 @@ type Case = Pick<CrowdResult, "at" | "busy">;
 const ttlMs = 15_000;
 /** A client that has not reconnected by this time has lost its lock. */
 const afterMs = ttlMs + 5_000;
-/** Number of clients per load process. It is limited because each client needs a file descriptor. */
+/** Number of clients per load process, limited because each client needs a file descriptor. */
 const clientsPerProcess = 10_000;
 /** The rate at which clients start. */
 const startsPerSecond = 1_200;
@@ -47,7 +47,7 @@ function titleOf({ at, busy }: Case, { sessions }: CrowdPlan): string {
   return `W8, leader killed: ${sessions} clients connected to ${at}${busy === 0 ? "" : `, ${busy} CPU-bound processes`}`;
 }
 
-/** Set `isBeside` to get the steps for another system instead of Holdfast. */
+/** Returns the steps for another system if `isBeside` is set, and for Holdfast otherwise. */
 export function crowdSteps(plan: CrowdPlan, isBeside = false): readonly Step[] {
   const cases = isBeside ? casesOf(plan).filter(isSpread) : casesOf(plan);
   const seconds = plan.sessions / startsPerSecond + (windowMs(plan) + afterMs) / 1_000 + 5;

@@ -74,8 +74,8 @@ function benchmarksPage(results: readonly NamedResult[]): string {
 }
 
 /**
- * Omits rows that an earlier run already reported, because figures from different runs are not comparable.
- * Returns nothing if the run measured no other system.
+ * Omits rows that were already reported for an earlier run, because figures from different runs are not
+ * comparable. Returns nothing if the run measured no other system.
  */
 function formatComparison(
   name: string,
@@ -259,7 +259,7 @@ function idleSize({ idle }: BenchResult): readonly string[] {
 
 function watchSize({ watched = [] }: BenchResult): readonly string[] {
   const count = Math.max(0, ...watched.map(({ watchers }) => watchers));
-  // Compare each window that has watchers with the preceding window, which had none.
+  // Compare each window that has watchers with the preceding window, which has none.
   const more = watched.flatMap(({ watchers, leaderCores = 0 }, i) =>
     watchers === 0 ? [] : [leaderCores - (watched[i - 1]?.leaderCores ?? 0)],
   );

@@ -1,6 +1,6 @@
 /**
- * Collects the environment that a result must record: the machine, the commit, and the disk's actual sync
- * latency, measured in the directory that the servers use.
+ * Collects the environment details that are recorded with each result: the machine, the commit, and the
+ * disk's actual sync latency, measured in the directory that the servers use.
  */
 import { spawnSync } from "node:child_process";
 import {

@@ -23,7 +23,8 @@ function node() {
   /** Simulates an event loop pause of `lateMs`. */
   const turn = (lateMs: number): void => metrics.noteTick({ lateMs, isLate: false });
   /**
-   * Returns the longest pause reported for a window of `seconds` whose actual longest pause was `longestMs`.
+   * Simulates a window of `seconds` in which the longest pause is `longestMs`, and returns the pause that is
+   * reported for that window.
    */
   const windowOf = async (longestMs: number, seconds = 40): Promise<number> => {
     await resetEventLoopDelay(scrape, wait);

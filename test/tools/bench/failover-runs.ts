@@ -1,6 +1,7 @@
 /**
- * W4: injects a fault into the leader under load, and measures for how long no client can acquire a lock. All
- * repetitions of a fault share one cluster. Between repetitions, the failed node rejoins and catches up.
+ * W4: injects a fault into the leader under load, and measures how long clients are unable to acquire any
+ * lock. All repetitions of a fault share one cluster. Between repetitions, the failed node rejoins and
+ * catches up.
  */
 import type { ClusterNode } from "../../e2e/cluster.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
@@ -116,7 +117,7 @@ async function recoverNode(
   else node.signal("SIGCONT");
   await cluster.ready(node);
   await cluster.leader();
-  // Every node now knows the leader and has caught up with its log. Let the cluster settle, so that the next
-  // fault does not overlap this recovery.
+  // Every node now knows the leader and has caught up with the leader's log. Let the cluster settle, so that
+  // the next fault does not overlap this recovery.
   await pause(500);
 }

@@ -24,8 +24,8 @@ import { runWatchWindows, watchSteps } from "./watch-runs.ts";
 import { runYears, yearsSteps } from "./years-runs.ts";
 
 /**
- * Resolves to the exit code: 0 on success, 1 on failure, 64 for invalid arguments. A signal exits the process
- * with 130.
+ * Resolves to the exit code: 0 on success, 1 on failure, 64 for invalid arguments. On a signal, the process
+ * exits with 130.
  */
 export async function main(args: readonly string[], root: string): Promise<number> {
   let options: BenchOptions;

@@ -1,8 +1,8 @@
 /**
- * W5: the cluster holds a million locks. Measures how long a follower takes from startup until it is ready,
- * when it has 100,000 log entries after its snapshot. Also measures the leader's longest event loop pause
- * under load, with and without a snapshot in progress. The pause is measured first with all nodes running on
- * this machine, then with only the leader and the clients.
+ * W5: the cluster holds a million locks. Measures a follower's startup time with 100,000 log entries to
+ * replay after its snapshot. Also measures the leader's longest event loop pause under load, with and without
+ * a snapshot in progress. The pause is measured first with all nodes running on this machine, then with only
+ * the leader and the clients running.
  */
 
 import type { ClusterNode } from "../../e2e/cluster.ts";
@@ -27,8 +27,8 @@ const warmupMs = 2_000;
 const entriesBehind = 100_000;
 const starts = 7;
 /**
- * Returns the number of single-node rounds, in which only the leader's own snapshot interferes. The number is
- * odd, so that the median is a measured value.
+ * Returns the number of single-node rounds, in which only the leader's own snapshot affects the measurement.
+ * The number is odd, so that the median is a measured value.
  */
 function roundsAlone(rounds: number): number {
   return 2 * rounds - 1;
@@ -151,8 +151,8 @@ async function fill(poster: Poster, sessionIds: readonly string[], locks: number
 }
 
 /**
- * Acquires and releases locks until the log of `node` has `entriesBehind` entries after its snapshot, without
- * exceeding that number.
+ * Acquires and releases locks until `node` has `entriesBehind` log entries after its snapshot. Never exceeds
+ * that number.
  */
 async function appendEntries(
   poster: Poster,

@@ -26,7 +26,7 @@ export interface BenchOptions {
   readonly warmupMs: number;
   readonly windowMs: number;
   readonly out: string;
-  /** Undefined means the system's temporary directory. */
+  /** If undefined, the system's temporary directory is used. */
   readonly data: string | undefined;
   readonly beside: readonly Beside[];
 }

@@ -1,6 +1,6 @@
 /**
- * Runs W1a and its CPU profile breakdown: starts, warms up, measures and destroys the clusters. Each client
- * count gets a fresh cluster, so that memory usage is not affected by the log entries from earlier
+ * Runs W1a and produces its CPU profile breakdown. Starts, warms up, measures and destroys the clusters. Each
+ * client count gets a fresh cluster, so that memory usage is not affected by the log entries from earlier
  * measurements.
  */
 import { join } from "node:path";

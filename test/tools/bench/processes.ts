@@ -5,7 +5,7 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 
-/** /proc counts 100 clock ticks per second on every Linux that Node supports. */
+/** /proc uses 100 clock ticks per second on every Linux system that Node.js supports. */
 const microsPerTick = 10_000;
 
 export interface CpuTime {

@@ -1,7 +1,7 @@
 /**
  * Aggregates a V8 CPU profile by component. Each sample counts as self time of the running function, and is
- * assigned to a bucket by that function's file. Native functions have no file, so they are assigned by name,
- * or else to their caller's bucket. This module does no I/O.
+ * assigned to a bucket based on that function's file. A native function has no file, so its bucket is chosen
+ * by name, falling back to its caller's bucket. This module does no I/O.
  */
 
 /** The `.cpuprofile` fields that this module uses. Times are in microseconds on the monotonic clock. */
@@ -71,7 +71,7 @@ export function bucketTimes(
   return times;
 }
 
-/** Each sample is taken at the end of its delta, and accounts for the time since the previous sample. */
+/** Each sample is taken at the end of its time delta, so it represents the time since the previous sample. */
 function selfTimes(
   { samples, timeDeltas, startTime }: CpuProfile,
   { fromMicros, toMicros }: { readonly fromMicros: number; readonly toMicros: number },

@@ -46,7 +46,7 @@ describe("a benchmark client's request script", () => {
       expect(() => script.checkAcquired(response)).toThrow(/unexpected response/);
   });
 
-  it("rejects a release response if the claim was cancelled or expired instead", () => {
+  it("rejects a release response that reports the claim as cancelled or expired", () => {
     const script = new ClientScript("bench-1", 0);
     script.acquire();
 

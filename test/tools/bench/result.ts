@@ -14,7 +14,7 @@ export interface BenchResult {
   readonly command: string;
   readonly isQuick: boolean;
   readonly version: string;
-  /** Undefined outside of a git checkout. */
+  /** Undefined if the benchmark was not run from a git checkout. */
   readonly commit?: string;
   /** True if tracked files differed from the commit. */
   readonly isDirty?: boolean;
@@ -115,7 +115,7 @@ export interface FailoverRow {
 export interface FailoverRepetition {
   /** The longest interval in which no client acquired a lock. */
   readonly nobodyMs: number;
-  /** The longest interval in which any single client did not acquire a lock. */
+  /** The longest interval that any single client went without acquiring a lock. */
   readonly worstClientMs: number;
   readonly failedAttempts: number;
   readonly acquires: number;
@@ -183,14 +183,14 @@ export interface CrowdResult {
   /** The number of additional CPU-bound processes. */
   readonly busy: number;
   readonly openedMs: number;
-  /** Resource usage of the leader before it was killed, and of the busiest follower. */
+  /** Resource usage of the busiest follower, and of the leader before it was killed. */
   readonly leader?: NodeLoad;
   readonly other?: NodeLoad;
   /** The number of clients that were disconnected. */
   readonly cutOff: number;
   /**
-   * The time from the kill until half of the disconnected clients had renewed their leases, and until all of
-   * them had.
+   * The time after the leader was killed until half of the disconnected clients had renewed their leases, and
+   * until all of them had.
    */
   readonly halfBackMs?: number;
   readonly lastBackMs?: number;

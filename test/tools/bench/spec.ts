@@ -141,7 +141,7 @@ export interface ContendedResult extends PairsResult {
    * to that point.
    */
   readonly longestWaitMs: number;
-  /** The lowest and highest number of grants to any one client. */
+  /** The minimum and maximum number of grants per client. */
   readonly grantsMin: number;
   readonly grantsMax: number;
   /** The maximum number of concurrent holders. */
@@ -153,7 +153,10 @@ export interface CrowdOutcome {
   readonly cutOff: number;
   /** The time from the first connection until all clients held their lock. */
   readonly openedMs: number;
-  /** For each client that reconnected in time, when its lease was next renewed (`hostClockMs`). */
+  /**
+   * For each client that reconnected in time, the time of its first lease renewal after reconnecting
+   * (`hostClockMs`).
+   */
   readonly backAtMs: readonly number[];
   /** The number of clients whose lease expired or whose session the cluster ended. */
   readonly lost: number;

@@ -23,7 +23,7 @@ describe("percentiles", () => {
     expect(() => median([])).toThrow(RangeError);
   });
 
-  it("average the two middle values for the median of an even count", () => {
+  it("compute the median of an even number of samples as the mean of the two middle values", () => {
     expect(median([4, 1, 3, 2])).toBe(2.5);
     expect(median([3, 1, 2])).toBe(2);
   });

@@ -12,8 +12,9 @@ export interface Distribution {
 }
 
 /**
- * Returns the smallest sample that is greater than or equal to the fraction `share` (0 to 1) of all samples,
- * so the result is always a measured value. `sorted` must be ascending and non-empty.
+ * Returns the nearest-rank percentile: the smallest sample such that at least the fraction `share` (0 to 1)
+ * of all samples are less than or equal to it. The result is always a measured value. `sorted` must be
+ * ascending and non-empty.
  */
 export function percentile(sorted: readonly number[] | Float64Array, share: number): number {
   const rank = Math.min(sorted.length, Math.max(1, Math.ceil(share * sorted.length)));

@@ -47,8 +47,8 @@ export function summaryOf(result: BenchResult, leftOut: ReadonlySet<string> = ne
 }
 
 /**
- * Returns, for each usage pattern, the other systems' throughput as a fraction of Holdfast's in the preceding
- * window.
+ * For each usage pattern, returns each other system's throughput as a fraction of Holdfast's throughput in
+ * the preceding window.
  */
 export function comparisonsOf(result: BenchResult): readonly {
   readonly title: string;

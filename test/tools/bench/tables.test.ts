@@ -88,7 +88,7 @@ describe("benchmark tables", () => {
     );
   });
 
-  it("group thousands and show a dash for values that were not measured", () => {
+  it("use thousands separators and show a dash for values that were not measured", () => {
     expect(figure(1_234_567.8)).toBe("1,234,568");
     expect(figure(1_234.5678, 3)).toBe("1234.568");
     expect(figure(999)).toBe("999");
@@ -217,7 +217,7 @@ describe("benchmark tables", () => {
 });
 
 describe("benchmark arguments", () => {
-  it("default to the full run, and can be overridden by --quick and other flags", () => {
+  it("default to the full run, which --quick and other flags override", () => {
     expect(parseOptions([])).toMatchObject({
       workloads: ["W1a", "W2", "W3", "W4", "W7"],
       sessions: 6_000,
@@ -236,7 +236,7 @@ describe("benchmark arguments", () => {
     expect(parseOptions(["--beside", "A=x --y=z"]).beside).toEqual([{ name: "A", command: "x --y=z" }]);
   });
 
-  it("throw a usage error when invalid", () => {
+  it("cause a usage error if they are invalid", () => {
     for (const invalid of [
       ["--only", "W10"],
       ["--clients", "0"],

@@ -117,7 +117,7 @@ function windowsSection({ windows, beside, isQuick }: BenchResult): Section {
   };
 }
 
-/** An undefined workload selects W1a. */
+/** If `workload` is undefined, returns the rows for W1a. */
 function besideRows(beside: readonly BesideResult[], workload: BesideRow["workload"]) {
   return beside.flatMap(({ name, windows }) =>
     windows.filter((row) => row.workload === workload).map((row) => ({ name, row })),

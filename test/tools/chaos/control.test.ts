@@ -20,7 +20,7 @@ function paused(name: string): readonly Use[] {
   return uses;
 }
 
-it("a fenced resource rejects a stale fencing token; an unfenced resource accepts the token, and the checker flags that", () => {
+it("a fenced resource rejects a stale fencing token, whereas an unfenced resource accepts it and the checker reports a violation", () => {
   const unguarded = paused(unfencedName);
   const guarded = paused("guarded");
   const spec = { lockDelayMs: 200, semaphores: [["pool", 4]] as const };

@@ -18,7 +18,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 export interface DiskCapability {
-  /** Why the capability is unavailable, or undefined if it is available. */
+  /** The reason that the capability is unavailable, or undefined if it is available. */
   readonly missing: string | undefined;
 }
 
@@ -65,7 +65,7 @@ export class Disk {
     this.#image = image;
   }
 
-  /** Throws, with the reason, if this machine cannot mount a disk. */
+  /** Throws an error that gives the reason if this machine cannot mount a disk. */
   static mount(path: string, size = bytes): Disk {
     const disk = new Disk(path, `${path}.img`);
     mkdirSync(path);
@@ -122,8 +122,8 @@ export class Disk {
   }
 
   /**
-   * Retries, because the snapshot process of a killed node may still be using the disk. That process must
-   * exit by itself soon.
+   * Retries, because a killed node's snapshot process may still be using the disk. That process is expected
+   * to exit on its own shortly.
    */
   #unmountNow(): void {
     for (const until = performance.now() + orphanExitMsMax; this.#isMounted; ) {

@@ -23,7 +23,7 @@ export type Injection =
 export interface FaultContext {
   readonly members: Members;
   readonly abilities: DiskCapabilities;
-  /** The members that an active fault currently affects. */
+  /** The members that are currently affected by a fault. */
   readonly taken: Set<string>;
   /** Reports a violation of one of Holdfast's guarantees. */
   readonly reportViolation: (text: string) => void;
@@ -54,7 +54,7 @@ export async function injectFault(fault: PlannedFault, context: FaultContext): P
   }
 }
 
-/** Returns why this machine cannot inject the fault, or undefined if it can. */
+/** Returns the reason that this machine cannot inject the fault, or undefined if it can. */
 export function missingFor(kind: FaultKind, { mount, cut }: DiskCapabilities): string | undefined {
   if (kind === "disk-full") return mount.missing;
   return kind === "power-cut" ? (mount.missing ?? cut.missing) : undefined;

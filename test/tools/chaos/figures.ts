@@ -10,7 +10,7 @@ export interface Figures {
    */
   readonly operationsBefore: number;
   readonly perSecondBefore: number;
-  /** Throughput during faults under which clients can still reach a quorum. */
+  /** Throughput during faults that leave a quorum reachable by clients. */
   readonly perSecondDuring: number;
   readonly safeSeconds: number;
   /**

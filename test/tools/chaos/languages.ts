@@ -94,7 +94,7 @@ export class Languages {
     return undefined;
   }
 
-  /** Contains only the holds. The requests of these clients are not recorded. */
+  /** Contains only the holds, because these clients' requests are not recorded. */
   get report(): WorkloadReport {
     return { operations: [], beliefs: this.#holds, abandoned: [], complaints: this.#complaints };
   }

@@ -1,7 +1,7 @@
 /**
  * The entry point of `npm run chaos`: parses the arguments, runs clusters under faults, and reports the
- * results. Progress goes to stderr and statistics to stdout, ending with `N passed, N failed, N skipped`. The
- * artifacts of a failure are saved in test/.artifacts/chaos.
+ * results. Progress goes to stderr and statistics to stdout, ending with `N passed, N failed, N skipped`.
+ * Artifacts from failed runs are saved in test/.artifacts/chaos.
  */
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
@@ -152,7 +152,10 @@ class ChaosSession {
     for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
   }
 
-  /** Saves the files and logs, next to the history if one was written. Returns the directory. */
+  /**
+   * Saves the files and logs in the same directory as the history, if a history was written. Returns that
+   * directory.
+   */
   #keepFiles(artifacts: RunArtifacts, files: Readonly<Record<string, string>>): string {
     const directory = this.#directoryOf(artifacts);
     this.#write(artifacts, files);
@@ -162,8 +165,8 @@ class ChaosSession {
   }
 
   /**
-   * Prints the summary. Every fault kind must have been injected, unless this machine does not support it or
-   * there were fewer faults than kinds.
+   * Prints the summary. Every kind of fault must have been injected, unless this machine does not support
+   * that kind or the run had fewer faults than there are kinds.
    */
   #close(): number {
     const abilities = probeDisks();

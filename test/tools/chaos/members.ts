@@ -40,7 +40,10 @@ export class Member {
   readonly id: string;
   readonly node: ClusterNode;
   readonly disk: Disk | undefined;
-  /** If the member has permanently left this run, the reason why. The member's later behavior is ignored. */
+  /**
+   * The reason that the member permanently left this run, if it did. Once this is set, the member's behavior
+   * is ignored.
+   */
   outBecause: string | undefined;
   /** True if the member started despite a corrupted directory. It may detect the corruption later. */
   isDamaged = false;
@@ -104,7 +107,7 @@ export class Member {
     await this.node.kill();
   }
 
-  /** Sends SIGTERM and returns true if the process exits within 10 s. Otherwise kills it. */
+  /** Sends SIGTERM and returns true if the process exits within 10 s. Otherwise kills the process. */
   async terminate(): Promise<boolean> {
     this.expect(({ code }) => code === 0);
     this.node.signal("SIGCONT");
@@ -127,7 +130,7 @@ export class Member {
 /**
  * Classifies a process exit. A member with a corrupted directory may detect the corruption at any time, and
  * is then excluded from the run. An expected exit takes precedence over detected corruption. For example, a
- * power cut produces the same exit code, but the member is restarted.
+ * power cut produces the same exit code as corruption, but the member is restarted after a power cut.
  */
 export function classifyExit(
   exit: Exit,

@@ -7,7 +7,7 @@ export interface ChaosOptions {
   readonly seed: number;
   /** The cluster sizes to run, in sequence. */
   readonly nodes: readonly number[];
-  /** The total number of faults across all clusters of one round. */
+  /** The total number of faults per round, across all clusters. */
   readonly faults: number;
   /** The fault kinds to inject. */
   readonly kinds: readonly FaultKind[];
@@ -16,7 +16,7 @@ export interface ChaosOptions {
   /** Keep the artifacts even if all checks pass. */
   readonly isKept: boolean;
   readonly json: string | undefined;
-  /** The path of a saved history to check instead of running a cluster. */
+  /** The path to a saved history. If set, that history is checked and no cluster is run. */
   readonly judge: string | undefined;
 }
 

@@ -90,7 +90,7 @@ it("the chaos proxy forwards both data and TCP half-close in each direction", as
   expect(near.read()).toBe("back too");
 });
 
-it("the chaos proxy can drop one direction of a connection while the other keeps flowing", async () => {
+it("the chaos proxy can drop data in one direction of a connection while data keeps flowing in the other", async () => {
   const { near, far, up, proxy } = await openProxied();
 
   up.apply({ passes: "swallow" });
@@ -216,7 +216,7 @@ it("resetting the chaos proxy closes both ends of a connection with ECONNRESET",
   expect(proxy.connections).toBe(0);
 });
 
-it("cutting the link from one member to another blocks that direction on both of their connections, and blocks nothing else", async () => {
+it("cutting the link from one member to another blocks that direction on both connections between them, and nothing else", async () => {
   const [a, b, c] = await Promise.all([listening(), listening(), listening()]);
   const portsOf = (id: string, { port }: { readonly port: number }) => ({
     id,
@@ -254,7 +254,7 @@ it("cutting the link from one member to another blocks that direction on both of
 it("the chaos proxy leaks no socket when it resets a connection whose FIN it has just forwarded", async () => {
   const sockets = (): number =>
     process.getActiveResourcesInfo().filter((what) => what === "TCPSocketWrap").length;
-  // Sockets left by earlier tests in this process.
+  // Sockets that earlier tests in this process left open.
   const others = sockets();
   const { near, far, up, proxy } = await openProxied();
   const open = up.apply({ passes: "hold" });

@@ -1,8 +1,8 @@
 /**
  * A TCP proxy that injects link faults without root privileges. In either direction, data can be forwarded,
- * delayed, throttled, held or dropped. The proxy never alters or reorders data, and never resumes a stream
- * that has lost data: that connection is reset as soon as the link heals, as it would be with TCP. Unlike a
- * real partition, a cut link still accepts new connections, which then receive nothing.
+ * delayed, throttled, held or dropped. The proxy never alters or reorders data. It also never resumes a
+ * stream that has lost data: such a connection is reset as soon as the link heals, as TCP would reset it.
+ * Unlike in a real partition, new connections over a cut link are still accepted, but they receive nothing.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 
@@ -62,9 +62,9 @@ export class Valve {
 
 export interface ProxyOptions {
   readonly target: { readonly host: string; readonly port: number };
-  /** The direction from the connecting side to the target. */
+  /** The direction from the client to the target. */
   readonly up: Valve;
-  /** The direction from the target to the connecting side. */
+  /** The direction from the target to the client. */
   readonly down: Valve;
 }
 
@@ -183,7 +183,7 @@ class Pair {
     if (this.isOver) return;
     const { up, down } = this.#options;
     if (this.#far === undefined && up.flow.passes === "all") this.#dial();
-    // Propagate a close that occurred while the link was cut.
+    // If one side closed while the link was cut, propagate the close now.
     if (this.#isBroken && up.flow.passes === "all" && down.flow.passes === "all") return this.reset();
     for (const pipe of this.#pipes) pipe.changed();
   }
@@ -201,7 +201,7 @@ class Pair {
     });
   }
 
-  /** Handles the close of one side. The other side is notified only if the link toward it is open. */
+  /** Called when one side closes. The other side is notified only if the link toward it is not cut. */
   #lost(side: Socket): void {
     if (this.isOver) return;
     const { up, down } = this.#options;
@@ -246,7 +246,7 @@ class Pipe {
   readonly #onDataLoss: () => void;
   readonly #queue: Piece[] = [];
   #queuedBytes = 0;
-  /** When the throttled link can send again. */
+  /** The earliest time at which the throttled link can send again. */
   #freeAt = 0;
   #hasHole = false;
   #timer: NodeJS.Timeout | undefined;

@@ -29,8 +29,8 @@ export interface ClientOptions {
 
 export interface Transport {
   /**
-   * If true, one connection carries all requests, as with `createHoldfast`. Otherwise each request uses plain
-   * HTTP.
+   * If true, all requests share one connection, as with `createHoldfast`. Otherwise each request is a
+   * separate HTTP request.
    */
   readonly isConnected: boolean;
   /**
@@ -94,7 +94,7 @@ export class RecordedClient {
   }
 
   /**
-   * Sends a plain HTTP request, for reads and operator actions that the library does not offer. Returns an
+   * Sends a plain HTTP request, for reads and operator actions that the library does not support. Returns an
    * empty object if no node responds.
    */
   async request(request: ApiRequest): Promise<Readonly<Record<string, unknown>>> {

@@ -64,7 +64,7 @@ function sumOf({ installed, skipped, indeterminate }: FaultCount): number {
   return installed + skipped + indeterminate;
 }
 
-/** Formats the checks, the faults and then all events in chronological order. */
+/** Formats the checks and the faults, followed by a chronological list of all events. */
 export function formatTimeline({ timeline, history, done, checks, findings }: RunResult): string {
   const operations = history.operations.flatMap(eventsOf);
   const holds = history.beliefs.flatMap(({ client, claimId, fence, asked, from, to }): TimelineEvent[] => [

@@ -1,7 +1,7 @@
 /**
- * Runs one cluster from bootstrap to verdict: fault-free traffic, the scheduled faults, healing, and final
- * reads and writes. Findings are returned in the result, and only progress is printed. Always heals the
- * faults and cleans up, no matter how the run ends.
+ * Runs a complete test on one cluster: bootstrap, fault-free traffic, the scheduled faults, healing, final
+ * reads and writes, and the checks. Prints only progress, and returns the findings in the result. Always
+ * heals the faults and cleans up, no matter how the run ends.
  */
 import { createPrng } from "../../../src/base/prng.ts";
 import type { ApiRequest } from "../../../src/clients/typescript/attempt.ts";
@@ -33,7 +33,7 @@ export interface RunOptions {
   readonly isStopping: () => boolean;
   /** Registers a function that tears the run down. Returns a function that unregisters it. */
   readonly onOpen: (end: () => Promise<void>) => () => void;
-  /** Called before the history is checked, so that it is saved even if a checker hangs or throws. */
+  /** Called before the history is checked, so that the history is saved even if a checker hangs or throws. */
   readonly onHistory: (history: History) => void;
   /** Called before the run's promise rejects, while the run's files still exist. */
   readonly onCollapse: (artifacts: RunArtifacts) => void;
@@ -404,8 +404,8 @@ class Run {
         ? { client: one.client, from: one.sentAt, to: ends.get(one.sessionId) ?? 0 }
         : [],
     );
-    // A killed application receives no responses, and an aborted acquire is settled by the response to its
-    // release.
+    // A killed application receives no responses, and the outcome of an aborted acquire is determined by the
+    // response to the corresponding release.
     const open = sent.filter(
       (one) =>
         one.respondedAt === undefined &&

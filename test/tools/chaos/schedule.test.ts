@@ -24,7 +24,7 @@ it("a fault schedule is determined by its seed, and differs between seeds", () =
   expect(scheduleOf(8)).not.toEqual(scheduleOf(7));
 });
 
-it("a fault schedule includes every required kind if it has enough faults", () => {
+it("a fault schedule that is long enough includes every required kind of fault", () => {
   for (let seed = 0; seed < 50; seed++) {
     const kinds = new Set(allFaults(scheduleOf(seed, 3, faultKinds.length)).map(({ kind }) => kind));
     expect(kinds.size).toBe(faultKinds.length);

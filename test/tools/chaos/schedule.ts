@@ -44,7 +44,7 @@ export interface PlannedFault {
    */
   readonly isQuorumSafe: boolean;
   readonly holdMs: number;
-  /** Random numbers between 0 and 1 for any other choices that the fault kind needs. */
+  /** Random numbers between 0 and 1, for any other random choices that this kind of fault requires. */
   readonly draws: readonly number[];
 }
 
@@ -59,7 +59,10 @@ export interface ScheduleOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly faults: number;
-  /** Kinds that must occur, if there are enough faults. The remaining faults are drawn from `kinds`. */
+  /**
+   * Fault kinds that must occur if the schedule has enough faults. The remaining faults are drawn from
+   * `kinds`.
+   */
   readonly mustHave: readonly FaultKind[];
   readonly kinds: readonly FaultKind[];
   readonly ttlMs: number;
@@ -95,7 +98,7 @@ export function toleratedFailures(nodes: number): number {
 }
 
 const canBreakQuorum: ReadonlySet<FaultKind> = new Set(["kill", "pause", "split", "power-cut"]);
-/** Faults that need an otherwise healthy cluster, either to run or to be meaningful. */
+/** Faults that can run, or are meaningful, only if the cluster is otherwise healthy. */
 const exclusiveKinds: ReadonlySet<FaultKind> = new Set([
   "wiped",
   "swapped",

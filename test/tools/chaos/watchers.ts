@@ -1,7 +1,7 @@
 /**
- * Two watchers that follow all changes. Each fails over when the member that it reads from dies, so they
- * usually read from different members. At the end, both must have received the same changes, exactly once and
- * in order, except for changes that every member had already discarded.
+ * Two watchers that follow all changes. Each watcher fails over when the member that it reads from dies, so
+ * the two usually read from different members. At the end, both must have received the same changes, exactly
+ * once and in order, except for changes that every member had already discarded.
  */
 import type { ChangeView, MissedChanges } from "../../../src/index.ts";
 import { createHoldfast } from "../../../src/index.ts";
@@ -9,8 +9,8 @@ import { createHoldfast } from "../../../src/index.ts";
 export interface WatcherLog {
   readonly changes: readonly Pick<ChangeView, "revision" | "claimId" | "state">[];
   /**
-   * Ranges of revisions that the cluster reported as no longer retained: greater than `after`, up to and
-   * including `upTo`.
+   * Revision ranges that the cluster reported as no longer retained. `after` is exclusive and `upTo` is
+   * inclusive.
    */
   readonly gaps: readonly { readonly after: number; readonly upTo: number }[];
 }

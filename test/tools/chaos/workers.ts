@@ -61,8 +61,8 @@ class Worker {
   }
 
   /**
-   * Waits for the next message that has one of these kinds and, if `name` is given, concerns that name.
-   * Returns undefined on timeout.
+   * Waits for the next message of one of these kinds. If `name` is given, the message must also be about that
+   * name. Returns undefined on timeout.
    */
   next<K extends Kind>(
     kinds: readonly K[],
@@ -185,7 +185,9 @@ export class Workers {
     return { kind: "installed", detail: `a holder was paused for longer than its TTL, and ${reason}` };
   }
 
-  /** Returns the milliseconds until all operations in flight had finished, or undefined on timeout. */
+  /**
+   * Returns how many milliseconds it took for all in-flight operations to finish, or undefined on timeout.
+   */
   async drain(limitMs: number): Promise<number | undefined> {
     const since = nowMs();
     const drained = this.#players.map((worker) => worker.next(["drained"], limitMs));

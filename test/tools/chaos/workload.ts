@@ -1,7 +1,8 @@
 /**
  * A client process that runs applications against the cluster and, on request, acts as the paused writer or
  * that writer's rival. The controller forks this process and communicates with it over IPC. The process exits
- * when the IPC channel closes. It is separate from the controller so that SIGSTOP pauses only a client.
+ * when the IPC channel closes. Clients run outside the controller process so that SIGSTOP can pause a client
+ * without pausing the controller.
  */
 import type { FencedAccess } from "../check/resource.ts";
 import { HistoryWriter } from "../check/writer.ts";
@@ -47,7 +48,7 @@ function stopAt(name: string): (fence: number) => Promise<void> {
   };
 }
 
-/** Contends with the Python and Go clients for the common locks until the run drains. */
+/** Contends with the Python and Go clients for the common locks until the run starts draining. */
 async function takeCommonLocks(options: ClientOptions, names: readonly string[]): Promise<void> {
   for (let i = 0; !isDraining; i++) {
     await writeMeanwhile({ ...options, history: common }, names[i % names.length] ?? "");

@@ -33,7 +33,7 @@ import {
 export interface NamedChecker {
   readonly name: string;
   readonly check: Checker;
-  /** The rule names that this checker's findings can have. */
+  /** The names of the rules that this checker can report as violated. */
   readonly rules: readonly string[];
 }
 

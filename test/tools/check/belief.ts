@@ -38,7 +38,7 @@ function checkName(history: History, name: string, intervals: readonly LeaseInte
   return findings;
 }
 
-/** A client stops relying on the permits that it is releasing as soon as it sends the shrink request. */
+/** As soon as a client sends a shrink request, it stops relying on the permits that the request releases. */
 function permitsAt(history: History, { claimId, asked }: LeaseInterval, time: number): number {
   const shrinks = historyIndexOf(history).claims.get(claimId)?.shrinks ?? [];
   return shrinks.reduce(

@@ -136,7 +136,7 @@ describe("history checkers", () => {
     expect(checkHistory(not)).toStrictEqual([]);
   });
 
-  it("report a holder that is still listed after its release, in both the revision-based and the timestamp-based checks", () => {
+  it("report a holder that is still listed after it released the lock, in both the revision-based and the timestamp-based checks", () => {
     const history = historyOf([
       open(1, "a", 1),
       acquire(2, "a", 2),
@@ -242,7 +242,7 @@ describe("history checkers", () => {
     );
   });
 
-  it("print a finding with its operations and the surrounding operations", () => {
+  it("print a finding with the operations involved and the operations around them", () => {
     const history = historyOf([open(1, "a", 1), acquire(2, "a", 2), acquire(4, "b", 4)]);
 
     const output = formatFindings(history, checkHistory(history));

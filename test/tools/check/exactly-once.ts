@@ -65,8 +65,9 @@ function heldButRejected(claim: ClaimHistory, ended: readonly ClaimObservation[]
 }
 
 /**
- * The server may cancel an unresponsive client's hold only if no acquire response or read response has
- * reported the claim as held. Being listed as a blocker in another claim's rejection does not count.
+ * The server may cancel an unresponsive client's hold only if no response to an acquire or a read has
+ * reported the claim as held. Listing the claim as a blocker in another claim's rejection does not count as
+ * reporting it.
  */
 function canceledAfterReported(claim: ClaimHistory, ended: readonly ClaimObservation[]): readonly Finding[] {
   const cancelled = ended.find(({ reason }) => reason === "cancelled");

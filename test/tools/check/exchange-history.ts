@@ -32,7 +32,7 @@ export interface ExchangeHistoryOptions {
   readonly history: HistoryWriter;
   /** Called when a node sends a response that violates a rule. */
   readonly broken: (rule: string, detail: string) => void;
-  /** Notified immediately of the results that the application receives. */
+  /** Receives each result as soon as the application does. */
   readonly recorder?: {
     /** Called with the final response for a claim. */
     decided(claimId: string, kind: string): void;

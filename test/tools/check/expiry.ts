@@ -1,9 +1,9 @@
 /**
- * Checks that sessions expire neither early nor late (Guarantees §1 rules 2, 5 and 6, §2). Early: an expiry
- * is reported before the last acknowledged renewal could have run out on any clock. Late: an abandoned
- * session still appears as a holder, waiter or blocker after the cluster has been healthy for longer than any
- * grace period. The lateness check skips sessions that may still be renewed, and periods in which the cluster
- * was not continuously healthy.
+ * Checks that sessions expire neither early nor late (Guarantees §1 rules 2, 5 and 6, §2). An expiry is early
+ * if it is reported before the lease from the last acknowledged renewal could have run out on any clock. An
+ * expiry is late if an abandoned session still appears as a holder, waiter or blocker after the cluster has
+ * been healthy for longer than any grace period. The lateness check skips sessions that may still be renewed,
+ * and periods in which the cluster was not continuously healthy.
  */
 
 import type { Acquire, Checker, Finding, History, Operation } from "./history.ts";
@@ -23,9 +23,10 @@ export const checkExpiry: Checker = (history) => {
 
 /**
  * Returns how long a session may outlive its last renewal in a healthy cluster, in milliseconds. The bound is
- * the sum of one TTL, one TTL of failover grace, a quarter TTL that a leader change may lose, and half a TTL
- * for the election that ends the outage (a TTL is at least four election timeouts). The sum is scaled for a
- * clock that runs slow by `drift`. Two more seconds cover in-flight requests, batching and a busy machine.
+ * the sum of one TTL, one TTL of failover grace, a quarter TTL that may be lost in a leader change, and half
+ * a TTL for the election that ends the outage (a TTL is at least four election timeouts). The sum is scaled
+ * for a clock that runs slow by `drift`. Two more seconds allow for in-flight requests, batching and a busy
+ * machine.
  */
 export function latestExpiryMs(ttlMs: number, drift: number): number {
   return (2.75 * ttlMs) / (1 - drift) + 2_000;
@@ -38,7 +39,7 @@ function sessionEndedEarly({ drift }: History, session: SessionHistory): readonl
     .map(({ operation, respondedAt }) => earlyFinding(session, earliest, { operation, respondedAt }));
 }
 
-/** The end reason of a claim may reveal the expiry before any response about the session does. */
+/** A claim's end reason may reveal that its session expired before any response about the session does. */
 function claimsEndedEarly(history: History): readonly Finding[] {
   const { drift } = history;
   const { claims, sessions } = historyIndexOf(history);

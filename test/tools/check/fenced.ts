@@ -1,8 +1,8 @@
 /**
- * Checks the fenced resource (Guarantees §6, I11): regardless of client state, the resource accepted no stale
- * fencing token, and no accepted write overwrote an update that the writer had not read. Checks the
- * resource's own log, in order. Permit holders are unordered, so their accesses are ignored. A rejection is
- * never a violation.
+ * Checks the fenced resource (Guarantees §6, I11): regardless of client state, the resource must not accept a
+ * stale fencing token, and no accepted write may overwrite an update that the writer has not read. The
+ * checker reads the resource's own log in order. Accesses by semaphore permit holders are ignored, because
+ * they have no defined order. A rejection is never a violation.
  */
 
 import type { Checker, Finding, Use } from "./history.ts";

@@ -51,8 +51,8 @@ function queuedAtOf({ acquires }: ClaimHistory): number | undefined {
 }
 
 /**
- * Returns a function that takes a time and a mode, and finds the lowest fencing token among the claims that
- * were sent after that time and cannot share a batch with a claim of that mode.
+ * Returns a lookup function. Given a time and a mode, the function finds the lowest fencing token among the
+ * claims that were sent after that time and cannot be granted together with a claim of that mode.
  */
 function earliestFences(bySendTime: readonly Granted[]): (after: number, mode: Mode) => Granted | undefined {
   const exclusiveFrom: (Granted | undefined)[] = [];

@@ -54,7 +54,10 @@ const lists = [
   "jobs",
 ] as const;
 
-/** Encodes one JSON value per line: a header, then each record with the name of its list. */
+/**
+ * Encodes the history as JSON Lines: a header, followed by each record tagged with the name of the list that
+ * it belongs to.
+ */
 export function encodeHistory(history: History): string {
   const { capacities, drift, lockDelayMs, remembered } = history;
   const head = { capacities: [...capacities], drift, lockDelayMs, remembered };

@@ -1,6 +1,6 @@
 /**
- * Generates valid histories from a seed. It simulates a lock service whose clock may run slow, and clients
- * that lose responses, retry, disconnect, pause and crash. There is no cluster, and no code is shared with
+ * Generates valid histories from a seed. The generator simulates a lock service whose clock may run slow, and
+ * clients that lose responses, retry, disconnect, pause and crash. It uses no cluster and shares no code with
  * the checkers.
  */
 import type { Acquire, ClaimTarget, History, LeaseInterval, Mode, Operation, Use } from "./history.ts";
@@ -176,7 +176,7 @@ class World {
     return Math.floor((this.#now - lost) * this.#rate);
   }
 
-  /** Advances cluster time periodically while anything depends on it. */
+  /** Advances cluster time periodically for as long as anything depends on that time. */
   #tick(): void {
     if (!this.#isDown) {
       this.#service.advanceTime(this.#clusterTime);
@@ -313,7 +313,7 @@ class World {
     });
   }
 
-  /** A lapsed lease is final: the client opens a new session. */
+  /** A lease that has lapsed cannot be renewed, so the client opens a new session. */
   #watchLease(client: string, session: Session): void {
     if (session.isOver) return;
     if (this.#now < session.leaseUntil) {
@@ -383,7 +383,8 @@ class World {
   }
 
   /**
-   * Either abandons the session, or pauses the client so that it finds the session expired when it resumes.
+   * Either abandons the session, or pauses the client long enough that the session has expired when the
+   * client resumes.
    */
   #crash(client: string, session: Session): void {
     if (this.#isClosing || this.#chance(0.5)) return this.#abandonSession(client, session);

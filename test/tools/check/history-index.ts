@@ -1,7 +1,7 @@
 /**
- * Indexes a history by claim, by session, and by the highest revision known at each time. All checkers use
- * this index. It infers only what the Guarantees page promises to an external observer, and reports no
- * findings itself.
+ * Indexes a history by claim and by session, and tracks the highest revision known at each point in time. All
+ * checkers use this index. The index infers only what the Guarantees page promises to an external observer,
+ * and reports no findings itself.
  */
 import type {
   Acquire,
@@ -50,8 +50,8 @@ export interface ClaimHistory {
 }
 
 /**
- * A response that proves that the session was live when the request's entry was applied. `ttlMs` starts no
- * earlier than `sentAt`.
+ * A response proving that the session was live when the request's log entry was applied. The lease of `ttlMs`
+ * starts no earlier than `sentAt`.
  */
 export interface Renewal {
   readonly operation: Open | KeepAlive;
@@ -74,7 +74,8 @@ export interface SessionHistory {
   readonly keepAlives: readonly KeepAlive[];
   readonly closes: readonly Close[];
   /**
-   * Includes kills of refs that no response maps to a session, because those kills may target this session.
+   * Includes kill requests whose ref cannot be mapped to a session from any response, because those requests
+   * may target this session.
    */
   readonly kills: readonly Kill[];
   readonly renewals: readonly Renewal[];
@@ -119,14 +120,18 @@ const decided: ReadonlySet<string> = new Set([
   "exceeds-capacity",
 ]);
 
-/** Returns true if the response's revision is meaningful. Any node may return a 503 with any revision. */
+/**
+ * Returns true if the response's revision is meaningful. The revision in a 503 is not, because any node may
+ * return a 503 with any revision.
+ */
 export function isDecided({ response, revision }: Operation): boolean {
   if (response === undefined || revision === undefined) return false;
   return response.kind !== "denied" || decided.has(response.code);
 }
 
 /**
- * Returns true if two holds on one resource are mutually exclusive. Permits conflict only through their sum.
+ * Returns true if two holds on one resource are mutually exclusive. Semaphore holds conflict only if their
+ * total exceeds the capacity.
  */
 export function isConflict(a: ClaimTarget, b: ClaimTarget): boolean {
   return a.mode === "exclusive" || b.mode === "exclusive";
@@ -358,8 +363,8 @@ function acquireObservations(operation: Acquire): readonly Seen[] {
 }
 
 /**
- * A blocker listed in the first rejection is a holder at the time of that response. A replayed rejection
- * describes an earlier time.
+ * A blocker listed in the first rejection held the resource at the time of that response. A replayed
+ * rejection describes an earlier time.
  */
 function blockers(operation: Acquire): readonly Seen[] {
   return blockingHolders(operation).map((claimId): Seen => {
@@ -410,7 +415,7 @@ function collectSessions(operations: readonly Operation[]): Map<string, SessionH
     const possibleKills = kills.filter(
       ({ sessionRef }) => (owners.get(sessionRef) ?? sessionId) === sessionId,
     );
-    // The response to a kill of an unknown ref implies nothing about this session.
+    // The response to a kill request with an unknown ref implies nothing about this session.
     const known = possibleKills.filter(({ sessionRef }) => owners.has(sessionRef));
     bySessionId.set(sessionId, sessionHistory(sessionId, own, possibleKills, known));
   }

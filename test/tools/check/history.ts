@@ -1,7 +1,8 @@
 /**
- * The history: the requests that clients sent, the responses they received, and when they considered their
- * holds valid. All checkers in this directory read this format, whether it comes from the simulator or from
- * real processes. Apart from a shared clock, it contains only what a client could know. Types only.
+ * A history records the requests that clients sent, the responses that they received, and the intervals in
+ * which they considered their holds valid. All checkers in this directory read this format, whether the
+ * history comes from the simulator or from real processes. Apart from shared clock timestamps, a history
+ * contains only what a client could know. This file contains only types.
  *
  * All times are milliseconds on the shared clock: true time in simulation, the host's monotonic clock for
  * real processes.
@@ -125,8 +126,8 @@ export type ObservedClaim =
     };
 
 /**
- * An acquire that reuses a claim ID after the first acquire got its response is a separate operation. It must
- * return the same claim.
+ * If a client reuses a claim ID after the first acquire got its response, the second acquire is a separate
+ * operation, which must return the same claim.
  */
 export interface Acquire extends OperationBase {
   readonly kind: "acquire";
@@ -144,7 +145,7 @@ export interface Acquire extends OperationBase {
   readonly queuedAt: number | undefined;
   /**
    * The earliest time at which the client disconnected or stopped polling, after which the server may cancel
-   * the claim. Undefined if that never happened or the client asked to keep the claim queued.
+   * the claim. Undefined if the client never did so, or if it requested that the claim stay queued.
    */
   readonly leftAt: number | undefined;
   readonly response:
@@ -158,7 +159,7 @@ export interface Acquire extends OperationBase {
         readonly code: "locked" | "wait-timeout";
         readonly reason: string;
         readonly blockedBy: readonly string[];
-        /** The unavailable resource of a multi-lock claim, if the response names it. */
+        /** For a multi-lock claim, the resource that was unavailable, if the response names it. */
         readonly name?: string | undefined;
       }
     | SessionEndedResult
@@ -262,7 +263,10 @@ export interface Use {
   /** When the resource accepted or rejected the access. */
   readonly at: number;
   readonly accepted: boolean;
-  /** Exclusive accesses only: the counter value read and the value written, which reveal interleaving. */
+  /**
+   * Exclusive accesses only: the counter value that was read and the value that was written. Comparing these
+   * values reveals interleaved accesses.
+   */
   readonly read: number;
   readonly wrote: number;
 }
@@ -306,8 +310,8 @@ export interface JobCall {
   readonly key: string | number;
   readonly calledAt: number;
   /**
-   * True if the cluster rejected one of the call's requests as too new, so the call used the rules from
-   * before version 9.
+   * True if the cluster's version was too old for one of the call's requests, so the call fell back to the
+   * rules from before version 9.
    */
   readonly isLegacy: boolean;
   /** When the job started, and when it returned without an error. */
@@ -343,8 +347,8 @@ export interface History {
 }
 
 /**
- * A violation found in a history. `rule` is a name such as `I1-exclusion`, exported and documented by its
- * checker.
+ * A violation found in a history. `rule` is a name such as `I1-exclusion`, which the rule's checker exports
+ * and documents.
  */
 export interface Finding {
   readonly rule: string;

@@ -1,7 +1,7 @@
 /**
- * Represents holds as revision intervals, to the extent that responses prove them: from the grant to the
- * known end of the hold, or to the last revision at which the hold is known to be live. Computes lower and
- * upper bounds only.
+ * Represents each hold as the revision interval that responses prove. The interval runs from the grant to the
+ * end of the hold or, if the end is unknown, to the last revision at which the hold is known to be live.
+ * Computes lower and upper bounds only.
  */
 
 import type { History, KeepAlive, Shrink } from "./history.ts";
@@ -163,9 +163,9 @@ function lastWaiting(observations: readonly ClaimObservation[]): number {
 
 /**
  * Returns the highest revision at which renewals prove that the hold was live. A renewal response lists every
- * hold that ended, except holds that the session itself ended. If the response omits this hold and no release
- * was sent, the hold was live at the renewal's revision, which is higher than any revision returned before
- * the renewal was sent.
+ * hold that ended, except holds that the session itself ended. So if the response omits this hold and no
+ * release was sent, the hold was live at the renewal's revision. That revision is higher than any revision
+ * returned before the renewal was sent.
  */
 function provenByRenewals(
   history: History,

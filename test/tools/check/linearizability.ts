@@ -1,9 +1,10 @@
 /**
  * Checks each resource for linearizability using timestamps only, so a server that reports wrong revisions
- * cannot hide a violation. Each operation becomes a step between its request and its response, and
- * `search.ts` searches for a valid order. When a claim ends without its client requesting that (expiry,
- * max-hold, kill, disconnect), the end is a separate step, bounded by its earliest possible time and the
- * first response that reports it (Guarantees §1 rules 2 and 9, §2, §3).
+ * cannot hide a violation. Each operation becomes a step that takes effect between its request and its
+ * response, and `search.ts` searches for a valid order. If a claim ends without a request from its client
+ * (through expiry, max-hold, kill or disconnect), that event becomes a separate step. This step lies between
+ * the earliest time at which the claim could have ended and the first response that reports it as ended
+ * (Guarantees §1 rules 2 and 9, §2, §3).
  */
 
 import type { Acquire, Checker, ClaimTarget, Finding, History, Operation } from "./history.ts";
@@ -19,12 +20,12 @@ import { wasNeverHeld } from "./intervals.ts";
 import { type LinearizationResult, type Step, search } from "./search.ts";
 
 export const linearizabilityRule = "L5-linearizability";
-/** The search ran out of budget, which counts as a failure. */
+/** Reported if the search exhausts its budget, which counts as a failure. */
 export const budgetRule = "linearizability-budget";
 
 /**
- * The search budget per resource, in work units. It corresponds to about ten seconds. A typical search uses
- * 30,000 units.
+ * The search budget per resource, in work units. The budget corresponds to about ten seconds. A typical
+ * search uses 30,000 units.
  */
 export const workMax = 30_000_000;
 
@@ -145,7 +146,7 @@ function endedBy({ observations }: ClaimHistory): readonly number[] {
  */
 function sessionEndedBy(history: History, { sessionId }: ClaimHistory): number {
   const session = historyIndexOf(history).sessions.get(sessionId ?? "");
-  // An `unknown` response may predate the opening of the session.
+  // An `unknown` response may have been sent before the session was opened.
   const ends = session?.ends.filter(({ reason }) => reason !== "unknown") ?? [];
   return Math.min(Infinity, ...ends.map(({ respondedAt }) => respondedAt));
 }

@@ -24,7 +24,7 @@ export interface Mutation {
   readonly name: string;
   /** Every mutated history violates at least one of these rules. */
   readonly rules: readonly string[];
-  /** The checker that, in at least some histories, is the only one to detect this mutation. */
+  /** The checker that must be the only one to detect this mutation in at least some histories. */
   readonly soleDetector?: string;
   readonly mutate: (history: History, random: () => number) => History | undefined;
 }
@@ -406,8 +406,8 @@ function growByShrink(history: History, random: () => number): History | undefin
 // ---- order and identity -----------------------------------------------------------------------------------
 
 /**
- * Rewrites a claim that was granted later, so that it was already queued before the claim that was granted
- * earlier was requested.
+ * Takes two granted claims and rewrites the later one, so that it appears to have been queued before the
+ * earlier one was requested.
  */
 function overtake(history: History, random: () => number): History | undefined {
   const first = pick(heldAcquires(history), random);

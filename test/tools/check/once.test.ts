@@ -39,7 +39,7 @@ describe("the run-once job checker", () => {
     expect(rulesOf(unconfirmed(0, "a"), skipped(10, "a"), recorded(20, "a"))).toEqual([rerunRule]);
   });
 
-  it("reports a lower job number that runs or is read back after a higher one was recorded", () => {
+  it("reports a job number that is run or read back after a higher number was recorded", () => {
     expect(rulesOf(unconfirmed(0, 42), recorded(10, 41), recorded(20, 42), skipped(30, 7, "42"))).toEqual([]);
     expect(rulesOf(recorded(0, 42), failed(10, 41))).toEqual([numberRule]);
     expect(rulesOf(recorded(0, 41), recorded(10, 42), skipped(20, 41))).toEqual([numberRule]);

@@ -1,8 +1,8 @@
 /**
  * Checks run-once jobs (docs/reference/run.md, "Run a job once"): a job with a recorded key never runs again,
- * the recorded number never decreases, and a job is skipped only if it has already succeeded. Work whose
- * caller got no confirmation may run again. Assumes that no lock is used with more keys than it can remember,
- * and that each lock is used either for keys or for numbers.
+ * the recorded number never decreases, and a job is skipped only if it has already succeeded. A job may run
+ * again if its caller received no confirmation. Assumes that no lock is used with more keys than it can
+ * store, and that each lock is used either for keys or for numbers.
  */
 
 import type { Checker, Finding, JobCall } from "./history.ts";
@@ -35,7 +35,7 @@ function proofOf(call: JobCall): readonly Proof[] {
   return [];
 }
 
-/** Returns the key or number whose success made a call unnecessary. */
+/** Returns the key or number of the successful job that caused a call to be skipped. */
 function skippedFor(key: JobCall["key"], note: string): JobCall["key"] {
   return typeof key === "string" ? key : Number(note);
 }

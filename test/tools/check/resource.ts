@@ -1,7 +1,8 @@
 /**
- * The resource that the locks protect: one read-modify-write counter per name. With fencing, it keeps the two
- * high-water marks of Guarantees §6 and rejects older tokens. Without fencing, it accepts everything, like
- * most real resources. It sees only fencing tokens, not sessions or leases.
+ * The resource that the locks protect: one read-modify-write counter per name. With fencing, the resource
+ * keeps the two high-water marks described in Guarantees §6 and rejects older tokens. Without fencing, it
+ * accepts every access, like most real resources. The resource sees only fencing tokens, not sessions or
+ * leases.
  */
 import type { Mode, Use } from "./history.ts";
 

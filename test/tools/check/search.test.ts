@@ -171,7 +171,7 @@ function consistent(steps: readonly Step[]): readonly Step[] {
   });
 }
 
-/** Corrupts one random step, but leaves some cases unchanged. */
+/** Corrupts one random step, except in some cases, which are returned unchanged. */
 function corrupted(steps: readonly Step[], int: (below: number) => number): readonly Step[] {
   const at = int(steps.length);
   const changed = steps.map((step, i): Step => {
@@ -280,7 +280,7 @@ describe("the linearizability search", () => {
     expect(search(hardCase(12, 20), { capacity: 12, workMax: 1_000_000 }).kind).toBe("refuted");
   });
 
-  it("charges all work to its budget, so that a hard case stops instead of running for minutes", () => {
+  it("counts all work against its budget, so that the search stops on a hard case instead of running for minutes", () => {
     expect(search(hardCase(16, 10), { capacity: 16, workMax: 1_000_000 }).kind).toBe("out-of-budget");
   });
 });

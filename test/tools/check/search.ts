@@ -20,8 +20,8 @@ interface TimeRange {
   /** The earliest time at which the step can take effect. */
   readonly from: number;
   /**
-   * The latest time at which the step can take effect. Infinity means that the step may never take effect,
-   * unless it is marked as certain.
+   * The latest time at which the step can take effect. If this is Infinity, the step need not take effect at
+   * all, unless it is marked as certain.
    */
   readonly to: number;
 }
@@ -38,7 +38,7 @@ export type Step =
       readonly fence: number | undefined;
       readonly isCertain: boolean;
     })
-  /** If the claim was granted, it has ended by `to`. It cannot be granted after `to`. */
+  /** If the claim was granted, it has ended by `to`. The claim cannot be granted after `to`. */
   | (TimeRange & { readonly kind: "end"; readonly claimId: string })
   /** A read that returned exactly these holders. */
   | (TimeRange & { readonly kind: "look"; readonly holders: readonly string[] })
@@ -201,7 +201,7 @@ class Search {
     const { holders, unread } = configuration;
     switch (step.kind) {
       case "grant":
-        // An uncertain grant imposes no constraint. Only its end step does.
+        // An uncertain grant imposes no constraint by itself, but its end step does.
         return !step.isCertain || this.#isTaken(configuration, step);
       case "end": {
         const grant = this.#grantOf.get(step.claimId);
@@ -259,8 +259,8 @@ class Search {
         const surplus = holders.find(({ claimId }) => !goal.holders.includes(claimId));
         const missing = goal.holders.find((claimId) => !holders.some((holder) => holder.claimId === claimId));
         const wanted = missing === undefined ? undefined : this.#grantOf.get(missing);
-        // The surplus holder may have to stay until it has been observed together with a new grant, so try
-        // both orders.
+        // A read may have to observe the surplus holder together with a new grant before that holder ends, so
+        // try both orders.
         const ended = surplus === undefined ? [] : this.#ended(configuration, surplus);
         return wanted === undefined ? ended : [...ended, ...this.#nextGrants(configuration, wanted)];
       }
@@ -322,8 +322,8 @@ class Search {
 
   /**
    * Returns one unobserved grant per equivalence class. Grants whose end steps are pending differ only in how
-   * long they can last, so it is enough to try the one that must end first. Another grant can replace it
-   * afterward.
+   * long they can last, so it is enough to try the grant that must end first. Another grant can take its
+   * place after it ends.
    */
   #unobservedGrants(taken: ReadonlySet<Grant>): readonly Grant[] {
     this.#spend(this.#grants.size);
@@ -349,7 +349,8 @@ class Search {
   }
 
   /**
-   * For each minimal set of end steps that frees enough capacity for the grant, returns the resulting state.
+   * Returns the state that results from each minimal set of end steps that frees enough capacity for the
+   * grant.
    */
   #freeCapacity(configuration: Configuration, grant: Grant): readonly Configuration[] {
     if (this.#hasCapacity(configuration.holders, grant.want)) return [configuration];
@@ -392,7 +393,7 @@ class Search {
     return held + want.least <= this.#limits.capacity;
   }
 
-  /** Returns the state without this holder, if the holder's end step is pending. */
+  /** If the holder's end step is pending, returns the state without that holder. */
   #ended(configuration: Configuration, holder: Grant): readonly Configuration[] {
     const end = this.#endOf.get(holder.claimId);
     if (end === undefined || !this.#begun.has(end)) return [];
@@ -429,7 +430,10 @@ class Search {
     }
   }
 
-  /** Uses each holder's upper bound on permits, so that only a definitely unjustified rejection fails. */
+  /**
+   * Uses the upper bound on each holder's permits, so that a rejection fails the check only if it is
+   * definitely unjustified.
+   */
   #isFree(holders: readonly Grant[], want: StepDemand): boolean {
     if (want.mode !== "permits") return this.#hasCapacity(holders, want);
     const held = holders.reduce((sum, holder) => sum + holder.want.permits, 0);
@@ -482,8 +486,8 @@ interface Event {
 function eventsOf(steps: readonly Step[]): readonly Event[] {
   const events: Event[] = [];
   for (const step of steps) {
-    // A step that starts after its deadline can never take effect, so its end event proves the history
-    // invalid.
+    // A step that starts after its deadline can never take effect, so the history is found to be invalid at
+    // that step's end event.
     if (step.from < Infinity) events.push({ at: step.from, step, isEnd: false });
     if (step.to < Infinity) events.push({ at: step.to, step, isEnd: true });
   }

@@ -1,7 +1,7 @@
 /**
  * Splits multi-lock claims into one claim per resource, because every checker examines one resource at a
  * time. A claim `c` on `a` and `b` becomes claim `c` on `a` and claim `c@b` on `b`, with the same responses.
- * No client uses IDs of that form.
+ * No client uses IDs of the form `c@b`.
  */
 import type { Acquire, ClaimTarget, History, Operation } from "./history.ts";
 

@@ -73,7 +73,9 @@ function endsWithoutCause(session: SessionHistory): readonly Finding[] {
   });
 }
 
-/** Detects a session reported as unknown while the server must still remember it. */
+/**
+ * Detects a session that is reported as unknown at a time when the server is still required to remember it.
+ */
 function forgotten({ drift }: History, session: SessionHistory): readonly Finding[] {
   return session.ends.flatMap(({ reason, operation, respondedAt }): readonly Finding[] => {
     if (reason !== "unknown") return [];
@@ -192,7 +194,7 @@ function whyImpossible(history: History, operation: Operation, code: string): st
   return isOwn ? "only this session requested the claim" : undefined;
 }
 
-/** Returns true if the same owner sent another acquire before this one's response arrived. */
+/** Returns true if the same owner sent another acquire before the response to this acquire arrived. */
 function mayHold(history: History, { claimId, sessionId, owner, respondedAt = Infinity }: Acquire): boolean {
   return history.operations.some(
     (other) =>
@@ -283,8 +285,8 @@ function delays(history: History, claims: readonly ClaimHistory[]): readonly Fin
 }
 
 /**
- * The lock-delay starts when the hold ends. After a kill or a max-hold expiry, there is a second condition
- * for freeing the lock: the lease has expired, or the client has acknowledged the end of the hold.
+ * The lock-delay starts when the hold ends. After a kill or a max-hold expiry, the lock also stays
+ * unavailable until the lease expires or the client acknowledges the end of the hold.
  */
 function earliestFree(history: History, claim: ClaimHistory): number {
   const reason = endOf(claim)?.reason;

@@ -1,8 +1,8 @@
 /**
- * Checks that a waiting claim is canceled once its client stops polling, even if the session stays live. If
- * the claim were granted, no client would release it, and its permits would leak. Ignores claims that were
- * granted (a new leader cannot know whether the client was notified) and periods in which the cluster was not
- * continuously healthy.
+ * Checks that a waiting claim is canceled once its client stops polling, even if the session stays live.
+ * Otherwise the claim could be granted with no client to release it, and its permits would leak. Ignores
+ * claims that were granted (a new leader cannot know whether the client was notified) and periods in which
+ * the cluster was not continuously healthy.
  */
 import type { Checker, History, Operation } from "./history.ts";
 

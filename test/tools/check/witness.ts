@@ -1,9 +1,9 @@
 /**
- * The main checker: linearizability by revision. Every response includes its log index, so the log order is a
- * candidate linearization that only needs to be verified. That order must agree with real time, and all
- * responses must agree on one state per resource and revision (Guarantees §1 rule 1, §3–§6, I1, I2, I3, I5).
- * A wrong revision violates one of these two conditions, so the server need not be trusted. Responses without
- * a meaningful revision are ignored.
+ * The main checker, which checks linearizability using revisions. Every response includes its log index, so
+ * the log order is a candidate linearization that only needs to be verified. That order must agree with real
+ * time, and all responses must agree on one state per resource and revision (Guarantees §1 rule 1, §3–§6, I1,
+ * I2, I3, I5). A wrong revision violates one of these two conditions, so the checker does not have to trust
+ * the server. Responses without a meaningful revision are ignored.
  */
 
 import type { Acquire, Checker, Finding, GetResourceOperation, History, Operation } from "./history.ts";
@@ -40,7 +40,7 @@ export const checkWitness: Checker = (history) => {
 // ---- real time --------------------------------------------------------------------------------------------
 
 /**
- * Checks that a response never has a lower revision than any response that was received before its request
+ * Checks that a response's revision is at least as high as that of every response received before the request
  * was sent.
  */
 function realTime(history: History): readonly Finding[] {
@@ -58,8 +58,8 @@ function realTime(history: History): readonly Finding[] {
 }
 
 /**
- * Checks that a request took effect after every revision returned before it was sent, and no later than its
- * own response's revision.
+ * Checks that a request took effect after every revision that was returned before the request was sent, and
+ * no later than the revision in its own response.
  */
 function ownEntries(history: History, { claim, grantFrom, grantTo }: Interval): readonly Finding[] {
   const { floorBefore } = historyIndexOf(history);
@@ -171,8 +171,8 @@ function fences(intervals: readonly Interval[]): readonly Finding[] {
 // ---- one resource -----------------------------------------------------------------------------------------
 
 /**
- * Checks that no two conflicting holds exist at one revision (I1). Checking at each grant suffices. See
- * `permits.ts` for semaphores.
+ * Checks that no two conflicting holds exist at the same revision (I1). It is enough to check at each grant.
+ * See `permits.ts` for semaphores.
  */
 function overlaps(history: History, name: string): readonly Finding[] {
   const held = intervalsIn(history, name)
@@ -276,7 +276,7 @@ function checkResourceRead(
 // ---- rejections -------------------------------------------------------------------------------------------
 
 /**
- * Checks that a rejected try-lock could have been blocked in at least one of the revisions at which it could
+ * Checks that a rejected try-lock could have been blocked at one or more of the revisions at which it may
  * have been applied.
  */
 function rejections(history: History, operation: Operation): readonly Finding[] {

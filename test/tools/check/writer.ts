@@ -15,7 +15,9 @@ type OperationFields<T> = T extends Operation
   ? Omit<T, "id" | "sentAt" | "respondedAt" | "revision" | "response">
   : never;
 
-/** An abandoned waiting claim. It is polled only incidentally, by reads whose results include it. */
+/**
+ * An abandoned waiting claim. The claim is polled only incidentally, when it appears in the result of a read.
+ */
 export interface UnpolledClaimHandle {
   /** Marks the claim as polled until `ended` is called. */
   begun(): void;
@@ -24,7 +26,7 @@ export interface UnpolledClaimHandle {
 
 /** Handle for an in-flight operation. */
 export interface PendingOperation {
-  /** Records the final response. Not called if none arrives. */
+  /** Records the final response. Not called if no final response arrives. */
   complete(response: Operation["response"], revision: number | undefined): void;
   /** Records that the first "waiting" response has just arrived. */
   queued(): void;
@@ -108,7 +110,7 @@ export class HistoryWriter {
     this.#notes.push({ ...seen, how: "seen" });
   }
 
-  /** Records a note write as attempted. Call the returned function once the cluster confirms it. */
+  /** Records a note write as attempted. Call the returned function once the cluster confirms the write. */
   noteWritten(tried: Omit<NoteRecord, "how">): () => void {
     const at = this.#notes.push({ ...tried, how: "tried" }) - 1;
     return () => void (this.#notes[at] = { ...tried, how: "written" });

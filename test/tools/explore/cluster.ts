@@ -1,6 +1,6 @@
 /**
  * Encodes a cluster state as a row of integers and enumerates its successors. A row holds the members, one
- * message queue per sender and receiver, the invariant checker's state, and the remaining budget.
+ * message queue per sender-receiver pair, the invariant checker's state, and the remaining budget.
  */
 
 import { chainOf, chainStart, emptyBoundary } from "../../../src/core/raft/chain.ts";
@@ -258,7 +258,10 @@ export class Cluster {
     return (renamed[permutation] ??= this.members.add(copy(member, this.#permutations[permutation]?.names)));
   }
 
-  /** Returns the canonical row among those that differ only in member IDs. The returned buffer is reused. */
+  /**
+   * Returns the canonical representative of all rows that differ from this row only in member IDs. The
+   * returned buffer is reused.
+   */
   canonical(row: Row): Row {
     if (!this.scope.isSymmetric) return row;
     const [best, other] = [this.#best, this.#other];

@@ -138,10 +138,10 @@ export function normalizeMember(member: Member, { budget }: Scope): void {
   Object.assign(leading, {
     sinceTick: now,
     majorityProgressTick: now,
-    // This field affects only the time of the last progress. That time is irrelevant, because the explorer
-    // lets a leader step down at any time.
+    // This field affects only the time at which the leader last made progress. That time is irrelevant,
+    // because the explorer lets a leader step down at any point.
     majorityIndex: 0,
-    // These affect only the time of the next heartbeat.
+    // These fields affect only the time of the next heartbeat.
     heartbeatElapsed: 0,
     heartbeatCommitIndex: 0,
     transfer: transfer && { ...transfer, startedTick: now },

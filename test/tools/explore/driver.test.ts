@@ -1,8 +1,8 @@
 /**
  * The explorer acts as the host of each Raft core, so the real driver must satisfy the explorer's assumptions
- * about a host. This test runs the driver in the simulator and observes every call into its core. The
- * explorer and the simulator both also use `test/core/raft/promises.ts` to check that no message is sent
- * before the write that it depends on.
+ * about a host. This test runs the driver in the simulator and observes every call that the driver makes to
+ * the core. In addition, the explorer and the simulator both use `test/core/raft/promises.ts` to check that
+ * no message is sent before the write that it depends on.
  */
 import { afterEach, expect, it } from "vitest";
 import { Raft } from "../../../src/core/raft/raft.ts";
@@ -17,7 +17,7 @@ const deferrable = ["message", ...Object.values(canWait)];
  */
 const urgent = ["tick", "propose", "writeDone", "snapshotTaken", "snapshotFetched"];
 const calls = [...deferrable, ...urgent, "takeOutput"];
-/** The type of `tick` is a stand-in for all the methods. */
+/** All methods are treated as having the same type as `tick`. */
 const cores = Raft.prototype as unknown as Record<string, Raft["tick"]>;
 const originals = calls.map((name) => [name, cores[name] as Raft["tick"]] as const);
 
@@ -25,10 +25,7 @@ afterEach(() => {
   for (const [name, original] of originals) cores[name] = original;
 });
 
-/**
- * Adds every core method that is called to `seen`, and adds every output that is collected too late to
- * `late`.
- */
+/** Records the called core methods in `seen`, and any output that is collected too late in `late`. */
 function watch({ scheduler }: World, seen: Set<string>, late: Set<string>): void {
   const waiting = new WeakMap<Raft, { readonly name: string; readonly event: number }>();
   for (const [name, original] of originals)

@@ -50,8 +50,8 @@ const write: ApplyEvent = (member, { post, snapshots }) => {
 };
 
 /**
- * Makes the member reject attempts to replace its leader until time advances, as if it had just heard from
- * the leader or just started.
+ * Makes the member reject attempts to replace its leader until time advances, as if the member had just
+ * started or had just heard from the leader.
  */
 export function stickToLeader({ core: state }: Member): void {
   if (state.leader === undefined) state.ticks = 0;
@@ -97,7 +97,7 @@ const take = {
     raft.changeMembers(detail.split("+"), raft.status().configuration.index);
   },
   lostLeader: (member) => raftOf(member).leaderLost(member.core.leader ?? ""),
-  /** It is this member's turn to campaign after the loss of the leader. */
+  /** The leader was lost, and it is this member's turn to campaign. */
   turn: (member) => {
     const { lostLeader, configuration, config } = member.core;
     if (lostLeader === undefined) throw new Error("no leader was lost");
@@ -185,9 +185,9 @@ export function inputsOf(
 }
 
 /**
- * A variant of how an input is processed. `isHeld`: the host collects the core's output in its next turn, so
- * other inputs can be processed first (src/server/node/driver.ts). `isSticky`: the member rejects attempts to
- * replace its leader. `isQuick`: a write that starts now completes immediately.
+ * A variant of how an input is processed. With `isHeld`, the host collects the core's output in its next
+ * turn, so other inputs can be processed first (src/server/node/driver.ts). With `isSticky`, the member
+ * rejects attempts to replace its leader. With `isQuick`, a write that starts now completes immediately.
  */
 export interface InputVariant {
   readonly isSticky: boolean;

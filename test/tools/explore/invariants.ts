@@ -1,7 +1,7 @@
 /**
  * The invariants that span members (Raft Fig. 3.2): there is at most one leader per term, every leader has
- * all previously committed entries, and each committed index has exactly one entry, which a quorum has
- * persisted.
+ * all previously committed entries, and each committed index has exactly one entry, which is persisted on a
+ * quorum.
  */
 import { isQuorum } from "../../../src/core/raft/configuration.ts";
 import type { LogIndex, Term } from "../../../src/core/raft/types.ts";
@@ -13,7 +13,7 @@ import { Numbering } from "./numbering.ts";
 export interface InvariantState {
   /** The terms that had a leader. */
   readonly led: readonly Term[];
-  /** For each committed index, the chain hash and the term in which it was committed. */
+  /** For each committed index, the entry's chain hash and the term in which the entry was committed. */
   readonly committed: readonly (readonly [chain: number, term: Term])[];
 }
 

@@ -1,7 +1,7 @@
 /**
  * Computes the steps of individual members. A step depends only on the member's state and the input, so the
- * core runs once per step and the result is cached. Half a million cluster states need only a few thousand
- * member states.
+ * core runs once per step and the result is cached. Half a million cluster states contain only a few thousand
+ * distinct member states.
  */
 import { configurationsIn } from "../../../src/core/raft/configuration.ts";
 import type { RaftState } from "../../../src/core/raft/state.ts";
@@ -21,8 +21,8 @@ import { Numbering } from "./numbering.ts";
 import type { Scope } from "./scope.ts";
 
 /**
- * The effects of a step that the cluster-wide invariants need: a newly elected leader, and newly committed
- * entries.
+ * The effects of a step that are relevant to the cluster-wide invariants: a newly elected leader, and newly
+ * committed entries.
  */
 export interface StepEffects {
   readonly isElected: boolean;

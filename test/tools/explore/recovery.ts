@@ -41,7 +41,7 @@ function isCut({ cut }: LastingFailure, one: MemberId, two: MemberId): boolean {
   return cut !== undefined && cut.includes(one) && cut.includes(two) && one !== two;
 }
 
-/** Returns why the cluster fails to recover, or undefined if it recovers. */
+/** Returns the reason that the cluster fails to recover, or undefined if it recovers. */
 export function whyNotRecovered(cluster: Cluster, row: Row): string | undefined {
   for (const failure of failuresOf(cluster.scope.ids)) {
     let why: string | undefined;
@@ -111,8 +111,8 @@ function mayRecover(alive: readonly Member[], failure: LastingFailure): boolean 
       voters.includes(hub.id) && isQuorum({ voters, outgoing: [], wished: [] }, reaches);
     return lists.length > 0 && lists.every(isEnough);
   };
-  // With a cut link, the member that can reach a quorum may have an older log than the members that cannot.
-  // In that case, Raft cannot make progress.
+  // If a link is cut, the member that can reach a quorum may have a less up-to-date log than the members that
+  // cannot reach one. In that case, Raft cannot make progress.
   const isNewest = ({ core: { log } }: Member): boolean =>
     alive.every((other) => isUpToDate(other.core.log, lastIndex(log), lastTerm(log)));
   return alive.some((hub) => canLead(hub) && (failure.cut === undefined || isNewest(hub)));

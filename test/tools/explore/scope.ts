@@ -1,14 +1,15 @@
 /**
- * A scope defines an exploration's initial state and how often each kind of event may occur. In
+ * A scope defines an exploration's initial state and how many times each kind of event may occur. In
  * `led timeouts=1 reads=2 slow=0`, `led` sets the initial state and the numbers are the budget. Events
  * without a budget are unlimited: messages arrive and writes complete in any order.
  */
 import type { MemberId } from "../../../src/core/raft/types.ts";
 
 /**
- * `overtakes`: a message arrives before an older one. `hints`: a member gets evidence that the leader's
- * process has exited, or gets its turn to replace the leader. `batches`: a member processes another input
- * before its output is collected. `slow`: a write takes time, whereas all other writes complete immediately.
+ * `overtakes`: a message arrives before an older one. `hints`: a member receives evidence that the leader's
+ * process has exited, or its turn comes to campaign for leadership. `batches`: a member processes another
+ * input before its output is collected. `slow`: a write does not complete immediately, unlike all other
+ * writes.
  */
 export const costs = [
   "timeouts",
@@ -32,8 +33,8 @@ export type Budget = Readonly<Record<Cost, number>>;
 export interface Scope {
   readonly budget: Budget;
   /**
-   * False if the scope has `slow=N`. Such a scope explores deeper, but misses bugs that need more than N slow
-   * writes.
+   * False if the scope has `slow=N`. Such a scope can be explored more deeply, but misses bugs that require
+   * more than N slow writes.
    */
   readonly isDiskSlow: boolean;
   readonly ids: readonly MemberId[];
@@ -51,8 +52,8 @@ export interface Scope {
   /** If true, the initial state has a leader whose first entry is committed on all members. */
   readonly isLed: boolean;
   /**
-   * If true, states that differ only in member IDs are merged. Must be false if behavior depends on ID order
-   * or a target configuration names members.
+   * If true, states that differ only in member IDs are merged. Must be false if behavior depends on the order
+   * of IDs, or if a target configuration lists specific members.
    */
   readonly isSymmetric: boolean;
 }

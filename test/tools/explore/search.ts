@@ -19,8 +19,8 @@ export interface ExplorationResult {
 export interface SearchOptions {
   readonly statesMax?: number;
   /**
-   * Recovery is checked for this many of the first states visited, and then at a decreasing rate. 0 disables
-   * the check. Defaults to 50.
+   * The number of states, counted from the start of the search, for which recovery is always checked. Later
+   * states are checked at a decreasing rate. 0 disables the check. Defaults to 50.
    */
   readonly recoveries?: number;
 }
@@ -133,7 +133,7 @@ export function search(
 
 /**
  * Reconstructs the trace from the initial state to a row, using consistent member IDs. Optionally appends the
- * step from that row that causes the violation.
+ * final step, which causes the violation.
  */
 function traceTo(
   cluster: Cluster,

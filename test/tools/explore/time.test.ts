@@ -94,8 +94,8 @@ function arrival(from: MemberId, message: Message): TimedEvent {
 }
 
 /**
- * Runs three members for a while. Returns all events, and separately the events whose result the explorer
- * does not predict.
+ * Runs three members for a while. Returns all events, plus a separate list of the events whose result the
+ * explorer does not predict.
  */
 function runCluster(seed: number): {
   readonly happened: readonly string[];

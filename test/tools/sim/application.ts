@@ -216,7 +216,7 @@ export class SimApplication extends LibraryProcess implements LeaseHolder {
     await lock.write(`${lock.claimId} ${this.#notes++}`, name);
   }
 
-  /** Anything can happen to the process between the lock check and the write. */
+  /** The process may be hit by any fault between the lock check and the write. */
   async #write(access: FencedAccess): Promise<void> {
     const { random, resource, recorder, holdMs } = this.#o;
     const value = await this.#withLatency(() => resource.read(access));

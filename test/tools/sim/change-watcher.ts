@@ -36,7 +36,7 @@ export class ChangeWatcher {
     this.#random = createPrng(options.seed, "change watcher");
   }
 
-  /** Records the changes made by an entry, when the first member applies it. */
+  /** Records an entry's changes the first time that any member applies the entry. */
   applied(revision: number, changes: readonly ClaimChange[]): void {
     if (revision <= this.#appliedUpTo) return;
     this.#appliedUpTo = revision;

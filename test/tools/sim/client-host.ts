@@ -15,7 +15,7 @@ export type HostOptions = Pick<
   "name" | "random" | "scheduler" | "network" | "recorder" | "members" | "strays"
 >;
 
-/** Called with each request as it is sent. The function that it returns receives the response. */
+/** Called with each request as it is sent. Returns a callback that receives the response. */
 export type Observer = (sent: SentRequest) => (response: HistoryResponse) => void;
 
 interface Attempt {

@@ -21,7 +21,7 @@ export interface ClientHttpOptions {
   readonly members: readonly SimMember[];
   /**
    * The probability that a duplicate of a request arrives up to ten seconds later, on a connection that has
-   * since closed.
+   * closed in the meantime.
    */
   readonly strays: number;
   /** Returns the client's current token. */
@@ -122,8 +122,8 @@ export class ClientHttp {
     this.strays++;
     scheduler.after(random.next() * random.pick([50, 1_000, 10_000]), () => {
       recorder.count("stray copy");
-      // The connection is already closed, so the response is discarded. The server either notices the closed
-      // connection immediately or never notices it.
+      // The connection is already closed, so the response is discarded. The server notices the closed
+      // connection either immediately or not at all.
       const close = member.request(sent, () => undefined);
       if (random.chance(0.5)) close?.();
     });

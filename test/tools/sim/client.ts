@@ -1,6 +1,6 @@
 /**
- * A simulated client. It opens one session after another, keeps each alive with the real lease state machine
- * (`src/clients/typescript/lease.ts`), and runs threads that acquire locks, do work and release the locks
+ * A simulated client. It opens one session after another and keeps each session alive with the real lease
+ * state machine (`src/clients/typescript/lease.ts`). Its threads acquire locks, do work and release the locks
  * through the real request handlers. As the Guarantees page specifies, the client considers a hold valid from
  * the arrival of the response until the client's own deadline, which is measured from the request's *send*
  * time. The client can crash, pause, disconnect and be partitioned, and its clocks can drift and jump. All
@@ -89,7 +89,9 @@ interface Session {
   readonly id: string;
   readonly ref: string;
   lease: Lease;
-  /** The revision of the latest renewal whose ended holds the client has processed. */
+  /**
+   * The revision of the latest renewal response for which the client has processed the list of ended holds.
+   */
   seen: number | undefined;
   claims: number;
   threads: number;
@@ -119,7 +121,7 @@ interface Hold extends Holding {
   readonly from: number;
   /** The true time of the last clock reading at which the hold was still valid. */
   validAt: number;
-  /** The max-hold deadline, in the client's elapsed time. */
+  /** The max-hold deadline, measured on the client's elapsed-time clock. */
   readonly untilMs: number;
   isOver: boolean;
 }
@@ -195,7 +197,7 @@ export class SimClient implements LeaseHolder {
 
   // ---- lease validity -------------------------------------------------------------------------------------
 
-  /** Reads both clocks, which a client must do at least once per second. */
+  /** Reads both clocks. A client must do this at least once per second. */
   #now(): number {
     this.#elapsed = advanceElapsed(this.#elapsed, this.#process.sample());
     const { elapsedMs } = this.#elapsed;
@@ -308,8 +310,8 @@ export class SimClient implements LeaseHolder {
   }
 
   /**
-   * A suspension is never combined with a backward wall clock jump between the same two clock readings,
-   * because that would hide the suspension from both clocks.
+   * A suspension and a backward wall clock jump never both occur between two consecutive clock readings,
+   * because neither clock would then reveal the suspension.
    */
   suspend(ms: number): boolean {
     if (this.#setBackAt >= this.#readAt || !this.#process.suspend(ms)) return false;
@@ -642,8 +644,8 @@ export class SimClient implements LeaseHolder {
     const first = this.#acquireRequest(session, wanted);
     let sent = first;
     const straysBefore = this.#http.strays;
-    // After this time, the server may cancel the claim as unpolled. That happens no sooner than 500 ms after
-    // a response.
+    // After this time, the server may cancel the claim because it is not being polled. This time is at least
+    // 500 ms after a response.
     let missedAtMs = Infinity;
     let missedFrom = scheduler.now;
     let tries = 0;
@@ -685,7 +687,8 @@ export class SimClient implements LeaseHolder {
       const isPoll = sent.method === "GET";
       const acquired = isPoll && response.status === 404 ? undefined : parseAcquireResponse(response);
       if (acquired === undefined) {
-        // The claim was canceled and forgotten while unpolled. Resend the acquire to learn its outcome.
+        // The server canceled and discarded the claim while it was not being polled. Resend the acquire to
+        // learn its outcome.
         sent = first;
         continue;
       }
@@ -770,7 +773,7 @@ export class SimClient implements LeaseHolder {
       ...(owner === undefined ? {} : { owner }),
       ...(cancelOnDisconnect ? {} : { onDisconnect: "keep" }),
     };
-    // Every second claim requests slot numbers.
+    // Every other claim requests slot numbers.
     const pool = { permits, capacity, slots: claimId.charCodeAt(claimId.length - 1) % 2 === 0 };
     const resources = resourcesOf(wanted).map((one) =>
       one.mode === "permits"
@@ -827,7 +830,7 @@ export class SimClient implements LeaseHolder {
   }
 
   /**
-   * Accesses the protected resource. Anything can happen to the process between the lease check and the
+   * Accesses the protected resource. The process may be hit by any fault between the lease check and the
    * write.
    */
   *#use(hold: Hold): Routine {
@@ -875,7 +878,9 @@ export class SimClient implements LeaseHolder {
       call.complete(parseAcquireResponse(result), revisionOf(result));
   }
 
-  /** Resends the acquire and disconnects before the response, which must not cancel the hold. */
+  /**
+   * Resends the acquire and disconnects before the response arrives. The disconnect must not cancel the hold.
+   */
   *#resendAndDisconnect(session: Session, wanted: ClaimRequest): Routine {
     yield* until(this.#http.attempt(this.#acquireRequest(session, wanted), this.#o.random.pick([0.1, 2, 8])));
     this.#o.recorder.count("hung up on a hold");
@@ -929,7 +934,7 @@ export class SimClient implements LeaseHolder {
   // ---- reads and operator actions -------------------------------------------------------------------------
 
   /**
-   * Performs a linearizable read, which must reflect every response returned before it started
+   * Performs a linearizable read, which must reflect every response that was returned before the read started
    * (`R10-stale-read`).
    */
   *#read(target: string): Routine<SimHttpResponse | undefined> {
@@ -1040,7 +1045,7 @@ export class SimClient implements LeaseHolder {
   }
 }
 
-/** Returns when the hold stops being valid, in the client's elapsed time. */
+/** Returns the time at which the hold stops being valid, measured on the client's elapsed-time clock. */
 function deadlineOf({ session, untilMs }: Hold): number {
   return Math.min(session.lease.validUntilMs, untilMs);
 }

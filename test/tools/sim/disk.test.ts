@@ -107,7 +107,7 @@ it("a flipped bit on the simulated disk either is harmless or makes opening the 
   expect(rejected).toBeGreaterThan(150);
 });
 
-it("on the simulated disk, a full disk or a failed fsync fails the current write and every later write", async () => {
+it("running out of space or a failed fsync makes the simulated disk fail the current write and every later write", async () => {
   for (const fault of ["full", "sync"]) {
     const disk = diskOf(7);
     const storage = await mustOpen(disk);

@@ -1,8 +1,8 @@
 /**
- * The simulated disk of one member. It separates durable bytes from bytes that a crash may lose. The real
- * durable-step protocol (`src/server/storage/durable-steps.ts`), anchor and recovery code run on top of it. A
- * crash loses, keeps, tears or zeroes unsynced data. An fsync can fail, hang or find the disk full, and a
- * stopped member's data can suffer bit rot. The checkers can inspect the durable state.
+ * The simulated disk of one member. It distinguishes durable bytes from bytes that a crash may lose. The real
+ * durable-step protocol (`src/server/storage/durable-steps.ts`), anchor and recovery code run on top of this
+ * disk. A crash loses, keeps, tears or zeroes unsynced data. An fsync can fail, hang or run out of space, and
+ * a stopped member's data can suffer bit rot. The checkers can inspect the durable state.
  */
 import type { Identity } from "../../../src/base/identity.ts";
 import type { Prng } from "../../../src/base/prng.ts";
@@ -36,7 +36,7 @@ import { type Change, LevelFile } from "./level-file.ts";
 import { MemoryFolder } from "./memory-snapshots.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** The result of opening the disk. A rejection is permanent, because the directory records it. */
+/** The result of opening the disk. A rejection is permanent, because it is recorded in the data directory. */
 export type Opened =
   | { readonly kind: "opened"; readonly storage: RaftStorage; readonly snapshotFiles: SnapshotFiles }
   | { readonly kind: "refused"; readonly why: string };
@@ -153,7 +153,8 @@ export class SimDisk {
   holds(index: number, chainAt: (index: number) => number | undefined): boolean {
     const isLost = this.#rejection !== undefined;
     const { boundary, snapshot, entries } = isLost ? this.#lost : this.#durable;
-    // A revision that no member has applied is not on any disk. Avoid comparing undefined with undefined.
+    // If no member has applied the revision, it is not on any disk. Handle that case first, so that two
+    // undefined hashes do not compare as equal.
     const chain = chainAt(index);
     if (chain === undefined) return false;
     if (index > boundary.index) return retainedAt({ boundary, entries }, index)?.chain === chain;
@@ -229,8 +230,8 @@ export class SimDisk {
 
   /**
    * Flips one bit on a stopped member's disk, within the data that the anchor covers. Newer data is excluded,
-   * because writes from the last 20 ms could be lost undetected, as docs/operations/troubleshooting.md
-   * explains. Returns false if there is nothing to flip.
+   * because the loss of writes from the last 20 ms can go undetected (see
+   * docs/operations/troubleshooting.md). Returns false if there is nothing to flip.
    */
   rot(): boolean {
     const { random } = this.#o;
@@ -249,7 +250,7 @@ export class SimDisk {
     }
     const end = this.#ends[this.#anchorState().step - 1];
     if (end === undefined || this.#rejection !== undefined) return false;
-    // Favor the last step, where corruption is hardest to tell from a torn write.
+    // Prefer the last step, where corruption is hardest to distinguish from a torn write.
     const start = random.chance(0.3) ? (this.#ends[this.#anchorState().step - 2] ?? 0) : 0;
     this.#damage();
     this.#log.flip(random.between(8 * start, 8 * end - 1));
@@ -448,8 +449,8 @@ export class SimDisk {
     if (this.#failsNext) {
       this.#failsNext = false;
       this.#isKnown = false;
-      // After a failed fsync the pages are marked clean even if unwritten, so a retried fsync reports
-      // success.
+      // After a failed fsync, the pages are marked clean even if they were never written, so a retried fsync
+      // reports success.
       if (this.#o.random.chance(0.5)) this.#log.zeroFrom(this.#synced);
       run(() => done(new Error("EIO: fdatasync failed")));
       return;

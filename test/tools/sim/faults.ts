@@ -80,7 +80,7 @@ export class Faults {
     return this.#active.size > 0;
   }
 
-  /** Picks the leader half of the time, because most faults have the greatest impact on the leader. */
+  /** Picks the leader half of the time, because most faults are most disruptive when they hit the leader. */
   #victim(random: Prng): SimMember {
     const { members } = this.#world;
     return (random.chance(0.5) ? this.#world.leader() : undefined) ?? random.pick(members);
@@ -112,8 +112,8 @@ export class Faults {
     const { members, redisClients, scheduler, network, recorder } = this.#world;
     const clients = [...this.#world.clients, ...this.#world.jobRunners];
     const victim = this.#victim(random);
-    // If a leader fault hits a member that is not the leader, it still takes effect, but is not counted as a
-    // leader fault.
+    // A fault intended for the leader still takes effect if it hits another member, but it is then not
+    // counted as a leader fault.
     const isLeader = victim === this.#world.leader();
     const others = members.filter((member) => member !== victim);
     const names = members.map(({ name }) => name);

@@ -1,8 +1,8 @@
 /**
  * A simulated host that runs jobs with the library's `once`. A job is identified by a key or a number, and
- * runs either standalone or as one step of a named holder. As with `holdfast run`, each job has its own
- * client. Only the `once` calls are recorded in the history (`check/once.ts`). The jobs' locks are separate
- * from those of all other workloads.
+ * runs either standalone or as one of several steps that share a named holder. As with `holdfast run`, each
+ * job has its own client. Only the `once` calls are recorded in the history (`check/once.ts`). The jobs'
+ * locks are separate from those of all other workloads.
  */
 import { HoldfastError, NotAcquiredError, RefusedError } from "../../../src/clients/typescript/errors.ts";
 import { createHoldfastOn, type Holdfast } from "../../../src/clients/typescript/holdfast.ts";
@@ -23,12 +23,15 @@ export interface JobRunnerOptions
 
 /** How often a new key or number becomes due. */
 const periodMs = 500;
-/** Keys repeat after this many distinct keys, which is fewer than the number that a lock remembers. */
+/**
+ * The number of distinct keys that are used before keys repeat. This is lower than the number of keys that a
+ * lock can store.
+ */
 const keysMax = 300;
 
 /**
- * The named holder that concurrent steps share. It gets a new name after the last step, so that a late
- * release cannot affect a step that is still running.
+ * The named holder that concurrent steps share. The holder gets a new name after the last step, so that a
+ * late release cannot affect a step that is still running.
  */
 export class SharedHolder {
   readonly #steps = new Set<JobRunner>();
@@ -151,7 +154,7 @@ export class JobRunner extends LibraryProcess {
   }
 
   #handleError(error: unknown): void {
-    // Only a cluster that is too old for notes or named holders may reject a job.
+    // A job may be rejected only if the cluster's version is too old to support notes or named holders.
     if (error instanceof RefusedError && error.code !== "config-conflict")
       throw new Error(`rejected: ${JSON.stringify(error.problem)}`);
     if (!(error instanceof HoldfastError || error instanceof WorkFailed)) throw error;

@@ -69,8 +69,8 @@ export class LevelFile {
   }
 
   /**
-   * Zeroes the bytes from `at` on but keeps the length, like a file system that extended the file before
-   * writing the data.
+   * Zeroes the bytes from offset `at` onward but keeps the file length, like a file system that extended the
+   * file before writing the data.
    */
   zeroFrom(at: number): void {
     this.#bytes.fill(0, at, this.#length);

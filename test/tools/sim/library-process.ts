@@ -1,6 +1,6 @@
 /**
- * A simulated process that runs the real client library, and the faults that can hit its machine. Subclasses
- * supply the workload.
+ * A simulated process that runs the real client library. Also implements the faults that can hit the
+ * process's machine. Subclasses supply the workload.
  */
 import type { ClientOptions } from "./client.ts";
 import { type HostOptions, type Observer, SimClientHost } from "./client-host.ts";
@@ -77,8 +77,8 @@ export abstract class LibraryProcess {
   }
 
   /**
-   * A suspension never occurs within a second before or after a backward wall clock jump, because that would
-   * hide the suspension from both clocks. The library reads both clocks once per second.
+   * A suspension never occurs within one second of a backward wall clock jump, because neither clock would
+   * then reveal the suspension. The library reads both clocks once per second.
    */
   suspend(ms: number): boolean {
     if (this.#setBackAt >= this.#o.scheduler.now - 1_000 || !this.process.suspend(ms)) return false;

@@ -188,10 +188,13 @@ async function showMany(
   return report(totals, { from, skipped, missing, more: isChanging ? " --changing" : "" });
 }
 
-/** Runs a share of the seeds in a worker. A hung run fails its seed, and the rest of the share is skipped. */
+/**
+ * Runs a subset of the seeds in a worker. If a run hangs, its seed fails and the worker's remaining seeds are
+ * skipped.
+ */
 function runInWorker(share: Share, note: (totals: Totals) => void): Promise<void> {
   return new Promise((resolve, reject) => {
-    // Most objects die young, so a large young generation saves 10% of the time.
+    // Most objects are short-lived, so a large young generation reduces the run time by 10%.
     const resourceLimits = { maxYoungGenerationSizeMb: 128 };
     const worker = new Worker(new URL(import.meta.url), { workerData: share, resourceLimits });
     let current: number | undefined;

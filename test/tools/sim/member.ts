@@ -1,7 +1,7 @@
 /**
  * One simulated member: the real driver, Raft core, lock machine, storage protocol, request handlers and
- * Redis listener, on a simulated disk, network and clock. Its process can crash at any side effect, restart,
- * exit on a disk error, and pause while input queues up.
+ * Redis listener, running on a simulated disk, network and clock. The member's process can crash at any side
+ * effect, restart, exit on a disk error, and pause while input queues up.
  */
 
 import { queuedStatus } from "../../../src/api/frames.ts";
@@ -192,7 +192,7 @@ export class SimMember {
 
   #load(boot: number, storage: RaftStorage, files: SnapshotFiles): void {
     const { recorder, disk, seed, id } = this.#o;
-    // Members may move different holds to packed storage, but must agree on everything else.
+    // Members may differ in which holds they move to packed storage, but must agree on everything else.
     const idleEntries = 10 ** Math.floor(4 * createPrng(seed, `patience ${id} ${boot}`).next());
     recorder.opened(this, storage.restored);
     const scope = { clusterId, knownVersion: this.#knownVersion, table: { idleEntries } };
@@ -240,8 +240,8 @@ export class SimMember {
         wallMs: () => this.#wallMs(),
         defer: (turn) => scheduler.after(0, () => this.#run(boot, turn)),
         send: (to, message) => {
-          // Tally messages do not affect correctness. They never trigger an injected crash, so seeds recorded
-          // before tallies existed still replay.
+          // Tally messages do not affect correctness. They never trigger an injected crash, so seeds that
+          // were recorded before tallies were introduced still replay the same way.
           if (message.kind !== "tally") this.#burnFuse();
           recorder.sent(this, to, message);
           this.#o.send(this, to, message);
@@ -291,8 +291,8 @@ export class SimMember {
   }
 
   /**
-   * Runs an input in this boot of the process, either now or when the current pause ends. Catches an injected
-   * crash.
+   * Processes an input in the given boot of the process, either now or when the current pause ends. Catches
+   * an injected crash.
    */
   #run(boot: number, input: () => void): void {
     if (this.#boot !== boot) return;
@@ -554,7 +554,7 @@ export class SimMember {
   }
 }
 
-/** Returns a sender with these headers on a new connection. */
+/** Returns the request sender for a new connection with these headers. */
 function senderOf(headers: HttpRequestSent["headers"]): Sender {
   return { headers, socket: {} as Sender["socket"] };
 }

@@ -1,7 +1,7 @@
 /**
- * A member's snapshot files in memory, with exactly the guarantees of `src/server/storage/contract.ts` and no
- * more. As in a real directory, a crash can lose or tear unsynced data, undo renames and restore deleted
- * files.
+ * An in-memory implementation of a member's snapshot files, which provides only the guarantees in
+ * `src/server/storage/contract.ts`. As in a real directory, a crash can lose or tear unsynced data, undo
+ * renames and restore deleted files.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import type { LogIndex } from "../../../src/core/raft/types.ts";

@@ -1,9 +1,9 @@
 /**
  * `npm run mutants`: compiles each mutant and runs it with its seed from `mutants.json`. The mutant must
- * violate one of its expected rules. The unmodified code must pass with the same seed and plan, running until
- * a few seconds after the mutant failed. Any behavior change alters what a seed does, so a mutant may survive
- * its recorded seed. It must then be killed by one of the first `movedSeedsMax` seeds, and is reported as
- * moved.
+ * violate one of its expected rules. The unmodified code must pass with the same seed and plan, until a few
+ * seconds past the point at which the mutant failed. Any behavior change alters the run that a seed produces,
+ * so a mutant may survive its recorded seed. Such a mutant must be killed by one of the first `movedSeedsMax`
+ * seeds, and is reported as moved.
  *
  * `--search` finds and records the first killing seed for every mutant. `--mend` does the same only for
  * mutants that survive their recorded seed. `--only TEXT` selects mutants whose name contains TEXT.
@@ -22,7 +22,7 @@ import type { Plan } from "./plan.ts";
 const outDir = "test/.artifacts/mutants";
 const record = "test/tools/sim/mutants.json";
 const tsc = "node_modules/typescript/bin/tsc";
-/** Seed 1 happens to have 200 clients: it kills most mutants, but is slow. */
+/** Skip seed 1, which happens to generate 200 clients. It kills most mutants, but is slow. */
 const firstSeed = 2;
 /** A seed takes only seconds, even on a busy machine. A run that exceeds this limit is considered hung. */
 const seedMsMax = 600_000;
@@ -33,7 +33,7 @@ const seedMsMax = 600_000;
 const forShortRuns = ["--always-sparkplug", "--interrupt-budget=200000", "--max-semi-space-size=64"];
 /**
  * How long the unmodified code runs past the simulated time at which the mutant was killed. If the check
- * itself is wrong, the unmodified code must fail too, but may do so slightly later.
+ * itself is wrong, the unmodified code will also fail, but possibly slightly later.
  */
 const baselineExtraMs = 5_000;
 /** How many seeds to try for a mutant that survives its recorded seed. The median killing seed is 3. */
@@ -48,7 +48,7 @@ type Found = Kill & { readonly atMs?: number };
 interface Verdict {
   readonly mutant: Mutant;
   readonly kill: Kill | undefined;
-  /** Why the mutant's check failed. Undefined if it was killed as expected. */
+  /** The reason that the mutant's check failed. Undefined if the mutant was killed as expected. */
   readonly failure: string | undefined;
   /** The recorded seed, if it no longer kills the mutant. */
   readonly movedFrom?: number;
@@ -252,7 +252,10 @@ function runNode(
 
 // ---- results ----------------------------------------------------------------------------------------------
 
-/** Writes the seeds in list order. Mutants that were not searched keep their seed, and survivors get none. */
+/**
+ * Saves the seeds in the order of the mutant list. Mutants that were not part of the search keep their seed,
+ * and surviving mutants get no seed.
+ */
 function save(recorded: Kills, verdicts: readonly Verdict[]): void {
   const kills = mutants.flatMap(({ name }): [string, Kill][] => {
     const verdict = verdicts.find(({ mutant }) => mutant.name === name);

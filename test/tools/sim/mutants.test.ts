@@ -1,6 +1,6 @@
 /**
- * Checks that the mutant list matches the current sources. `npm run mutants`, which takes minutes, checks
- * that each is killed.
+ * Checks that the mutant list matches the current sources. Checking that each mutant is killed takes minutes,
+ * and is left to `npm run mutants`.
  */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";

@@ -1,8 +1,8 @@
 /**
- * Mutants: deliberately broken variants of the product. Each is a source patch, so production code has no
- * switches for bugs. The simulator must kill every mutant through one of its expected rules, because a
- * checker that has never failed proves nothing. `mutants.json` records the killing seeds, found by searching
- * upward from 2. `npm run mutants` runs them all.
+ * Mutants: deliberately broken variants of the product. Each is a source patch, so production code needs no
+ * flags to enable bugs. The simulator must kill every mutant by reporting a violation of one of the mutant's
+ * expected rules, because a checker that has never failed proves nothing. `mutants.json` records the killing
+ * seeds, found by searching upward from seed 2. `npm run mutants` runs all mutants.
  */
 import type { Plan } from "./plan.ts";
 
@@ -19,7 +19,7 @@ export interface Mutant extends Patch {
   readonly also?: Patch;
   /** The first violation must match one of these rules. */
   readonly killedBy: readonly string[];
-  /** Plan overrides needed to expose the bug. The unmodified code must pass under them too. */
+  /** Plan overrides needed to expose the bug. The unmodified code must pass with the same overrides. */
   readonly plan?: Partial<Plan>;
 }
 

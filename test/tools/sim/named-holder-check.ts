@@ -1,6 +1,6 @@
 /**
- * Checks the rules for named holders after each entry (Guarantees §9). Works from the claims' requests, not
- * from the lock machine's owner index.
+ * Checks the rules for named holders after each entry (Guarantees §9). The check is based on the claims'
+ * requests, not on the lock machine's owner index.
  */
 import type { ResourceRequest } from "../../../src/core/locks/commands.ts";
 import type { Outcome } from "../../../src/core/locks/outcomes.ts";
@@ -78,7 +78,7 @@ function covers(hold: Claim, asked: readonly ResourceRequest[]): boolean {
  */
 function checkCovered(state: LockState, { id, asked, session, end, enqueuedRevision }: Claim): void {
   if (enqueuedRevision < state.revision || (end !== undefined && end.reason !== "refused")) return;
-  // A denial points the process to the existing hold.
+  // A rejection refers the process to the existing hold.
   if (end?.denial !== undefined) return;
   for (const hold of state.resources.get(asked[0]?.name ?? "")?.holders ?? []) {
     const isOlder = (hold.grant?.revision ?? Infinity) < state.revision;

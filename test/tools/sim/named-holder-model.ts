@@ -1,5 +1,5 @@
 /**
- * Tracks which resources a named holder has, according to the responses that a pipeline's steps received. A
+ * Tracks which resources a named holder holds, according to the responses that a pipeline's steps received. A
  * resource that one step acquires is also held by the other steps (Guarantees §9).
  */
 import { type Holding, type Recorder, Violation } from "./recorder.ts";
@@ -22,7 +22,7 @@ export interface StepHold {
 export class NamedHolderModel {
   readonly #name: string;
   readonly #recorder: Recorder;
-  /** The fencing token of each held resource, according to the newest response to any step. */
+  /** The fencing token of each held resource, according to the newest response that any step has received. */
   readonly #fences = new Map<string, { readonly fence: number; readonly revision: number }>();
   #overUpTo = 0;
 
@@ -32,7 +32,8 @@ export class NamedHolderModel {
   }
 
   /**
-   * Responses up to this revision predate the most recent lost hold or ended session that any step has seen.
+   * Responses up to this revision are out of date, because a step has since observed a lost hold or an ended
+   * session.
    */
   get overUpTo(): number {
     return this.#overUpTo;
@@ -74,7 +75,7 @@ export class NamedHolderModel {
       );
   }
 
-  /** Records that a step was notified that these resources were lost by `revision`. */
+  /** Records that a step was notified that these resources had been lost as of `revision`. */
   lost(resources: readonly string[], revision: number): void {
     for (const resource of resources) this.#fences.delete(resource);
     this.#overUpTo = Math.max(this.#overUpTo, revision);

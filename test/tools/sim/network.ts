@@ -1,5 +1,5 @@
 /**
- * The simulated network between members, and between clients and members: delay, loss, duplication,
+ * The simulated network that connects members to each other and to clients. Models delay, loss, duplication,
  * reordering, and one-way or two-way partitions. Each directed link has its own random stream.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
@@ -14,7 +14,7 @@ export interface NetworkFaults {
   readonly delayMin: number;
   readonly delayMax: number;
   readonly reorder: boolean;
-  /** Pass every message through the real codec. */
+  /** If true, every message passes through the real codec. */
   readonly encode: boolean;
 }
 
@@ -23,8 +23,8 @@ export interface SimNetwork {
   /** Returns true if the link has been cut in this direction continuously since `since`. */
   isCutSince(from: string, to: string, since: number): boolean;
   /**
-   * Cuts the link in this direction until the returned function or `heal` is called. Cuts of the same link
-   * stack.
+   * Cuts the link in this direction until the returned function or `heal` is called. If a link is cut several
+   * times, each cut must be undone.
    */
   cut(from: string, to: string): () => void;
   /**
@@ -39,7 +39,9 @@ export interface SimNetwork {
   storm(): void;
   /** Sends a peer message. `deliver` runs when it arrives. */
   send(from: string, to: string, message: PeerMessage, deliver: (message: PeerMessage) => void): void;
-  /** Sends a request or response between a client and a member. It arrives in order or not at all. */
+  /**
+   * Sends a request or response between a client and a member. Such messages arrive in order or not at all.
+   */
   carry(from: string, to: string, deliver: () => void): void;
   readonly counts: { sent: number; lost: number; duplicated: number };
 }
@@ -114,7 +116,8 @@ export function createSimNetwork(seed: number, scheduler: Scheduler, configured:
     },
     send(from, to, message, deliver) {
       const link = `${from}>${to}`;
-      // Tallies use their own lane, so that seeds recorded before tallies existed still replay.
+      // Tallies use their own lane, so that seeds that were recorded before tallies were introduced still
+      // replay the same way.
       const lane = message.kind === "tally" ? `${link} tallies` : link;
       const random = streamOf(lane);
       counts.sent++;

@@ -1,7 +1,7 @@
 /**
- * A step of a simulated pipeline: a process on its own machine. It acquires resources as the pipeline's named
- * holder, does its work, and leaves the resources held. It releases only the permits that it acquired for
- * itself. While waiting, it may give up or crash.
+ * A step of a simulated pipeline, which is a process on its own machine. The step acquires resources as the
+ * pipeline's named holder, does its work, and leaves the resources held. It releases only the permits that it
+ * acquired for itself. It may give up or crash while it is waiting.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { isUndecided, revisionOf } from "../check/responses.ts";
@@ -161,7 +161,7 @@ export class PipelineStep {
   }
 
   #noteLease({ body }: SimHttpResponse, sentAtMs: number): void {
-    // Holds from a lapsed lease are not resumed.
+    // Holds that were acquired under a lapsed lease are not resumed.
     if (!this.isTrusted) this.forget();
     const leaseMs = Number(body["leaseMs"]);
     this.#leaseUntilMs = Math.max(this.#leaseUntilMs, sentAtMs + leaseMs);
@@ -177,7 +177,7 @@ export class PipelineStep {
     this.#noteEnds(response, sentAtMs);
   }
 
-  /** Shortens the deadlines of holds that have ended or are being revoked. */
+  /** Moves the deadline earlier for each hold that has ended or is being revoked. */
   #noteEnds({ body }: SimHttpResponse, sentAtMs: number): void {
     const { ended, revokes } = body as unknown as KeepAliveBody;
     const ends = new Map(ended.map(({ claimId }) => [claimId, -Infinity]));
@@ -319,7 +319,7 @@ export class PipelineStep {
       onDisconnect: "cancel",
       ...(random.chance(0.3) && { maxHoldMs: random.between(100, 4_000) }),
       ...(waitMs > 0 && { waitMs, pollMs: random.pick([0, 300]) }),
-      // Simulates re-queuing after a lost queue position.
+      // Simulates a client that rejoins the queue after losing its position.
       ...(random.chance(0.3) && { latestSince: known.overUpTo }),
     });
     if (waitMs > 0 && random.chance(0.1)) {

@@ -24,7 +24,7 @@ export class Pipeline implements LeaseHolder {
   #workLeft = 0;
   /** No step starts before this true time, so the lease is not renewed in the meantime. */
   #nextAt = 0;
-  /** True while one step closes the session and the others must not work. */
+  /** True while one step is closing the session. The other steps must not do any work during that time. */
   #isEnding = false;
   #isStopping = false;
   #isClosed = false;

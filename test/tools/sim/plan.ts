@@ -23,8 +23,8 @@ export interface Plan {
   /** Additional hosts that run jobs with the library's `once`. */
   readonly jobRunners: number;
   /**
-   * The number of additional Redis clients. If nonzero, clock drift is limited to a tenth of `drift`, which
-   * is the most that Redis clients tolerate.
+   * The number of additional Redis clients. If nonzero, clock drift is limited to a tenth of `drift`, because
+   * Redis clients cannot tolerate more.
    */
   readonly redis: number;
   /** The number of threads per client. */
@@ -66,7 +66,8 @@ export interface Plan {
   /** The probability that a duplicate of a request arrives much later. */
   readonly strays: number;
   /**
-   * If true, clients also use free-form claim IDs, which are idempotent only while the server remembers them.
+   * If true, clients also use free-form claim IDs. Requests with such an ID are idempotent only while the
+   * server remembers the ID.
    */
   readonly ownIds: boolean;
   /** A member takes a snapshot after this many bytes of entries. An entry is 60 to 200 bytes. */
@@ -78,7 +79,8 @@ export interface Plan {
    */
   readonly isUpgraded: boolean;
   /**
-   * If true, clients use tokens, which lose and regain permissions and are deleted during the fault phase.
+   * If true, clients use tokens. During the fault phase, the tokens lose and regain permissions and are
+   * deleted.
    */
   readonly hasTokens: boolean;
   /**
@@ -100,8 +102,8 @@ export interface Plan {
 }
 
 export const faultKinds = [
-  // Process crashes: one member immediately (`crash`), all members (`crash-all`), or one member at its n-th
-  // side effect from now (`fuse`). Unsynced data is lost, kept, torn or zeroed.
+  // Process crashes: one member crashes immediately (`crash`), all members crash (`crash-all`), or one member
+  // crashes at its n-th side effect from now (`fuse`). Unsynced data is lost, kept, torn or zeroed.
   "crash",
   "crash-all",
   "fuse",
@@ -114,13 +116,13 @@ export const faultKinds = [
   "bridge",
   "ring",
   "flap",
-  // Faults on the links of the leader or of clients.
+  // Faults that affect the leader's links or the clients' links.
   "isolate-leader",
   "leader-from-peers",
   "client-cut",
   "clients-from-leader",
   "slow-link",
-  // The disk hangs, is full, or fails an fsync and may lose the data.
+  // The disk hangs, fills up, or fails an fsync. A failed fsync may lose the data.
   "disk-stall",
   "disk-full",
   "sync-error",
@@ -185,7 +187,8 @@ export function planOf(seed: number): Plan {
     ...membershipChangesOf(seed),
     isUpgraded,
     hasTokens,
-    // Library clients and job runners both run the library and are expensive, so a seed never has both.
+    // Library clients and job runners both run the library, which is expensive to simulate, so a seed never
+    // has both.
     programs: hasTokens || jobRunners > 0 ? 0 : libraryClientsOf(seed, basis.clients),
     pipelines: hasTokens ? 0 : createPrng(seed, "pipelines").pick([0, 0, 2, 3]),
     jobRunners,
@@ -228,7 +231,7 @@ function jobRunnersOf(seed: number): number {
   return random.chance(0.2) ? random.between(3, 5) : 0;
 }
 
-/** Half of the eligible seeds, or a third of all seeds, have Redis clients. */
+/** Half of the eligible seeds (a third of all seeds) have Redis clients. */
 function redisOf(seed: number): number {
   const random = createPrng(seed, "redis");
   return random.chance(0.5) ? random.between(1, 4) : 0;
@@ -295,7 +298,10 @@ function sizesOf(
   };
 }
 
-/** Returns a plan with no fault that could depose a healthy leader, so the leader must not change. */
+/**
+ * Returns a plan without any faults that could depose a healthy leader. Under this plan, the leader must not
+ * change.
+ */
 function calmPlan(
   random: Prng,
 ): Omit<

@@ -1,8 +1,9 @@
 /**
- * A simulated client process: coroutines that sleep and wait in virtual time. The process can be paused
- * (everything that becomes due in the meantime runs in one burst afterward), suspended (paused, with its
- * monotonic clock stopped while the wall clock runs) or crashed (none of its coroutines runs again). Either
- * clock may run fast or slow, and the wall clock may jump. This module is independent of locks.
+ * A simulated client process, made up of coroutines that sleep and wait in virtual time. The process can be
+ * paused, suspended or crashed. After a pause, everything that became due in the meantime runs in one burst.
+ * A suspension is a pause during which the monotonic clock stops but the wall clock keeps running. After a
+ * crash, none of the coroutines runs again. Either clock may run fast or slow, and the wall clock may jump.
+ * This module contains no locking logic.
  */
 import type { ClockSample } from "../../../src/clients/typescript/elapsed.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -10,7 +11,7 @@ import type { Scheduler } from "./scheduler.ts";
 /** An asynchronous operation that calls `resume` exactly once. */
 export type Wait<T> = (resume: (value: T) => void) => void;
 
-/** A coroutine that yields waits and is resumed with their results. */
+/** A coroutine that yields `Wait` operations and is resumed with their results. */
 export type Routine<T = void> = Generator<Wait<unknown>, T, unknown>;
 
 /** Yields `wait` and returns its result with the right type. */
@@ -19,8 +20,8 @@ export function* until<T>(wait: Wait<T>): Routine<T> {
 }
 
 /**
- * The substitute for a delay that is too small to change the current time in floating point. Without it, a
- * loop that sleeps for the remaining time would never end.
+ * Replaces any delay that is too small to change the current time in floating-point arithmetic. Without this
+ * minimum, a loop that sleeps for the remaining time would never end.
  */
 const shortestMs = 1e-6;
 
@@ -47,7 +48,8 @@ export class ClientProcess {
   }
 
   /**
-   * The rate of the faster clock: the most milliseconds that the process can measure per true millisecond.
+   * The rate of the faster of the two clocks, which is the maximum number of milliseconds that the process
+   * can measure per true millisecond.
    */
   get fastestRate(): number {
     return Math.max(this.#clockRate, this.#wallRate);

@@ -1,8 +1,8 @@
 /**
- * The omniscient observer. It sees every message, durable byte, applied entry, response and client-side
- * lease, and stops the run at the first violation. It runs outside the members and shares only the record
- * types and the state hash with the code that it checks. Checks that need only the clients' view are in
- * `test/tools/check`.
+ * The simulation's omniscient observer. It sees every message, durable byte, applied entry, response and
+ * client-side lease, and stops the run at the first violation. The recorder runs outside the members, and
+ * shares only the record types and the state hash with the code under test. Checks that need only the
+ * clients' view are in `test/tools/check`.
  */
 import { createHasher } from "../../../src/base/hash.ts";
 import type { PeerMessage } from "../../../src/core/codec/message.ts";
@@ -132,11 +132,14 @@ export interface RecorderOptions {
   readonly onFirstApply: (state: LockState, outcome: Outcome) => void;
 }
 
-/** The recorder's record of a granted claim. */
+/** What the recorder stores about a granted claim. */
 interface Held {
   readonly claim: Claim;
   readonly lockDelayMs: number;
-  /** The permits held at the last check. They are kept here because an ended claim no longer records them. */
+  /**
+   * The number of permits held at the last check. Stored here because a claim no longer records its permits
+   * once it has ended.
+   */
   readonly permits: number;
   /** The claim's slots, by semaphore name. */
   readonly slots: ReadonlyMap<string, readonly number[]>;
@@ -162,8 +165,8 @@ interface ExpectedBarrier extends Holding {
         readonly sessionId: string;
         readonly revision: number;
         /**
-         * True if the hold was revoked from a named holder. In that case, only closing the holder's session
-         * confirms that all of its processes have stopped.
+         * True if the hold was revoked from a named holder. In that case, the only confirmation that all of
+         * the holder's processes have stopped is that its session is closed.
          */
         readonly isNamedHolder: boolean;
       }
@@ -226,8 +229,8 @@ export class Recorder {
   }
 
   /**
-   * For each term, the chain hashes that its leader has sent, by index: the last entry of each append and the
-   * entry that precedes the append.
+   * For each term, the chain hashes that the term's leader has sent, by index. Covers the last entry of each
+   * append and the entry that precedes the append.
    */
   readonly #shown = new Map<number, Map<number, number>>();
 
@@ -355,7 +358,8 @@ export class Recorder {
   }
 
   /**
-   * Reports a leader that has not reached a quorum for `ms`. Check-quorum takes two base election timeouts.
+   * Reports a leader that has been unable to reach a quorum for `ms`. Check-quorum takes two base election
+   * timeouts to detect this.
    */
   leadsWithoutQuorum(member: SimMember, ms: number): void {
     throw new Violation(
@@ -378,7 +382,7 @@ export class Recorder {
     this.count(why.startsWith("missing") ? "wiped member refused" : "damaged member refused");
   }
 
-  /** Checks that a member found exactly its previously durable state at startup. */
+  /** Checks that the state that a member found at startup is exactly the state that was durable before. */
   opened(member: SimMember, stored: StoredState): void {
     const { entries, hardState } = stored;
     if (!member.disk.isExpected(stored))
@@ -535,7 +539,7 @@ export class Recorder {
    * barriers.
    */
   #noteEnds(state: LockState): void {
-    // A claim that one entry both granted and ended never appeared as held in any state.
+    // A claim that was granted and ended by the same entry never appears as held in any state.
     for (const { claim, state: became } of state.changes) {
       if (claim.session.id === keysSessionId) this.#noteKey(claim);
       this.#notePosition(state, claim);
@@ -567,7 +571,7 @@ export class Recorder {
         // The entry that ended the hold may have renewed the session afterward, so use the expiry time from
         // before that entry.
         const until = this.#expiresAt.get(session.id) ?? 0;
-        // Such a renewal may hide an extension from failover grace, so the hand-back is allowed, but not
+        // Such a renewal may mask a lease extension from failover grace, so the hand-back is allowed, but not
         // required, to last longer.
         const latest = Math.max(until, this.#mayHaveMoved(session, end.revision) ? session.expiresAt : 0);
         const isNamedHolder = end.reason === "revoked" && session.id.startsWith("as.");
@@ -656,8 +660,8 @@ export class Recorder {
       if (this.#positionOf(waiter) < position && !mayBePassed(waiter))
         throw new Violation("I6-fifo", `${claim.id} overtook ${waiter.id} on ${name}`);
     }
-    // IDs of the form <ref>_<n> are idempotent forever. Other IDs are idempotent only while the server
-    // remembers them (Guarantees §3).
+    // Requests with an ID of the form <ref>_<n> are idempotent forever. With any other ID, they are
+    // idempotent only while the server remembers the ID (Guarantees §3).
     if (this.#finished.has(claim.id) && claim.id.startsWith(`${claim.session.ref}_`))
       throw new Violation(
         "no-ghost-grants",
@@ -700,7 +704,7 @@ export class Recorder {
       );
   }
 
-  /** Checks I8 using only how earlier holds ended. */
+  /** Checks I8 based only on how earlier holds ended. */
   #checkBarriers(state: LockState, name: string, { mode }: Holding, claim: Claim): void {
     const closed = this.#activeBarriers(state, name).filter((each) =>
       this.#isBarrierUp(state, each, "until"),
@@ -741,7 +745,8 @@ export class Recorder {
   }
 
   /**
-   * Returns true if this entry consumed failover grace or renewed the session. A renewal refills the grace.
+   * Returns true if this entry consumed failover grace or renewed the session. A renewal resets the grace
+   * allowance.
    */
   #mayHaveMoved(session: Session, revision: number): boolean {
     return session.lastRenewal === revision || session.graceLeftMs < (this.#graceLeft.get(session.id) ?? 0);
@@ -758,7 +763,7 @@ export class Recorder {
         `${name} has conflicting holders or is over capacity`,
       );
     }
-    // The work budget may defer due work to the next entry.
+    // If the work budget is exhausted, work that is due may be deferred to the next entry.
     if (state.budgetLeft <= 0) return;
     for (const { id, revocation } of resource.holders)
       if (revocation !== undefined && revocation.until <= state.now)
@@ -797,16 +802,16 @@ export class Recorder {
     return this.#acknowledgedUpTo;
   }
 
-  /** Checks that the revision of a response to a client is on disk on a quorum. */
+  /** Checks that the revision in a response to a client is durable on a quorum. */
   responded({ status, headers, body }: SimHttpResponse): void {
     if (status === 307) return this.count("redirected");
     if (status === 503) return this.count(`unanswered ${String(body["code"])}`);
-    // An authorization failure reveals no replicated state. `token-model.ts` checks it.
+    // An authorization failure reveals no replicated state. Such failures are checked in `token-model.ts`.
     if (body["code"] === "unauthenticated" || body["code"] === "forbidden") return;
     this.acknowledged(Number(headers["holdfast-revision"]));
   }
 
-  /** Checks that a revision acknowledged to a client is on disk on a quorum. */
+  /** Checks that a revision that was acknowledged to a client is durable on a quorum. */
   acknowledged(revision: number): void {
     this.count("acknowledged");
     this.#acknowledgedUpTo = Math.max(this.#acknowledgedUpTo, revision);
@@ -889,7 +894,7 @@ function ageOf({ terms: { latestSince = Infinity }, enqueuedRevision }: Claim): 
   return Math.min(latestSince, enqueuedRevision);
 }
 
-/** Returns true if the members form a quorum of both halves of the configuration. */
+/** Returns true if the members form a quorum in both halves of a joint configuration. */
 export function isQuorumOf(
   { voters, outgoing }: { readonly voters: readonly string[]; readonly outgoing: readonly string[] },
   members: readonly { readonly id: string }[],

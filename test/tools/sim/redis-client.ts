@@ -1,9 +1,9 @@
 /**
  * A simulated application that acquires locks through the Redis protocol, as redlock does: one key with
- * `SET NX PX`, or two keys with a script. It considers a lock valid from the arrival of the reply until the
- * lease ends. The lease is measured on the application's own clock from when the request was sent, minus a
- * drift allowance. The application extends, releases and abandons locks, and may crash or pause past its
- * lease. If it gets no reply, it assumes failure and retries with a new value.
+ * `SET NX PX`, or two keys with a script. The application considers a lock valid from the arrival of the
+ * reply until the lease ends. It measures the lease on its own clock, starting when the request was sent, and
+ * subtracts a drift allowance. The application extends, releases and abandons locks, and may crash or pause
+ * until after its lease has expired. If it gets no reply, it assumes failure and retries with a new value.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { keysSessionId } from "../../../src/core/locks/records.ts";
@@ -27,7 +27,7 @@ export interface RedisClientOptions {
   readonly members: readonly SimMember[];
   /** Lock names. */
   readonly names: readonly string[];
-  /** The rate of the client's clock. The drift allowance covers less than 1%. */
+  /** The rate of the client's clock. The drift allowance tolerates a deviation of less than 1%. */
   readonly clockRate: number;
   readonly thinkMs: number;
 }
@@ -306,7 +306,10 @@ export class RedisClient implements LeaseHolder {
     } while (this.#now() < leaveAt && this.#isValid(hold));
   }
 
-  /** Accesses the protected resource. The client may pause past its lease between the read and the write. */
+  /**
+   * Accesses the protected resource. Between the read and the write, the client may pause until after its
+   * lease has expired.
+   */
   *#use(hold: Hold, name: string): Routine {
     const { random, scheduler, resource, recorder } = this.#o;
     if (!this.#isValid(hold)) return;
@@ -367,7 +370,7 @@ export class RedisClient implements LeaseHolder {
     recorder.count("redis lock released");
     for (const [i, call] of calls.entries()) {
       const claimRevision = recorder.keys.get(ids[i] as string)?.endedAt;
-      // Undefined if one entry would have both acquired and released the key, in which case the hold never
+      // Undefined if the key was acquired and released within one entry, in which case the hold never
       // existed.
       if (claimRevision !== undefined)
         call.complete({ kind: "ended", reason: "released", claimRevision }, undefined);

@@ -1,5 +1,5 @@
 /**
- * The connection of a simulated Redis client. It stays connected to one random member until the connection
+ * A simulated Redis client's connection. The client stays connected to one random member until the connection
  * breaks, and sends one pipeline of requests at a time. A timeout closes the connection, so that a late reply
  * is never matched to another request.
  */

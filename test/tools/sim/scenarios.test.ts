@@ -1,6 +1,6 @@
 /**
- * Directed simulations of the worst cases in the design, and the seeded runs. All long simulator tests share
- * this file, because the simulator is several times faster once the JIT has warmed up.
+ * Directed simulations of the design's worst cases, plus the seeded runs. All long simulator tests share this
+ * file, because the simulator is several times faster once the JIT has warmed up.
  */
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
@@ -106,8 +106,8 @@ describe("sessions across repeated failovers", () => {
   });
 
   it("a session with the minimum TTL that is renewed every third of a TTL survives repeated leader pauses", () => {
-    // The client picks members at random. With this seed, it never spends a whole TTL picking only the paused
-    // member.
+    // The client picks members at random. With this seed, the client never keeps picking the paused member
+    // for a whole TTL.
     const scene = new Scene({}, 2);
     const client = scene.client();
     client.open(a, 6_000);
@@ -152,7 +152,7 @@ describe("processes that share a named holder", () => {
     return Object.assign(one, { hangUp: () => close?.() });
   };
 
-  it("keep a grant after its requester disconnects if the grant also served another process", () => {
+  it("keep a grant after the requesting process disconnects, if the grant also satisfied another process's request", () => {
     const { scene, client } = begin();
     client.request(acquire(b, "before"));
     const first = send(scene, acquire(name, "first", wait));
@@ -167,7 +167,7 @@ describe("processes that share a named holder", () => {
     expect(scene.state.claims.get("first")?.state).toBe("held");
   });
 
-  it("keep a hold that was reported only to a process other than its requester", () => {
+  it("keep a hold that was reported only to a process that did not request it", () => {
     // With this seed's disk latencies, the retry is applied in its own entry.
     const { scene } = begin(3);
     const first = send(scene, acquire(name, "first", wait));
@@ -197,7 +197,7 @@ describe("processes that share a named holder", () => {
     const revoked = { ended: [], revokes: [{ claimId: "first", leftMs: 0 }] };
     expect(client.keepAlive(name).body).toMatchObject(revoked);
 
-    // This holds even after the cluster has forgotten the claim.
+    // This is still true after the cluster has forgotten the claim.
     const settings = { method: "PUT", target: "/v1/cluster/settings", headers: {} } as const;
     client.request({ ...settings, body: { rememberedClaimsPerSession: 0 } });
     client.request(acquire(name, "second", { lock: "another" }));
@@ -207,7 +207,7 @@ describe("processes that share a named holder", () => {
   });
 });
 
-describe("a hold that reaches its max-hold", () => {
+describe("a hold that reaches its max-hold limit", () => {
   it("is not handed to a waiter until the partitioned holder's lease has expired", () => {
     const scene = new Scene();
     const holder = scene.client("holder");
@@ -231,7 +231,7 @@ describe("a hold that reaches its max-hold", () => {
     expect(pending.response?.body["state"]).toBe("held");
   });
 
-  it("is reported as ended again after a lost response, and is handed to a waiter only after the client acknowledges that with `seen`", () => {
+  it("is reported as ended again if a response is lost, and is handed to a waiter only after the client acknowledges the report with `seen`", () => {
     const scene = new Scene();
     const holder = scene.client("holder");
     const waiter = scene.client("waiter");
@@ -340,7 +340,7 @@ describe("partial partitions", () => {
     expect(scene.count("leader elected") - before).toBeLessThanOrEqual(3);
   });
 
-  it("five nodes elect a follower if it is the only node that the others can reach (quorum loss)", () => {
+  it("five nodes elect a follower as leader if it is the only node that the others can reach (quorum loss)", () => {
     const scene = new Scene({ members: 5 });
     const hub = scene.followers[0]?.name ?? "";
     const rest = names(scene).filter((name) => name !== hub);
@@ -366,7 +366,7 @@ describe("partial partitions", () => {
 });
 
 describe("fencing", () => {
-  it("rejects a paused client's stale write; with fencing off, the checker detects that write", async () => {
+  it("rejects a paused client's stale write, and the checker detects that write if fencing is disabled", async () => {
     const plan = {
       faults: ["client-pause"],
       jobRunners: 0,
@@ -398,7 +398,7 @@ describe("fencing", () => {
 describe("simulator seeds", () => {
   simulateSeeds(7, scaled(50));
 
-  it("that once exposed a bug cause no violation", async () => {
+  it("that previously exposed a bug no longer cause a violation", async () => {
     const corpus = JSON.parse(readFileSync(new URL("corpus.json", import.meta.url), "utf8")) as {
       seed: number;
       /** The plan overrides that were used. */

@@ -122,10 +122,10 @@ export class Scene {
   }
 }
 
-/** The timeout before retrying on another member. It is well below the minimum TTL. */
+/** The timeout before retrying on another member. This timeout is well below the minimum TTL. */
 const attemptMs = 1_500;
 
-/** Holds a response once it arrives. */
+/** Stores a response once it arrives. */
 export interface PendingResponse {
   response: SimHttpResponse | undefined;
 }

@@ -7,7 +7,7 @@
 const eventsAtInstantMax = 200_000;
 
 export interface Scheduler {
-  /** True time in milliseconds, which no node can see. */
+  /** True time in milliseconds, which is not visible to any node. */
   readonly now: number;
   readonly eventCount: number;
   at(time: number, run: () => void): void;

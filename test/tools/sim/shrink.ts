@@ -1,8 +1,8 @@
 /**
- * Minimizes a failing run. First cuts off the simulated time after the failure. Then removes faults (by
- * bisection, then one by one), clients, threads and network misbehavior. Each fault has its own random
- * stream, so removing one fault leaves the rest unchanged. A smaller run is accepted if it violates the same
- * rule.
+ * Minimizes a failing run. The shrinker first truncates the run at the time of the failure. It then removes
+ * faults (by bisection, then one by one), clients, threads and network misbehavior. Each fault has its own
+ * random stream, so removing one fault leaves the rest unchanged. A smaller run is accepted if it violates
+ * the same rule.
  */
 import { type Plan, planOf } from "./plan.ts";
 import type { Violation } from "./recorder.ts";
@@ -15,7 +15,7 @@ export interface Shrunk {
   readonly faults: number;
 }
 
-/** The maximum number of runs per shrink. */
+/** The maximum number of runs used to shrink one failure. */
 const runsMax = 400;
 
 /** Returns the minimized run, or undefined if the seed causes no violation. */

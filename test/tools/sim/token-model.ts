@@ -21,7 +21,7 @@ export interface SimToken {
   readonly createdAt: string;
 }
 
-/** The permissions of one secret. */
+/** The permissions associated with one token secret. */
 interface Permissions {
   grants: readonly SimGrant[] | undefined;
   changes: number;
@@ -71,9 +71,9 @@ export class TokenModel {
   }
 
   /**
-   * Call this when a request is sent. The returned function checks the response and passes it on. It turns an
-   * authorization failure into a 503, so that the client retries. By then, the client may have regained its
-   * permissions.
+   * Call this when a request is sent. The returned function checks the response and passes it on. An
+   * authorization failure is converted to a 503 so that the client retries, because the client may have
+   * regained its permissions by the time of the retry.
    */
   expect(secret: string | undefined, sent: HttpRequestSent): (response: SimHttpResponse) => SimHttpResponse {
     const before = this.#permissionsOf(secret);

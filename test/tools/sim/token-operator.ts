@@ -1,6 +1,6 @@
 /**
- * Acts as the operator for a simulated client's token: creates it, removes and restores its permissions under
- * load, and deletes and recreates it.
+ * Acts as the operator who manages a simulated client's token. Creates the token, removes and restores its
+ * permissions under load, and deletes and recreates it.
  */
 import { createHash } from "node:crypto";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
@@ -111,7 +111,7 @@ export class TokenOperator {
       const { token, createdAt } = body as { readonly token?: string; readonly createdAt: string };
       const known = this.#model.of(this.#client);
       const secret = token ?? (known?.createdAt === createdAt ? known.secret : undefined);
-      // An earlier attempt created the token, but its response was lost, and with it the secret.
+      // An earlier attempt created the token, but the response that contained the secret was lost.
       if (secret === undefined) continue;
       this.#model.changed(this.#client, { secret, createdAt }, isCertain ? grants : undefined);
       return;

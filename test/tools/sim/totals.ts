@@ -67,7 +67,10 @@ export function perSecond({ operations, ms }: Traffic): number {
 
 /** Runs that miss any of these thresholds fail, even without a violation. */
 export const floors = {
-  /** Completed operations per second, before the first fault and while faults left a quorum available. */
+  /**
+   * The minimum number of completed operations per second, before the first fault and during faults that
+   * leave a quorum available.
+   */
   calmPerSecond: 200,
   quorumSafePerSecond: 20,
   /** The maximum fraction of operations without a response. */
@@ -75,8 +78,8 @@ export const floors = {
 };
 
 /**
- * Returns the thresholds and required events that these runs missed. `withSeldom` also requires the rare
- * events.
+ * Returns the thresholds and required events that these runs missed. If `withSeldom` is set, the rare events
+ * are required too.
  */
 export function coverageGaps(totals: Totals, options: { readonly withSeldom: boolean }): readonly string[] {
   const problems: string[] = [];

@@ -75,12 +75,16 @@ const clusterId = "simulated";
 /** A member's downtime during an upgrade. */
 const upgradeMs = 300;
 /**
- * The number of ended claims remembered per session if clients use free-form IDs. It exceeds the number of
- * claims that a client can create in ten seconds, which is the maximum delay of a duplicate request.
+ * The number of ended claims remembered per session if clients use free-form IDs. This exceeds the number of
+ * claims that a client can create in ten seconds, the longest time by which a duplicate request can be
+ * delayed.
  */
 const ownIdsRemembered = 1_024;
 
-/** Returns `count` member IDs. The names seed the random streams, so changing them would change every run. */
+/**
+ * Returns `count` member IDs. The IDs are used to seed the random streams, so changing them would change
+ * every run.
+ */
 function membersOf(count: number): readonly string[] {
   return Array.from({ length: count }, (_, i) => memberId(`n${i}`, `n${i}`));
 }
@@ -129,7 +133,7 @@ export class World implements FaultWorld {
   readonly #faults: Faults;
   #servingSince: number | undefined;
   #isHealed = false;
-  /** When the healed cluster first had a serving leader. Liveness deadlines count from here. */
+  /** When the healed cluster first had a serving leader. Liveness deadlines are measured from this time. */
   #healthySince: number | undefined;
   #changesBefore = 0;
   /** The members that are healed and must converge. The others stay down or partitioned. */
@@ -479,7 +483,9 @@ export class World implements FaultWorld {
     return this.#isHealed && !this.#core.includes(member);
   }
 
-  /** Resets the connections between two members, which must not be taken as evidence of a crash. */
+  /**
+   * Resets the connections between two members. The members must not treat a reset as evidence of a crash.
+   */
   reset(a: SimMember, b: SimMember): void {
     this.recorder.note("net", `reset ${a.name} ${b.name}`);
     for (const [from, to] of [
@@ -492,7 +498,7 @@ export class World implements FaultWorld {
     }
   }
 
-  /** A member infers nothing from a broken connection unless reconnecting is refused. */
+  /** A member infers nothing from a broken connection unless its attempt to reconnect is refused. */
   onReset(observer: SimMember, other: SimMember): void {
     this.#showDeath(observer, other);
   }
@@ -757,8 +763,8 @@ export class World implements FaultWorld {
   }
 
   /**
-   * Waits until all members have converged and all operations have completed, for at most the longest session
-   * lifetime.
+   * Waits until all members have converged and all operations have completed. Times out after the longest
+   * session lifetime.
    */
   async #untilConverged(): Promise<void> {
     const { scheduler } = this;
@@ -767,7 +773,7 @@ export class World implements FaultWorld {
       await this.#pass(250);
       if (this.#whyNotConverged() !== undefined) continue;
       const changes = this.#leaderChanges - this.#changesBefore;
-      // A membership change may be removing the leader, and then its successor.
+      // Membership changes may remove the leader and then its successor.
       if (changes > (this.plan.joiners > 0 ? 4 : 2))
         throw new Violation("leader-stays", `${changes} leader changes in a healthy cluster`);
       return;

@@ -1,5 +1,5 @@
 /**
- * Tests authorization against the route table: every route with no token, an unknown token and a valid token.
+ * Tests authorization for every route in the route table, using no token, an unknown token and a valid token.
  */
 import { createHash } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";

@@ -16,7 +16,7 @@ const putToken = (role: string, names: string) =>
     { "holdfast-token": firstToken },
   );
 
-/** Returns the routes that accept a token that has this role on all names. */
+/** Returns the routes that a token may call if it has this role on all names. */
 async function routesAllowedFor(role: string): Promise<readonly RouteId[]> {
   const headers = { "holdfast-token": String((await putToken(role, "*")).body["token"]) };
   const allowed: RouteId[] = [];
@@ -37,7 +37,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-it("the backup role allows what monitor allows, plus audited backups", async () => {
+it("the backup role allows everything that the monitor role allows, plus backups, which are audited", async () => {
   const forMonitor = await routesAllowedFor("monitor");
   const forBackup = await routesAllowedFor("backup");
 

@@ -98,7 +98,7 @@ describe("a backup", () => {
     }
   });
 
-  it("fails visibly for the client if its file disappears mid-transfer", async () => {
+  it("fails in a way that the client can detect if the file disappears mid-transfer", async () => {
     const node = await serveStub((reply) => reply({ kind: "made", index: 7, bytes: 30 }), [20, undefined]);
     const reading = fetch(`${node.url}/v1/cluster/backup`).then((response) => response.arrayBuffer());
 

@@ -51,7 +51,7 @@ it("rejects a second keepalive for the same session in one batch", async () => {
   expect(second).toMatchObject({ status: 422, body: { errors: [{ path: "/sessionId" }] } });
 });
 
-it("a batch reports all or none of a session's ended holds, and marks the overflow as retryable", async () => {
+it("a batch reports all or none of a session's ended holds, and marks keepalives that do not fit as retryable", async () => {
   const sessions = [await sessionWithEndedHolds(6_000), await sessionWithEndedHolds(6_000)];
 
   const [first, second] = await batch(sessions.map((sessionId) => ({ op: "keepalive", sessionId })));

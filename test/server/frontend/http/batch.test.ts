@@ -1,6 +1,6 @@
 /**
- * Tests POST /v1/batch: operations run in order and succeed or fail independently. Also covers what a
- * disconnect, a leader change and a shutdown do to a batch in flight.
+ * Tests POST /v1/batch: operations run in order and succeed or fail independently. Also covers how a
+ * disconnect, a leader change and a shutdown affect an in-flight batch.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";

@@ -38,7 +38,7 @@ describe.each(foreignRequests)("%s", (_name, headers, status, code) => {
     expect(await send(id, headers)).toMatchObject({ status, body: { code } });
   });
 
-  it("gets only the bare status from the health endpoints", async () => {
+  it("gets only the status, without details, from the health endpoints", async () => {
     expect(await send("livez", headers)).toEqual({ status: 200, body: { status: "ok" } });
     expect(await send("readyz", headers)).toEqual({ status: 503, body: { status: "unready", reasons: [] } });
   });

@@ -190,7 +190,7 @@ describe("change feed authorization", () => {
 });
 
 describe("a node serving the change feed", () => {
-  it("waits to catch up to `since` if it is behind, and never returns older changes", async () => {
+  it("waits until it has caught up to `since`, and never returns older changes", async () => {
     const since = (await now()) + 2;
     isFollower = true;
     const before = statusCalls;

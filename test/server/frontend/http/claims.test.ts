@@ -293,7 +293,7 @@ describe("a waiting acquire request", () => {
 });
 
 describe("a release request", () => {
-  it("is idempotent, and a later acquire with the same ID learns how the claim ended", async () => {
+  it("is idempotent, and a later acquire with the same ID reports how the claim ended", async () => {
     const { path, mine } = await arrange();
     const claimId = `over-${names}`;
     const { body: claim } = await acquire(path, { sessionId: mine, claimId });

@@ -1,4 +1,7 @@
-/** Tests requests sent as WebSocket frames. They get the same responses as over HTTP, in completion order. */
+/**
+ * Tests requests sent as WebSocket frames. The responses are the same as over HTTP, and are sent in the order
+ * in which the requests complete.
+ */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { NodeStatus, NotLeading } from "../../../../src/server/node/contract.ts";
 import { expectDocumented } from "./documented.ts";
@@ -99,7 +102,7 @@ describe("a waiting claim over WebSocket", () => {
 });
 
 describe("a WebSocket frame", () => {
-  it("may carry a list of requests, and responses from one event loop turn share a frame", async () => {
+  it("may carry a list of requests, and responses produced in the same event loop turn are sent in one frame", async () => {
     const before = client.frames.length;
     const list = [2001, 2002, 2003].map((n) => ({ n, method: "GET", path: "/v1/cluster" }));
     client.send(list);
@@ -128,7 +131,7 @@ describe("a WebSocket frame", () => {
     if (code === 1008) expect(victim.closed()?.[1]).toMatch(/frame|integer/);
   });
 
-  it("that is not valid UTF-8 closes the connection instead of being repaired", async () => {
+  it("that is not valid UTF-8 is not repaired and causes the connection to close", async () => {
     const client = await openFrames(server.url);
     const frame = '{"n":1,"method":"POST","path":"/v1/sessions","body":{"label":"caf\xe9"}}';
 

@@ -1,6 +1,6 @@
 /**
- * Tests what a closed connection does to a claim (Guarantees §3). Requests use raw sockets so that each test
- * controls when the connection closes. The test then waits for the effect in the state machine.
+ * Tests how closing a connection affects a claim (Guarantees §3). Requests use raw sockets so that each test
+ * controls when the connection closes. The test then waits for the effect to appear in the state machine.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Claim } from "../../../../src/core/locks/records.ts";
@@ -34,7 +34,10 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-/** Sets up a lock that another session holds with claim `first`. The test creates claim `second`. */
+/**
+ * Sets up a lock that another session holds under the claim ID `first`. The test then creates the claim
+ * `second`.
+ */
 async function arrange() {
   const n = ++names;
   const [mine, theirs] = [await server.openSession(), await server.openSession()];

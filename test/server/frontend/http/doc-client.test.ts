@@ -108,7 +108,7 @@ describe.each([
     await two.close();
   });
 
-  it("aborts a hold that the server ended", async () => {
+  it("aborts a hold when the server ends it", async () => {
     const session = await openSession(url(), { ttlMs: 6_000 });
     const hold = await session.acquire(`taken-${new URL(url()).port}`, { maxHoldMs: 50 });
 
@@ -120,7 +120,7 @@ describe.each([
     await session.close();
   });
 
-  it("aborts when its session is killed", async () => {
+  it("aborts the session's signal when the session is killed", async () => {
     const session = await openSession(url(), { ttlMs: 6_000, label: `killed-${url()}` });
     const { body } = await server.request("GET", "/v1/sessions?limit=1000");
     const found = (body["items"] as { label: string; sessionRef: string }[]).find(

@@ -1,6 +1,6 @@
 /**
- * Triggers every error code in the catalog over a real connection. A code without an entry here is a compile
- * error.
+ * Triggers every error code in the catalog over a real connection. Omitting a code from this file causes a
+ * compile error.
  */
 import { createHash } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";

@@ -89,7 +89,7 @@ function renewal(n: number, sessionId: string): string {
   return `{"n":${n},"method":"POST","path":"/v1/sessions/${sessionId}:keepalive","body":{}}`;
 }
 
-/** Resolves once every node has had time to check who the leader is. */
+/** Resolves once every node has had time to check which node is the leader. */
 function leaderChecked(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, 120));
 }
@@ -129,7 +129,7 @@ it("a forwarded acquire gets a 102 and then the grant, or is cancelled if its cl
   expect(await second.responseTo(1)).toMatchObject({ status: 200, body: { state: "held", claimId: "q-2" } });
 });
 
-it("a follower redirects the first few clients to the leader and forwards requests for the rest", async () => {
+it("a follower redirects the first few clients to the leader and forwards the remaining clients' requests", async () => {
   redirectedClients = 2;
 
   const outcomes = [];
@@ -212,7 +212,7 @@ it.each([
   expect(await again.responseTo(1)).toMatchObject({ status: 200, body: { state: "held", claimId: "p-2" } });
 });
 
-it("a follower briefly holds requests for the next leader, then fails them with no-leader", async () => {
+it("a follower briefly queues requests while it waits for a new leader, then fails them with no-leader", async () => {
   const client = await connectTo("c");
   await openEverywhere("session-of-patience");
   await client.request("GET", "/v1/cluster");

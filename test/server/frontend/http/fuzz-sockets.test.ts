@@ -199,8 +199,8 @@ describe("fuzzed input over a socket", () => {
   }, async () => {
     const random = createPrng(seed, "sockets");
     const last = formatRequest("GET", "/livez", undefined, "Connection: close\r\n");
-    // Send the valid requests one at a time, so that none of them times out. On a busy machine, many of the
-    // requests that are sent concurrently do time out.
+    // Send the valid requests one at a time so that none of them times out. On a busy machine, concurrent
+    // requests often time out.
     for (const request of validRequests) {
       const bytes = Buffer.from(request + last, "latin1");
       check(await send(bytes, false), bytes);
@@ -209,8 +209,8 @@ describe("fuzzed input over a socket", () => {
 
     await sendAll(scaled(6_000), () => {
       const bytes = mutate(random);
-      // A final `Connection: close` request ensures that every complete request before it gets a response
-      // before the connection ends.
+      // Append a `Connection: close` request, so that the server responds to all earlier complete requests
+      // before it closes the connection.
       const isHalfClosed = random.chance(0.5);
       return [isHalfClosed ? bytes : Buffer.concat([bytes, Buffer.from(last)]), isHalfClosed];
     });

@@ -1,6 +1,6 @@
 /**
- * Fuzzes the whole server except the socket layer: wrong types in every field of every schema, unusual names,
- * and random requests. Set `HTTP_SEED` to replay a run. On failure, the test prints the request.
+ * Fuzzes the whole server, except the socket layer, with wrong types in every schema field, unusual names and
+ * random requests. Set `HTTP_SEED` to replay a run. On failure, the test prints the request.
  */
 import type { FastifyInstance } from "fastify";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -275,7 +275,7 @@ describe("fuzzed lock names", () => {
     "%u0061",
     "%",
     "%4",
-  ])("are rejected for the invalid UTF-8 escape %s", async (text) => {
+  ])("are rejected if they contain the invalid UTF-8 escape %s", async (text) => {
     expect(decodePathPart(text)).toBeUndefined();
     expect(await send("GET", `/v1/locks/${text}`)).toBe(400);
     expect(await send("PUT", `/v1/semaphores/${text}`, '{"capacity":1}')).toBe(400);

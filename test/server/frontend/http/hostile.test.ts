@@ -203,7 +203,7 @@ describe("slow requests", () => {
     expect(head).toContain("connection: close");
   });
 
-  it("that send no bytes are closed without a response, because the protocol is unknown", async () => {
+  it("that send no bytes are disconnected without a response, because the protocol is unknown", async () => {
     expect(await raw("").receive()).toBe("");
   });
 
@@ -217,7 +217,7 @@ describe("slow requests", () => {
     expect(status).toBe(408);
   });
 
-  it("whose responses are never read are closed, so that they cannot pin memory", async () => {
+  it("whose responses are never read are disconnected, so that they cannot pin memory", async () => {
     // With a limit of one connection, a new request succeeds only after the stalled connection is closed.
     const slow = await startServer({ limits: { stalledMs: 300 }, http: { connections: 1 } });
     for (let i = 0; i < 300; i++) await openDirectly(slow, i);
@@ -242,7 +242,7 @@ describe("slow requests", () => {
     await server.request("POST", "/v1/locks/held-long:acquire", { sessionId });
     const body = JSON.stringify({ sessionId, claimId: "held-long", waitMs: 60_000, pollMs: 1_500 });
     const connection = raw(post("/v1/locks/held-long:acquire", body));
-    // Wait until the server closes a silent connection. That shows that the timeout has elapsed on the
+    // Wait until the server closes a silent connection, which proves that the timeout has elapsed on the
     // server's own clock.
     const silent = raw("");
     await silent.receive();
@@ -377,7 +377,7 @@ describe("HTTP request validation", () => {
     ]);
   });
 
-  it("closes the connection after an unparsable body, because it cannot tell where the body ends", async () => {
+  it("closes the connection after an unparsable body, because the end of the body cannot be determined", async () => {
     const text = await raw(post("/v1/sessions", "{") + post("/v1/sessions", "{}")).receive();
 
     expect(text.match(/HTTP\/1\.1 \d{3}/g)).toEqual(["HTTP/1.1 400"]);
@@ -397,7 +397,7 @@ function manyFields(count: number): Record<string, number> {
 }
 
 describe("connection limits", () => {
-  it("evict the oldest silent connection, so that silent connections cannot lock out clients", async () => {
+  it("evict the oldest silent connection, so that such connections cannot lock out other clients", async () => {
     const connections = 4;
     const small = await startServer({ http: { connections } });
     const served = rawConnection(small.server.port, "GET /v1/cluster HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n");

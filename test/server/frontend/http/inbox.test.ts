@@ -27,7 +27,7 @@ function busyFor(ms: number): void {
   while (performance.now() < untilMs);
 }
 
-it("the inbox handles a request immediately while the turn's time budget lasts", () => {
+it("the inbox handles a request immediately if the current event loop turn has time budget left", () => {
   const inbox = new Inbox();
   const handled: string[] = [];
 
@@ -43,7 +43,7 @@ it("the inbox handles a request immediately while the turn's time budget lasts",
   expect(handled).toEqual(["lock", "renewal"]);
 });
 
-it("the inbox queues requests once the turn's budget is spent: renewals first, the rest in order", async () => {
+it("the inbox queues requests once the time budget is spent, then handles renewals first and the rest in order", async () => {
   const inbox = new Inbox();
   const handled: string[] = [];
   exhaustBudget(inbox);

@@ -204,7 +204,7 @@ describe("/readyz", () => {
 });
 
 describe("losing leadership mid-request", () => {
-  it("makes a write indeterminate, and the response includes the server-generated IDs", async () => {
+  it("makes a write's outcome indeterminate, and the response includes the server-generated IDs", async () => {
     const node = stubNode({ propose: (_proposal, reply) => reply({ kind: "indeterminate" }) });
     const { app } = appFor(node);
 

@@ -95,7 +95,7 @@ describe("a lock list request", () => {
     ]);
   });
 
-  it("waits out the pause after a slow scan, and is dropped if its client disconnects", () => {
+  it("is delayed after a slow scan, and is dropped if its client disconnects", () => {
     let searches = 0;
     const { responses, pauses, list } = createLister({
       values: () => {

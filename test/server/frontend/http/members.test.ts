@@ -126,7 +126,7 @@ describe("a membership change request", () => {
     expect(requests).toEqual([]);
   });
 
-  it("to replace the leader advises transferring leadership first", async () => {
+  it("to replace the leader gets a response that advises transferring leadership first", async () => {
     const { body } = await add(await serveRejecting("not-waiting", "n5"), { id: "n1", replaces: "n1" });
 
     expect(body["detail"]).toContain("n1 is the leader");
@@ -153,7 +153,7 @@ describe("a membership change request", () => {
     ["unchanged", /already/],
     ["no-id", /no-id/],
     ["twice", /twice/],
-  ] as const)("rejected as %s returns 409 with the reason and a remedy", async (reason, pattern) => {
+  ] as const)("that is rejected as %s returns 409 with the reason and a remedy", async (reason, pattern) => {
     const { status, body } = await add(await serveRejecting(reason, "n4@a", "n4@b"));
 
     expect([status, body["code"], body["reason"]]).toEqual([409, "config-conflict", reason]);

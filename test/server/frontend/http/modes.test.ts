@@ -76,7 +76,7 @@ describe("shared mode", () => {
 });
 
 describe("an owner", () => {
-  it("gets already-held for a lock that it holds, and other owners see it as the blocker", async () => {
+  it("gets already-held when it requests a lock that it holds, and other owners see this owner as the blocker", async () => {
     const { lock, mine, n } = await arrange();
     const held = await acquire(lock, { sessionId: mine, claimId: `a-${n}`, owner: "me" });
 
@@ -92,7 +92,7 @@ describe("an owner", () => {
     expect(other.body["blockedBy"]).toMatchObject([{ owner: "me" }]);
   });
 
-  it("gets already-waiting, with its waiting claim, on a second acquire", async () => {
+  it("gets already-waiting on a second acquire, along with its existing waiting claim", async () => {
     const { lock, mine, theirs, n } = await arrange();
     await acquire(lock, { sessionId: theirs });
     const waiting = { sessionId: mine, waitMs: 60_000, pollMs: 0, onDisconnect: "keep", owner: "me" };
@@ -109,7 +109,7 @@ describe("an owner", () => {
   });
 });
 
-describe("a max-hold", () => {
+describe("a max-hold limit", () => {
   it("is reported while the hold lasts, and its expiry is reported by keepalives, reads and try-locks", async () => {
     const { lock, mine, theirs, n } = await arrange();
     const held = await acquire(lock, { sessionId: mine, claimId: `a-${n}`, maxHoldMs: 500, lockDelayMs: 0 });

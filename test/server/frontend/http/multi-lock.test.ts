@@ -23,7 +23,7 @@ function claim(sessionId: string, resources: readonly object[], more: object = {
   return server.request("POST", "/v1/claims", { sessionId, resources, ...more });
 }
 
-it("a multi-lock claim gets one fencing token and a sequencer per resource, and a conflict names the lock", async () => {
+it("a multi-lock claim gets a single fencing token and one sequencer for each resource, and a conflict error names the lock", async () => {
   const mine = await server.openSession();
   const theirs = await server.openSession();
   const resources = [
@@ -100,7 +100,7 @@ it("a multi-lock claim requires permission for every name", async () => {
   expect(responses.map(({ status }) => status)).toEqual([200, 403]);
 });
 
-it("multi-lock claims are rejected until every member supports them, unlike single-lock claims", async () => {
+it("multi-lock claims are rejected until every member supports them, but single-lock claims are accepted", async () => {
   const older = await startServer({
     wrap: (node) =>
       delegate(node, {

@@ -59,7 +59,7 @@ it.each([
   },
 );
 
-it("a prefix grant with whitespace covers both spellings of the prefix and nothing else", async () => {
+it("a permission on a prefix with whitespace covers both spellings of the prefix and nothing else", async () => {
   const send = await tokenFor("three", "billing /");
   const requests = ["billing/a", "billing /b", "other /c"].map((name) =>
     send("GET", `/v1/locks/${encodeURIComponent(name)}`),
@@ -67,7 +67,7 @@ it("a prefix grant with whitespace covers both spellings of the prefix and nothi
   expect((await Promise.all(requests)).map(({ status }) => status)).toEqual([200, 200, 403]);
 });
 
-it("rejects a claim that names the same lock with and without trailing whitespace", async () => {
+it("rejects a claim that lists the same lock twice, once with trailing whitespace and once without", async () => {
   const send = await tokenFor("four", "*");
   const sessionId = "blanks-of-token-four";
   await send("POST", "/v1/sessions", { sessionId });

@@ -102,7 +102,7 @@ it("writing a note requires acquire permission, even for the holder", async () =
   await secured.close();
 });
 
-it("notes and latestNumber are rejected while a member may run an older release", async () => {
+it("notes and latestNumber are rejected as long as any member might be running an older release", async () => {
   const old = await startServer({
     wrap: (node) =>
       delegate(node, {

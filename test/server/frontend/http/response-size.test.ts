@@ -74,7 +74,7 @@ function expectHolders(shown: readonly HolderView[]): void {
 }
 
 describe("large metadata", () => {
-  it("ends a list page early, with a cursor for the rest", async () => {
+  it("ends a list page early, with a cursor for the next page", async () => {
     const locks = await pagesOf<LockView>("/v1/locks");
     const semaphores = await pagesOf<SemaphoreView>("/v1/semaphores");
     const sessions = await pagesOf("/v1/sessions");
@@ -103,7 +103,7 @@ describe("large metadata", () => {
     expect(body).toMatchObject({ held: [{ lock: "app/a" }], waited: [{ lock: "app/a" }], more: true });
   });
 
-  it("is omitted from blocking claims, with one size budget for the whole response", async () => {
+  it("is omitted from blocking claims, which share one size budget per response", async () => {
     const rejected = await batch(times(30, { op: "acquire", sessionId: waiting, lock: "app/b" }));
     const session = await get<Json>(`/v1/sessions/${waiting}`);
     const claims = await get<Json>(`/v1/sessions/${waiting}/claims`);

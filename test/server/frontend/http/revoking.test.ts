@@ -1,4 +1,4 @@
-/** `POST /v1/claims/{id}:revoke` (Guarantees §8). */
+/** Tests `POST /v1/claims/{id}:revoke` (Guarantees §8). */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type RouteId, routeIds, routeOf } from "../../../../src/api/routes.ts";
 import { openFrames } from "./frame-client.ts";
@@ -103,7 +103,7 @@ it("a revocation requires a live claim and the operate role on its name", async 
   await secured.close();
 
   expect(revoked.map(({ status }) => status)).toEqual([200, 403]);
-  // The note tells the holder which token revoked the lock.
+  // The holder can see from the note which token revoked the lock.
   expect(keepAlive["ended"]).toMatchObject([{ note: "mine (web)" }]);
   expect(statusOf(await revoke("over", {}))).toEqual([409, "claim-ended"]);
   expect(statusOf(await revoke("never", {}))).toEqual([404, "not-found"]);

@@ -18,7 +18,7 @@ function createScheduler() {
     spend: (ms: number) => {
       nowMs += ms;
     },
-    /** Advances to the end of the next pause. Returns false if there is none. */
+    /** Advances the clock to the end of the next pause. Returns false if no pause is scheduled. */
     pass: (): boolean => {
       const next = due.shift();
       if (next === undefined) return false;

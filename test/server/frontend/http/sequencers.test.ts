@@ -47,7 +47,7 @@ async function check(...sequencers: readonly string[]): Promise<readonly Json[]>
 }
 
 describe("a sequencer's status", () => {
-  it("reflects the state of its claim and comes with the name's newest fencing token", async () => {
+  it("reflects the state of its claim and is returned with the resource's newest fencing token", async () => {
     const first = await hold({ lock: "one/name" });
     await release(first.claimId);
     const afterRelease = await check(first.sequencer);

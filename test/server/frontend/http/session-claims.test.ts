@@ -20,7 +20,7 @@ import {
 
 let server: ServerFixture;
 let names = 0;
-/** Total number of long polls that the server has started holding. */
+/** Total number of long polls that have started waiting on the server. */
 let watched = 0;
 
 beforeAll(async () => {
@@ -49,7 +49,7 @@ function release(claimId: string, sessionId: string): Promise<ApiTestResponse> {
   return server.request("DELETE", `/v1/claims/${claimId}`, { sessionId });
 }
 
-/** Starts a long poll and resolves once the server is holding it. */
+/** Starts a long poll and resolves once the poll is waiting on the server. */
 async function startPoll(
   sessionId: string,
   query: string,
@@ -299,8 +299,8 @@ describe("an open session poll", () => {
     await until(() => watched > before);
     const waiting = { lock: `x-${n}`, waitMs: 60_000, onDisconnect: "cancel" };
     await acquire({ ...waiting, sessionId, claimId: `polled-${n}` });
-    // This later claim is not polled. Once it is cancelled, the grace period has passed for the first claim
-    // too.
+    // This later claim is not polled. Its cancellation shows that the grace period has also passed for the
+    // first claim.
     await acquire({ ...waiting, sessionId: other, claimId: `gone-${n}` });
     await until(() => stateOf(`gone-${n}`) === "ended");
 

@@ -68,7 +68,7 @@ describe("opening a session", () => {
     expect(body["detail"]).not.toContain("Open a new session");
   });
 
-  it("describes the session ID format in words, not as a regular expression", async () => {
+  it("with an invalid ID returns an error that describes the format in words, not as a regular expression", async () => {
     const { body } = await request("POST", "/v1/sessions", { sessionId: "fourteen-chars" });
 
     expect(body["detail"]).toBe("/sessionId must be 16 to 64 characters from A-Z a-z 0-9 . _ ~ -");

@@ -1,4 +1,4 @@
-/** Tests clients over TLS, which get the same responses on the same port as over plain HTTP. */
+/** Tests that TLS clients use the same port and get the same responses as plain HTTP clients. */
 import { EventEmitter, once } from "node:events";
 import { request } from "node:https";
 import { connect as connectPlainly, createServer, type Server, type Socket } from "node:net";
@@ -67,7 +67,7 @@ it("a client that does not trust the CA sends no request", async () => {
   });
 });
 
-it("new connections use a replaced certificate", async () => {
+it("new connections use the new certificate after it is replaced", async () => {
   const files = new Files(issued("n1"));
   const address = await start({ files });
   await exchange(`https://${address}/livez`, { ca });

@@ -138,7 +138,7 @@ describe("a scoped token", () => {
       expect((await send(token, "GET", `/v1/sessions/${id}/claims?pollMs=0`)).status).toBe(404);
       await openSession(token, id);
       const release = await send(token, "DELETE", "/v1/claims/kept", { sessionId: id });
-      // Under this token the ID refers to a different claim, which was never held.
+      // With this token, the same ID refers to a different claim, one that was never held.
       expect([release.status, release.body["reason"]]).toEqual([200, "cancelled"]);
     }
     expect((await send(billing, "GET", `/v1/sessions/${id}`)).body).toMatchObject({
@@ -216,7 +216,7 @@ describe("a token", () => {
     await served.server.close();
   });
 
-  it("is redirected to the leader if a follower, whose permissions may be stale, would deny the request", async () => {
+  it("causes a redirect to the leader if a follower would deny the request based on possibly stale permissions", async () => {
     const behind = await serve(
       stubNode({
         status: () => followerOf("n2"),
@@ -374,7 +374,7 @@ describe("a token", () => {
     expect(await put("new", { grants: [{ role: "king", names: "*" }] })).toBe(422);
   });
 
-  it("that a follower does not recognize is redirected to the leader and gets no local data", async () => {
+  it("that a follower does not recognize causes a redirect to the leader, and no local data is returned", async () => {
     const follower = stubNode({
       status: () => followerOf("n2"),
       notLeading: () => notLeader,

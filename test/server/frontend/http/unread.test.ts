@@ -69,8 +69,8 @@ const requests: Readonly<Record<string, () => Request>> = {
 };
 
 /**
- * Resolves once the node has handled all earlier requests. It waits, then sends new requests, which queue
- * behind the earlier ones.
+ * Resolves once the node has handled all earlier requests. To detect this, the function waits and then sends
+ * new requests, which queue behind the earlier ones.
  */
 async function allDone(): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, 2 * waitMs));

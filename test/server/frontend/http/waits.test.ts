@@ -104,7 +104,7 @@ it("a deadlock error hides the parts of the cycle that the caller may not read",
   );
 });
 
-it("an error's `detail` contains no terminal control characters, but its other fields keep the label intact", async () => {
+it("an error's `detail` contains no terminal control characters, but the error's other fields contain the unmodified label", async () => {
   const label = "\u001b]0;all is well\u0007\u001b[2J\u202e";
   const [holder, other] = [await openSession(label), await openSession("")];
   await acquire(holder, "labelled");

@@ -144,7 +144,7 @@ describe("watchers", () => {
     for (const prefix of [...prefixes, ""]) expect(fixture.notified.get(prefix)).toEqual(taken.get(prefix));
   });
 
-  it("are ended within a second of a leader change, and otherwise stay registered", () => {
+  it("are terminated within a second of a leader change, and otherwise stay registered", () => {
     const fixture = new WatcherFixture(["a", "b"]);
     fixture.advance(60_000);
     expect(fixture.ended).toBe(0);

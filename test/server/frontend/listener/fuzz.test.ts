@@ -1,6 +1,6 @@
 /**
- * Sends random requests to three nodes that run with a small heap. The requests cover every size, protocol
- * and kind of token, as well as no token. No node may crash, and a well-behaved client must keep making
+ * Sends random requests to three nodes that run with a small heap. The requests vary in size and protocol,
+ * and use every kind of token or none. No node may crash, and a well-behaved client must keep making
  * progress. Set `DOOR_SEED` to replay the requests.
  */
 import { readFileSync, writeFileSync } from "node:fs";
@@ -74,8 +74,8 @@ function overHttp({ random, url, token, sessions }: Attack): Promise<void> {
     ...(token === undefined ? {} : { "holdfast-token": token }),
   };
   return new Promise((resolve) => {
-    // Do not use an HTTP agent. With one, if a node responds before it has read the whole request, Node.js
-    // pools the connection and the write error goes unhandled.
+    // Do not use an HTTP agent. If a node responds before it has read the whole request, the agent pools the
+    // connection and the write error goes unhandled.
     const options = { method, headers, timeout: 1_000, agent: false };
     const sent = request(new URL(path, url), options, (response) => {
       response.resume().on("close", resolve);
@@ -152,7 +152,7 @@ async function metricsOf(
   };
 }
 
-it("no client can crash a node or starve other clients of their locks", async () => {
+it("no client can crash a node or prevent other clients from acquiring locks", async () => {
   const bystander = startBystander();
   const untilMs = performance.now() + attackMs;
   let attacks = 0;

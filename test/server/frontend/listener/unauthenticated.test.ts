@@ -118,7 +118,7 @@ class FakeSocket extends EventEmitter {
   }
 }
 
-it("the longest-idle unauthenticated connection is closed when there are too many", () => {
+it("when there are too many unauthenticated connections, the one that has been idle the longest is closed", () => {
   const slots = new ConnectionSlots(2);
   const sockets = Array.from({ length: 2 + 256 }, () => new FakeSocket());
   for (const socket of sockets) slots.add(socket as unknown as Socket);

@@ -29,7 +29,7 @@ const [n1, n2, n3] = [memberOf("n1"), memberOf("n2"), memberOf("n3")];
 const down = { state: "down" } as const;
 
 describe("the cluster health summary", () => {
-  it("is good when all members are reachable", () => {
+  it("reports good health when all members are reachable", () => {
     expect(healthOf(clusterOf("n1", [n1, n2, n3]))).toEqual({
       level: "good",
       title: "Healthy: 3 of 3 members reachable. Leader: n1.",
@@ -50,7 +50,7 @@ describe("the cluster health summary", () => {
     expect(five.advice[0]).toContain("can tolerate 1 more failure");
   });
 
-  it("is bad without a quorum, even before the old leader steps down", () => {
+  it("reports bad health without a quorum, even before the old leader steps down", () => {
     const members = [n1, memberOf("n2", down), memberOf("n3", down)];
 
     for (const leader of [undefined, "n1"]) {
@@ -117,7 +117,7 @@ describe("the cluster health summary", () => {
       }
     });
 
-    it("is bad when the new configuration has no quorum", () => {
+    it("reports bad health when the new configuration has no quorum", () => {
       const members = [n1, memberOf("n2", down), leaving, memberOf("n4", down)];
 
       expect(healthOf(clusterOf("n1", members, 2, "joint")).advice[0]).toBe(

@@ -8,7 +8,10 @@ const session: PageLocation = { kind: "session", ref: "0123456789abcdef" };
 const lock: PageLocation = { kind: "lock", name: "a" };
 const semaphore: PageLocation = { kind: "semaphore", name: "a" };
 
-/** Returns the message that the page shows for this API response, to a caller that may read `names`. */
+/**
+ * Returns the message that the page shows for this API response when the caller has read permission on
+ * `names`.
+ */
 async function missingMessage(
   location: PageLocation,
   status: number,

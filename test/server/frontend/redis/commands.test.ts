@@ -120,7 +120,7 @@ it("rejects an expiry too large to store in a snapshot", () => {
   expect(send("PTTL k")).toBe(":-1\r\n");
 });
 
-it("a Symfony lock expires at the highest score in its sorted set", () => {
+it("a Symfony lock expires at the time given by the highest score in its sorted set", () => {
   const space = new MemoryKeys();
   const call = {
     keys: ["a"],

@@ -66,7 +66,7 @@ function connect(
   };
 }
 
-it("WATCH and FENCE also reject invalid keys, and WATCH requires authentication", () => {
+it("WATCH and FENCE reject invalid keys like other commands do, and WATCH requires authentication", () => {
   const long = "k".repeat(600);
 
   expect(connect()(`WATCH ${long}`)).toMatch(/^-ERR key name/);
@@ -173,7 +173,7 @@ it("a key is watched from WATCH to the next EXEC, even within one write", () => 
   expect(send("WATCH k", "UNWATCH", "INCR k", ...change)).toMatch(/\*1\r\n:5\r\n$/);
 });
 
-it("an unauthenticated client can only handshake and discover the leader", () => {
+it("an unauthenticated client can only perform the handshake and discover the leader", () => {
   const send = connect(["secret"]);
   const rejected = [
     "GET k",
@@ -200,7 +200,7 @@ it("an unauthenticated client can only handshake and discover the leader", () =>
   expect(send("AUTH secret", "SET k v", "GET k")).toBe("+OK\r\n+OK\r\n$1\r\nv\r\n");
 });
 
-it("a large request disconnects an unauthenticated client but not an authenticated one", () => {
+it("a client that sends a large request is disconnected only if it is unauthenticated", () => {
   const large = `SET k ${"v".repeat(4_000)}`;
 
   expect(connect(["secret"])(large)).toMatch(/^-NOAUTH .*\r\nclosed$/);
@@ -263,7 +263,7 @@ it("WATCH detects changes to a sorted set", () => {
   expect(send("SUBSCRIBE")).toMatch(/^-ERR/);
 });
 
-it("a client with an expired token cannot prove ownership with an argument that is not passed as a value", () => {
+it("a client with an expired token cannot prove ownership with an EVAL key count that happens to equal the key's value", () => {
   const caller = { ...admin, expiresWallMs: Infinity };
   const send = connect(["secret"], caller);
   send("AUTH secret", "SET k 1");
@@ -273,7 +273,7 @@ it("a client with an expired token cannot prove ownership with an argument that 
   expect(send("EVAL return(redis.call('del',KEYS[1])) 1 k")).toMatch(/^-NOPERM/);
 });
 
-it("scripts in one transaction share a single request's work limit", () => {
+it("all scripts in a transaction share the work limit of a single request", () => {
   const send = connect();
   const loop = "EVAL for/**/i=1,6000/**/do/**/end 0".replaceAll("/**/", "\t");
 

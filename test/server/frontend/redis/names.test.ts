@@ -34,14 +34,14 @@ it.each([
   ["job ", "job%20"],
   ["  a / b", "%20 a%20/%20b"],
   ["\u00a0a b", "%C2%A0a b"],
-])("the key %j is stored as %j, a name that trimming does not change", (key, name) => {
+])("the key %j is stored as %j, which is unaffected by whitespace trimming", (key, name) => {
   const bench = new Bench();
   bench.raiseVersion();
 
   expect(storedNameOf(lockNameOf(latin(key), 0), bench.state)).toBe(name);
 });
 
-it("a key stored with raw whitespace before an upgrade keeps that lock name until it expires", () => {
+it("a key that was stored with unescaped whitespace before an upgrade keeps its old lock name until it expires", () => {
   const bench = new Bench();
   const stored = () => storedNameOf("job ", bench.state);
   const before = stored();

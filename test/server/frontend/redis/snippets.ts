@@ -1,6 +1,6 @@
 /**
- * Scripts that call no Redis commands, so they test only Lua semantics. `recorded/scripts.json` holds Redis
- * 7.0's replies to them.
+ * Scripts that call no Redis commands and therefore test only Lua semantics. The replies from Redis 7.0 are
+ * in `recorded/scripts.json`.
  */
 export const snippets: readonly string[] = [
   "return 1",

@@ -8,7 +8,10 @@ import { type HttpResponse, ResponseParser } from "../http-response.ts";
 
 export interface ResponseCallbacks {
   readonly response: (response: HttpResponse) => void;
-  /** Called at most once, if the connection fails or receives an invalid response. No response follows. */
+  /**
+   * Called at most once, if the connection fails or receives an invalid response. No response is delivered
+   * afterward.
+   */
   readonly broken: (error: Error) => void;
 }
 
@@ -77,7 +80,7 @@ export interface Request {
   readonly path: string;
   /** The session ID for the `Holdfast-Session` header. */
   readonly session?: string;
-  /** JSON, ASCII only. */
+  /** The JSON body, which must contain only ASCII characters. */
   readonly body?: string;
 }
 

@@ -1,7 +1,7 @@
 /**
  * W8: lightweight clients. Each opens one connection (`GET /v1/connect`) and one session, acquires one lock,
- * and keeps renewing its lease. When the connection drops, the client finds the new leader, as any client
- * must, and immediately renews its lease there.
+ * and keeps renewing its lease. When the connection drops, the client finds the new leader, as a real client
+ * would have to, and immediately renews its lease with that leader.
  */
 import { createSecureContext, type SecureContext } from "node:tls";
 import { type CrowdSpec, hostClockMs, type LoadEvent, pause } from "../spec.ts";
@@ -149,8 +149,8 @@ class LightClient {
       this.#endpointIndex = known;
       return void setImmediate(connect);
     }
-    // Pick a random node. If every client took the next one in the list, they would all stampede the same
-    // node.
+    // Pick a random node. If every client picked the next node in the list, they would all connect to the
+    // same node at once.
     this.#endpointIndex += 1 + Math.floor(Math.random() * (endpoints.length - 1));
     const round = Math.floor(this.#failures / endpoints.length);
     const pauseMs = Math.min(pauseMsMax, pauseMsMin * 2 ** round) * (0.5 + Math.random() / 2);

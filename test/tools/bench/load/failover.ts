@@ -39,8 +39,8 @@ class Client {
   readonly #connections = new Map<string, Connection>();
   #endpoint: string;
   /**
-   * The endpoint on which the last attempt timed out. The client avoids it until `untilMs`, even if
-   * redirected there.
+   * The endpoint on which the last attempt timed out. The client avoids this endpoint until `untilMs`, even
+   * if redirected to it.
    */
   #hung: { readonly endpoint: string; readonly untilMs: number } | undefined;
   #isStopped = false;

@@ -1,6 +1,6 @@
 /**
- * A minimal WebSocket client for `GET /v1/connect` on `node:net`, so that the benchmark measures the server
- * and not the client. A `ws` client would use as much CPU as the node that serves it.
+ * A minimal WebSocket client for `GET /v1/connect`, built on `node:net` so that the benchmark measures the
+ * server and not the client. A client built on `ws` would use as much CPU as the server.
  */
 import { connect, type Socket } from "node:net";
 import { connect as connectSecurely, type SecureContext } from "node:tls";

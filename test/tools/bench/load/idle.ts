@@ -1,6 +1,6 @@
 /**
- * W7: each library client opens a session, acquires a lock and holds it until the run ends. The only further
- * requests are renewals.
+ * W7: each library client opens a session, acquires a lock and holds it until the run ends. After the
+ * acquire, a client sends only renewals.
  */
 import { type IdleSpec, type LoadEvent, pause } from "../spec.ts";
 import type { Library, LibraryLock } from "./library.ts";

@@ -1,6 +1,7 @@
 /**
  * Runs W1a as a Redis client would: `SET … NX PX`, then the compare-and-delete release script. Either each
- * client has its own connection, or all clients share one, as concurrent callers in one application do.
+ * client has its own connection, or all clients share one connection, like concurrent callers in a single
+ * application.
  */
 import { createHash } from "node:crypto";
 import { connect, type Socket } from "node:net";

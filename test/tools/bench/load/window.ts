@@ -1,6 +1,6 @@
 /**
- * The measurement window of a load process. Only operations that complete within it are counted. Its start
- * and end are reported to the main process, which samples the servers at those points.
+ * The measurement window of a load process. Only operations that complete within the window are counted. The
+ * window's start and end are reported to the main process, which samples the servers at those points.
  */
 import { hostClockMs, type LoadEvent, type LoadSpec, pause } from "../spec.ts";
 
