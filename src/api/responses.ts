@@ -375,8 +375,7 @@ export const responseSchemas = {
       lagEntries: count,
       fetchedBytes: {
         ...count,
-        description:
-          "Download progress, in bytes, of the snapshot that the member needs to catch up.",
+        description: "Download progress, in bytes, of the snapshot that the member needs to catch up.",
       },
       lastContactMs: count,
       certificateExpiresAt: wallTime,

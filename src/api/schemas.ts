@@ -57,7 +57,8 @@ const capacity = {
   type: "integer",
   minimum: 1,
   maximum: permitsMax,
-  description: "Creates the semaphore with this capacity if it does not exist. If it exists, the value must match its current capacity.",
+  description:
+    "Creates the semaphore with this capacity if it does not exist. If it exists, the value must match its current capacity.",
 } as const;
 const slots = {
   type: "boolean",
@@ -147,7 +148,8 @@ const noteFilters = {
     type: "string",
     minLength: 1,
     maxLength: 64,
-    description: "Matches notes last written by the token with this name, even if the token has been deleted.",
+    description:
+      "Matches notes last written by the token with this name, even if the token has been deleted.",
   },
 } as const;
 

@@ -152,9 +152,12 @@ describe("exit codes of `holdfast run`", () => {
     [1, "internal", 70],
     [126, "command-not-executable", 126],
     [127, "command-not-found", 127],
-  ])("a failure before the command starts (exit code %i, %s) maps to exit code %i", (exitCode, code, expected) => {
-    expect(exitCodeBeforeStart({ exitCode, code, detail: "" }, { held: 8, other: 9 })).toBe(expected);
-  });
+  ])(
+    "a failure before the command starts (exit code %i, %s) maps to exit code %i",
+    (exitCode, code, expected) => {
+      expect(exitCodeBeforeStart({ exitCode, code, detail: "" }, { held: 8, other: 9 })).toBe(expected);
+    },
+  );
 });
 
 test.each([

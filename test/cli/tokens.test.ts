@@ -94,7 +94,7 @@ it("token set warns that a role without a name pattern applies to all names", as
     run(["token", "set", "ci", ...grants, "--endpoint", node.origin]);
 
   expect((await set("acquire")).stderr).toMatch(
-    /^acquire without names applies to all of them: use acquire:billing\//,
+    /^acquire without a name or prefix applies to all names: use acquire:billing\//,
   );
   expect((await set("acquire:ci/", "read:*")).stderr).not.toMatch(/applies to all/);
 });

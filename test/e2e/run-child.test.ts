@@ -373,15 +373,18 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     ["/no/such/command", 127, /command not found/],
     ["no-such-command", 127, /command not found/],
     ["", 127, /command not found/],
-  ])("exits with the same code as a shell would if the command %j is missing or not executable", async (file, code, text) => {
-    const lockName = name();
+  ])(
+    "exits with the same code as a shell would if the command %j is missing or not executable",
+    async (file, code, text) => {
+      const lockName = name();
 
-    const result = await runInProcess([lockName, "--", file]);
+      const result = await runInProcess([lockName, "--", file]);
 
-    expect(result.code).toBe(code);
-    expect(eventOf(result, "failed")).toMatchObject({ exitCode: code, text: expect.stringMatching(text) });
-    expect(await lock(lockName)).toMatchObject({ state: "free" });
-  });
+      expect(result.code).toBe(code);
+      expect(eventOf(result, "failed")).toMatchObject({ exitCode: code, text: expect.stringMatching(text) });
+      expect(await lock(lockName)).toMatchObject({ state: "free" });
+    },
+  );
 
   test("suspends the command along with itself on SIGTSTP, so that the command cannot run without lease renewals", async () => {
     // Exec the command, because a shell whose child is stopped between vfork and exec never shows as stopped.

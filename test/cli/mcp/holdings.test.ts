@@ -99,7 +99,7 @@ it.each([
   ["max-hold", "you held it for longer than the configured maximum"],
   ["partition", "the cluster was unreachable for too long"],
   ["expire", "your session was not renewed in time"],
-] as const)("a lock lost with cause %s is reported with the reason \"%s\"", async (cause, text) => {
+] as const)('a lock lost with cause %s is reported with the reason "%s"', async (cause, text) => {
   const cluster = await createTestCluster({ members: 1 });
   const holdfast = cluster.connect();
   const reported: string[] = [];

@@ -143,12 +143,15 @@ describe("non-edit hook input", () => {
     expect(parseHookEvent(text)).toEqual({ kind: "other" });
   });
 
-  it.each(["Stop", "SessionEnd", "stop", "sessionEnd", "AfterAgent"])("is parsed as an `end` event: %s", (name) => {
-    expect(parseHookEvent(JSON.stringify({ session_id: session, hook_event_name: name }))).toEqual({
-      kind: "end",
-      name: session,
-    });
-  });
+  it.each(["Stop", "SessionEnd", "stop", "sessionEnd", "AfterAgent"])(
+    "is parsed as an `end` event: %s",
+    (name) => {
+      expect(parseHookEvent(JSON.stringify({ session_id: session, hook_event_name: name }))).toEqual({
+        kind: "end",
+        name: session,
+      });
+    },
+  );
 
   it.each(["", "{", "null", "[]", "{}", '{"hook_event_name":"PreToolUse"}', '{"session_id":"a"}'])(
     "is rejected as malformed: %s",

@@ -142,14 +142,11 @@ describe("storage error classification", () => {
     ["Function not implemented", "unusable"],
     ["Input/output error", "unusable"],
     ["Invalid argument", "unusable"],
-  ])(
-    "reports in-use only if the lock error shows that another process holds the lock: %s",
-    (text, code) => {
-      const error = levelError("LEVEL_LOCKED", `IO error: lock data/store/LOCK: ${text}`);
+  ])("reports in-use only if the lock error shows that another process holds the lock: %s", (text, code) => {
+    const error = levelError("LEVEL_LOCKED", `IO error: lock data/store/LOCK: ${text}`);
 
-      expect(asDirectoryError("data", error)).toMatchObject({ code, exitCode: 73 });
-    },
-  );
+    expect(asDirectoryError("data", error)).toMatchObject({ code, exitCode: 73 });
+  });
 
   test.each([
     ["LEVEL_CORRUPTION", "Corruption: CURRENT file does not end with newline"],

@@ -78,8 +78,8 @@ describe("an election", () => {
     const warnings = warned.mock.calls.map(([text]) => String(text)).sort();
     warned.mockRestore();
     expect(warnings).toEqual([
-      expect.stringMatching(/^elect failed and will keep retrying: .*no node is responding/),
-      expect.stringMatching(/^observe failed and will keep retrying: .*no node is responding/),
+      expect.stringMatching(/^elect failed, retrying: .*no node is responding/),
+      expect.stringMatching(/^observe failed, retrying: .*no node is responding/),
     ]);
   });
 
