@@ -186,7 +186,7 @@ export const errorCatalog = {
     status: 410,
     title: "Session ended",
     retryable: false,
-    cause: "The session expired, was closed or was killed; see `ended`. It holds nothing.",
+    cause: "The session has ended (see `ended`), and so have its claims.",
     remedy: "Open a new session.",
   },
   "too-large": {

@@ -33,7 +33,7 @@ function duration(
 }
 
 function limitOf(setting: string) {
-  const description = `Maximum number of live ${setting} for this token. 0, the default for a new token, means 90% of the \`${setting}\` setting.`;
+  const description = `Maximum number of live ${setting} for this token. The default for a new token is 0, which means 90% of the \`${setting}\` setting.`;
   return { type: "integer", minimum: 0, maximum: Number.MAX_SAFE_INTEGER, description } as const;
 }
 
