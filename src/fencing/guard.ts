@@ -13,8 +13,8 @@ export interface FenceMarks {
 }
 
 /**
- * Storage for the marks (the highest fencing tokens seen). They must persist at least as long as the
- * protected data, because losing a mark would give a stale holder access.
+ * Storage for the marks (the highest fencing tokens seen). The marks must persist at least as long as the
+ * protected data. Losing a mark would give a stale holder access.
  */
 export interface FenceStore {
   read(name: string): Promise<FenceMarks | undefined>;
@@ -60,7 +60,7 @@ export interface FenceGuard {
    * Otherwise rejects with FenceError without running `work`.
    *
    * Calls for the same name are serialized, so that no later holder can act between the check and the work.
-   * `work` must not call `use` for the same name, because that would deadlock.
+   * Calling `use` for the same name from within `work` deadlocks.
    */
   use<T>(name: string, presented: Presented, work: () => Promise<T> | T): Promise<T>;
 }
@@ -75,7 +75,7 @@ export interface FenceGuardOptions {
   readonly clusterId?: string | undefined;
   /**
    * The cluster's public keys: the contents of `sequencer.pub`, written by `holdfast cert`. If set, only
-   * signed sequencers (`lock.signedSequencer()`) are accepted, so that clients cannot forge a fencing token.
+   * signed sequencers (`lock.signedSequencer()`) are accepted. Clients then cannot forge a fencing token.
    */
   readonly keys?: string | undefined;
 }

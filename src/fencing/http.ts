@@ -1,7 +1,7 @@
 /// <reference types="node" preserve="true" />
 /**
  * HTTP middleware for the fence guard. Clients send their lock's sequencer in the `Holdfast-Sequencer`
- * header, and requests with a stale sequencer are rejected with a problem document (RFC 9457). Works with
+ * header. Requests with a stale sequencer are rejected with a problem document (RFC 9457). Works with
  * node:http and any framework whose handlers take `(request, response, next)`.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -11,12 +11,11 @@ import { FenceError, type FenceGuard, type FenceRefusal } from "./guard.ts";
 export type Next = () => unknown;
 
 /**
- * Creates middleware that rejects stale holders. `name` is the lock protecting the data that the request
- * modifies.
+ * Creates middleware that rejects stale holders. `name` is the lock that protects the request's data.
  *
- * Requests for the same name are serialized: each request waits until the previous response has ended and any
- * promise returned by the previous `next` call has settled. Return your handler's promise from `next`,
- * because the handler may keep running after its client disconnects.
+ * Requests for the same name are serialized. Each request waits for the previous response to end. It also
+ * waits for any promise returned by the previous `next` call to settle. Return your handler's promise from
+ * `next`, because the handler may keep running after its client disconnects.
  */
 export function fenced<Request extends IncomingMessage>(
   guard: FenceGuard,

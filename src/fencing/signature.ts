@@ -1,9 +1,9 @@
 /**
  * Signed sequencers. With a cluster's public keys, a resource can verify offline that the cluster issued a
- * grant. Whether the grant is still current can be determined only by fencing tokens or by the cluster
- * (Guarantees §6). All nodes use the same Ed25519 key, derived from the CA key.
+ * grant. Only fencing tokens or the cluster can show whether the grant is still current (Guarantees §6). All
+ * nodes use the same Ed25519 key, derived from the CA key.
  *
- *    hf2.<fields as in hf1>.<first 8 digits of the key's SHA-256>.<signature of the preceding part, base64url>
+ *     hf2.<fields as in hf1>.<first 8 digits of the key's SHA-256>.<signature of the preceding part, base64url>
  */
 import {
   createHash,

@@ -1,7 +1,6 @@
 /**
- * Resolves members' client addresses from three sources: the cluster file, the configuration in the log, and
- * the address that a member announced when it connected. A member that was added or has moved might not
- * appear in any cluster file.
+ * Resolves members' client addresses. The sources are the cluster file, the configuration in the log, and
+ * each member's announcement on connecting. A new or moved member might not appear in any cluster file.
  */
 
 import { formatAddress } from "../base/host-port.ts";

@@ -269,8 +269,8 @@ class RunningServer implements Server {
 
   async start(directory: Awaited<ReturnType<typeof openDataDirectory>>): Promise<void> {
     const { config, id, log } = this.#options;
-    // Report the durable step number to peers even before the state is loaded. Otherwise, a peer that has
-    // seen a higher step number would mistake this directory for an outdated copy.
+    // Report the durable step number to peers even before the state is loaded. Otherwise, a peer might
+    // mistake this directory for an outdated copy after seeing a higher step number earlier.
     const founded = directory.kind === "founded" ? directory : undefined;
     this.#transport = await createTcpTransport({
       clusterName: config.clusterName,
@@ -287,9 +287,9 @@ class RunningServer implements Server {
       revision: () => this.#driver?.staleView().revision ?? 0,
       random: Math.random,
       tls: this.#tls,
-      // If a new connection uses the identity of an already connected member, that member has one election
-      // timeout to prove that it is alive. The new connection's handshake waits for the result, so the
-      // handshake timeout must be longer than the election timeout.
+      // The handshake timeout must be longer than the election timeout. A new connection may use the identity
+      // of an already connected member. The handshake then waits up to one election timeout for that member
+      // to prove it is alive.
       timing: {
         aliveWithinMs: config.timing.electionTimeoutMs,
         handshakeTimeoutMs: Math.max(3_000, 2 * config.timing.electionTimeoutMs),
@@ -459,8 +459,8 @@ class RunningServer implements Server {
         },
         applied: (entry, outcome, changes, state) => {
           this.#metrics.noteApplied(entry, outcome, changes, state);
-          // All members apply the same entries, so to avoid duplicates only the leader logs their effects,
-          // and only for entries from its own term.
+          // Only the leader logs the effects of entries, and only for its own term. This avoids duplicates,
+          // because all members apply the same entries.
           if (entry.term === driver.term && driver.notLeading() === undefined)
             eventLog.noteApplied(entry.index, outcome, changes);
         },
@@ -524,10 +524,9 @@ class RunningServer implements Server {
   }
 
   /**
-   * Shuts this node down after a committed configuration has removed it. Records the removal first, so that
-   * the node cannot rejoin the cluster after a restart. Then allows time for Raft's last messages to be sent,
-   * because one of them may transfer leadership. Finally, redirects all clients to another member for
-   * `redirectMs`.
+   * Shuts this node down after a committed configuration has removed it. First records the removal, so that a
+   * restart cannot make the node rejoin. Then waits for Raft's last messages to be sent, because one of them
+   * may transfer leadership. Finally, redirects all clients to another member for `redirectMs`.
    */
   async #leave(text: string, redirectMs = 0): Promise<void> {
     this.#driver?.stop();
@@ -550,8 +549,8 @@ class RunningServer implements Server {
   }
 
   /**
-   * Returns how long to keep redirecting clients. The period must be long enough for every session to be
-   * renewed once, because a client may not know any other node.
+   * Returns how long to keep redirecting clients. The period must cover one renewal of every session, because
+   * a client may not know any other node.
    */
   #redirectMs(): number {
     const ttls = this.#driver?.staleView().state.ttlCounts.keys() ?? [];

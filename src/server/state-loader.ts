@@ -1,7 +1,7 @@
 /**
- * Loads a node's initial state from its data directory. A new directory is first bound to its cluster, and
- * seeded from a backup if one was given at initialization. If the latest snapshot is corrupt, reopens the
- * directory and loads the whole log, because the previous snapshot may still be usable.
+ * Loads a node's initial state from its data directory. A new directory is first bound to its cluster. It is
+ * also seeded from a backup, if one was given at initialization. If the latest snapshot is corrupt, the
+ * previous snapshot may still be usable. The loader then reopens the directory and loads the whole log.
  */
 
 import { crc32 } from "node:zlib";

@@ -227,9 +227,9 @@ function firstExclusive(lock: Lock): Claim {
 }
 
 /**
- * Returns true if the claim has `beside` set and its session has held this lock in shared mode since before
- * the claim was made. The waiters ahead are blocked by this same session, so queuing behind them would
- * deadlock. While the claim waits, the result can change to false but never to true.
+ * Returns true if the claim has `beside` set and its session's shared hold on this lock predates the claim.
+ * Queuing such a claim would deadlock, because its own session blocks the waiters ahead. While the claim
+ * waits, the result can change to false but never to true.
  */
 export function isJoined(lock: Lock, { session, terms, enqueuedRevision }: Claim): boolean {
   if (terms.beside === undefined || lock.mode !== "shared") return false;

@@ -1,5 +1,5 @@
 /**
- * Revokes a single claim. An operator sets a deadline for the hold, and every renewal response reports the
+ * Revokes a single claim. An operator sets a deadline for the hold. Every renewal response reports the
  * revocation so that the holder can stop in time. The session's other holds are unaffected. See Guarantees
  * §8.
  */

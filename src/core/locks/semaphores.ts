@@ -39,8 +39,8 @@ export function setSemaphore(state: LockState, command: SetSemaphoreCommand, tou
 }
 
 /**
- * Deletes a semaphore. As long as a barrier withholds some of its permits, the semaphore continues to exist,
- * as if an acquire had created it.
+ * Deletes a semaphore. The semaphore continues to exist while a barrier withholds some of its permits. During
+ * that time it behaves like a semaphore created by an acquire.
  */
 export function deleteSemaphore(
   state: LockState,

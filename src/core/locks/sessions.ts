@@ -1,7 +1,7 @@
 /**
- * Session lifecycle: open, renew, close, kill, and prune ended sessions. Each of these operations takes
- * effect only when a log entry is applied, so a deposed leader can neither renew nor expire a session (etcd
- * #12528, #15247). See Guarantees §1 rules 3–6, §2.
+ * Session lifecycle: open, renew, close, kill, and prune ended sessions. A deposed leader can neither renew
+ * nor expire a session (etcd #12528, #15247), because these operations take effect only through applied log
+ * entries. See Guarantees §1 rules 3–6, §2.
  */
 import { present } from "../../base/assert.ts";
 import { acknowledgeEnd } from "./barriers.ts";
@@ -273,11 +273,11 @@ function acknowledgeAll(
 }
 
 /**
- * Kills a session at an operator's request. The session ends uncleanly: the holder may consider its locks
- * valid until its lease expires (hand-back), unless the operator asserts that the holder has stopped.
- * Idempotent. If the session has already expired or been closed, the outcome reports that. The session that
- * holds the Redis keys cannot be killed, even during a restore: as in a restored Redis server, keys disappear
- * only when they expire or a client deletes them.
+ * Kills a session at an operator's request. Idempotent. The session ends uncleanly: the holder may consider
+ * its locks valid until its lease expires (hand-back). The operator can skip the hand-back by asserting that
+ * the holder has stopped. If the session has already expired or been closed, the outcome reports that.
+ * The session that holds the Redis keys cannot be killed, even during a restore. As in a restored Redis
+ * server, keys disappear only when they expire or a client deletes them.
  */
 export function killSession(state: LockState, command: KillCommand, touched: Touched): Outcome {
   const known = state.sessionsByRef.get(command.sessionRef);
@@ -288,7 +288,7 @@ export function killSession(state: LockState, command: KillCommand, touched: Tou
   const vouched = command.kind === "kill-gone-session" ? { vouched: command.note } : {};
   if (!("kind" in found)) {
     if (command.kind === "kill-gone-session") {
-      // The client has stopped, so neither its current holds nor those that it lost earlier need a hand-back.
+      // No hand-back is needed for current or previously lost holds, because the client has stopped.
       found.expiresAt = state.now;
       for (const claim of found.unseenEnds) acknowledgeEnd(state, claim, touched);
       endHandBacks(state, found, touched);

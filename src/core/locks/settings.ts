@@ -1,7 +1,7 @@
 /**
- * The replicated settings: every numeric parameter that the state machine uses. The first leader proposes
- * them from its cluster file. After that they are part of the state and change only through commands, so
- * replicas with different files still agree (Guarantees rule 8).
+ * The replicated settings: every numeric parameter that the state machine uses. The first leader proposes the
+ * settings from its cluster file. After that, the settings are part of the state and change only through
+ * commands. Replicas with different files therefore still agree (Guarantees rule 8).
  */
 
 import { namesVersion } from "./versions.ts";

@@ -1,7 +1,7 @@
 /**
  * Access tokens and their permissions. The lock machine only stores them. A node authorizes each request
- * before proposing it. If replicas authorized the entries instead, replicas running versions with different
- * rules would diverge.
+ * before proposing it. Replicas do not authorize entries, because versions with different rules would
+ * diverge.
  */
 import type { SetTokenCommand } from "./commands.ts";
 import type { Outcome } from "./outcomes.ts";

@@ -1,7 +1,8 @@
 /**
  * The chain hash: one number that identifies an entire log prefix. Two logs with the same chain hash at an
- * index contain the same entries up to that index, so one comparison detects any earlier divergence, lost
- * entry or flipped bit (invariant 12). The check is needed because LevelDB can silently lose synced entries.
+ * index contain the same entries up to that index. One comparison therefore detects any earlier divergence,
+ * lost entry or flipped bit (invariant 12). The check is needed because LevelDB can silently lose synced
+ * entries.
  */
 import { createHasher } from "../../base/hash.ts";
 import type { Entry, EntryKind, LogBoundary, LogIndex } from "./types.ts";

@@ -1,7 +1,7 @@
 /**
  * The commit rule (Raft §3.6.2): an entry from the current term is committed once a majority has stored it
- * durably, and all preceding entries are committed with it. Entries from previous terms are never committed
- * by counting replicas (L1).
+ * durably. All preceding entries are committed with that entry. Entries from previous terms are never
+ * committed by counting replicas (L1).
  */
 import { assert } from "../../base/assert.ts";
 import { quorumReached } from "./configuration.ts";
@@ -23,7 +23,7 @@ export function maybeCommit(state: LeaderState): void {
 }
 
 /**
- * Advances the leader's own matchIndex. The leader writes its log in parallel with replicating it, and counts
+ * Advances the leader's own matchIndex. The leader writes its log in parallel with replication. It counts
  * itself toward the quorum only once the entries are durable (Raft §10.2.1; R7).
  */
 export function handleOwnDurable(state: LeaderState): void {

@@ -36,9 +36,9 @@ import type { Addresses, ChangeRejection, ChangeResult, Configuration, LogIndex,
 
 /**
  * Starts a membership change to `targetVoters`. `expected` is the latest configuration index known to the
- * caller, which ensures that one of two concurrent requests is rejected. While learners are catching up, a
- * new request replaces the pending change, and a request whose target is the current voter set cancels that
- * change. `addresses` replaces the known addresses of all members, even if the voters do not change.
+ * caller. Checking that index ensures that one of two concurrent requests is rejected. While learners are
+ * catching up, a new request replaces the pending change. Requesting the current voter set cancels the
+ * pending change. `addresses` replaces the known addresses of all members, even if the voters do not change.
  */
 export function changeMembers(
   state: RaftState,
@@ -92,9 +92,9 @@ function isSameSet(a: readonly MemberId[], b: readonly MemberId[]): boolean {
 }
 
 /**
- * Returns true if an entry of this term is committed (M1), the latest configuration is committed, and no
- * leadership transfer is in progress. A full log blocks a new request but not the later steps of a change,
- * because the next step may be what lets the pending entries commit.
+ * Returns true if an entry of this term (M1) and the latest configuration are committed, and no leadership
+ * transfer is in progress. A full log blocks a new request but not the later steps of a change. The pending
+ * entries may need the next step in order to commit.
  */
 function mayChange(state: LeaderState): boolean {
   return (
@@ -128,8 +128,8 @@ function appendConfiguration(state: LeaderState, configuration: Configuration): 
   for (const member of before) if (!isReplica(configuration, member)) departing.set(member, state.ticks);
   for (const member of departing.keys()) {
     if (!isReplica(configuration, member)) continue;
-    // The new configuration re-adds this member. The member's process may have stopped since its removal, so
-    // its old progress record must not be used to count it as reachable.
+    // Discard the old progress record of a re-added member, so that the member does not count as reachable.
+    // Its process may have stopped since the removal.
     departing.delete(member);
     progress.delete(member);
   }
@@ -157,9 +157,9 @@ export function maybeAdvanceChange(state: LeaderState): void {
 }
 
 /**
- * Tracks catch-up rounds (Raft §4.2.1). A round ends when the learner has all entries that were in the log
- * when the round began. If a round takes at most one election timeout, the learner may become a voter,
- * because it will not delay commits for longer than an election would (M8).
+ * Tracks catch-up rounds (Raft §4.2.1). Each round replicates the log as it was at the start of that round.
+ * The learner may become a voter after finishing a round within one election timeout. Such a learner will not
+ * delay commits for longer than an election would (M8).
  */
 function trackCatchUp(state: LeaderState): void {
   const { ticks, config } = state;

@@ -91,7 +91,7 @@ export function isSameAddresses(configuration: Configuration, addresses: Address
 
 /**
  * Returns why a configuration is invalid, or undefined if it is valid. Each list must be sorted by member ID
- * and have no duplicates, and at least one of `outgoing` and `wished` must be empty.
+ * and have no duplicates. At least one of `outgoing` and `wished` must be empty.
  */
 function validationErrorOf(configuration: Configuration): string | undefined {
   const { voters, outgoing, wished, addresses = {} } = configuration;
@@ -198,8 +198,8 @@ export function replicasWithout(configuration: Configuration, member: MemberId):
 
 /**
  * Returns true if this committed configuration proves that `self` has been a member. For a node that joined
- * an existing cluster, any configuration at index `since` or later counts as proof, because the node may
- * already have been removed in the first configuration that it stores.
+ * an existing cluster, any configuration at index `since` or later counts as proof. The reason is that even
+ * the node's first stored configuration may postdate its removal.
  */
 export function provesMembership(
   { self, since }: RaftConfig,

@@ -1,7 +1,7 @@
 /**
  * Tracks the durable state, the in-flight write job, and the messages that are waiting for a write. Only one
- * job runs at a time, and everything that changes meanwhile goes into the next one (group commit). A job
- * carries the messages that depend on it, so the host cannot send them early (Raft §3.8; E1, L7, L8, R7).
+ * job runs at a time. Changes made during a job go into the next job (group commit). The host cannot send a
+ * message before its write, because each job carries its dependent messages (Raft §3.8; E1, L7, L8, R7).
  */
 import { assert } from "../../base/assert.ts";
 import { lastIndex, slice } from "./log.ts";

@@ -155,8 +155,8 @@ function maybeWinVote(state: RaftState): void {
 
 /**
  * Leader stickiness: returns true if this member has recently heard from a leader, and therefore rejects
- * pre-votes and votes (Raft §4.2.3). A request is exempt if it comes from that leader itself (E11), or if
- * both the sender and this member have detected the loss of that leader in the same term.
+ * pre-votes and votes (Raft §4.2.3). A request from that leader itself is exempt (E11). A request is also
+ * exempt if its sender and this member have both detected that leader's loss in the same term.
  */
 function isSticky(state: RaftState, from: MemberId, hint: LeaderLostHint | undefined): boolean {
   if (state.role === "leader") return true;
@@ -196,7 +196,7 @@ export function handlePreVote(state: RaftState, from: MemberId, request: PreVote
 
 /**
  * Responds to a pre-vote without changing currentTerm, votedFor or the election timer (E12). A rejection
- * carries this member's term, which the pre-candidate adopts if it is higher (E10).
+ * carries this member's term. The pre-candidate adopts that term if it is higher than its own (E10).
  */
 function respondToPreVote(state: RaftState, from: MemberId, request: PreVoteRequest): void {
   const reason = preVoteRejectionOf(state, from, request);
@@ -293,8 +293,8 @@ export function respondToDeferred(state: RaftState): void {
 
 /**
  * Handles TimeoutNow: campaigns immediately, skipping the pre-vote and bypassing leader stickiness
- * (Raft §3.10, E13). A member whose own disk is stalled remains a follower. Otherwise its vote requests would
- * be sent long after the leader had aborted the transfer, and would depose that leader.
+ * (Raft §3.10, E13). A member whose own disk is stalled remains a follower. Otherwise its delayed vote
+ * requests would depose the leader long after the transfer was aborted.
  */
 export function handleTimeoutNow(state: RaftState): void {
   if (state.role === "leader" || !mayCampaign(state)) return;

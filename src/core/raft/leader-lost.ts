@@ -1,11 +1,14 @@
 /**
- * The leader-lost hint, which lets the cluster replace a crashed leader within a few ticks instead of after
- * an election timeout. The hint requires the host to have evidence that the leader's process has exited: its
- * connections closed and a reconnect was refused, a new process responded with a different boot ID, or the
- * old process announced its shutdown. The followers then campaign in turn, and voters that have detected the
- * loss of the same leader grant their votes. Safety depends only on the votes. Deviates: the Raft papers have
- * no such hint. See docs/internals/raft-and-chubby.md for why the hint cannot disrupt a leader that can reach
- * a quorum.
+ * The leader-lost hint lets the cluster replace a crashed leader within a few ticks instead of after an
+ * election timeout. The hint requires the host to have evidence that the leader's process has exited. Any one
+ * of these suffices:
+ * - The leader's connections closed and a reconnect was refused.
+ * - A new process responded with a different boot ID.
+ * - The old process announced its shutdown.
+ *
+ * The followers then campaign in turn. Voters grant their votes if they have detected the loss of the same
+ * leader. Safety depends only on the votes. Deviates: the Raft papers have no such hint. The hint cannot
+ * disrupt a leader that can reach a quorum; docs/internals/raft-and-chubby.md explains why.
  */
 import { isVoter, votersWithout } from "./configuration.ts";
 import { becomePreCandidate, respondToDeferred } from "./election.ts";

@@ -56,10 +56,7 @@ export function handleReconfigured(state: LeaderState): void {
   maybeCommit(state);
 }
 
-/**
- * Ensures that `progress` has an entry for this member and for each member that it replicates to, and no
- * other entries.
- */
+/** Ensures that `progress` has entries for exactly this leader and the members that it replicates to. */
 function syncProgress(state: LeaderState, nextIndex: LogIndex): void {
   const { progress } = state.leading;
   const all = new Set([state.config.self, ...recipientsOf(state)]);

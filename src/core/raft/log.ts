@@ -133,8 +133,8 @@ export function slice(log: RaftLog, from: LogIndex, to: LogIndex, bytesMax: numb
 }
 
 /**
- * Returns the highest retained index at or below `index` whose term is at most `term`. That is the last point
- * at which two logs could match.
+ * Returns the last point at which two logs could match. That is the highest retained index, up to `index`,
+ * with a term of at most `term`.
  */
 export function lastIndexWithin(log: RaftLog, index: LogIndex, term: Term): LogIndex {
   let probe = Math.min(index, lastIndex(log));

@@ -1,7 +1,7 @@
 /**
- * Tracks the configuration in effect, which is the latest one in the log, whether or not it is committed. If
- * that entry is truncated, the previous configuration takes effect again. After a snapshot is installed, the
- * snapshot's configuration takes effect (Raft §4.1; M2, M5, S2). Runs on all members; the leader's side is in
+ * Tracks the configuration in effect: the latest one in the log, committed or not. If that entry is
+ * truncated, the previous configuration takes effect again. After a snapshot is installed, the snapshot's
+ * configuration takes effect (Raft §4.1; M2, M5, S2). Runs on all members; the leader's side is in
  * `conf-change.ts`.
  */
 import { assert, present } from "../../base/assert.ts";
@@ -62,9 +62,9 @@ function setConfigurations(state: RaftState, configurations: ConfigurationAt[]):
 }
 
 /**
- * Returns true if this member is a voter in the latest committed configuration or a later one. A member whose
- * removal is not yet committed may be the only one that can win an election (Raft §4.2.2). Its own vote
- * counts only in the halves that include it.
+ * Returns true if this member is a voter in the latest committed configuration or a later one. A removed
+ * member may campaign until its removal commits, because it may be the only electable member (Raft §4.2.2).
+ * Its own vote counts only in the halves that include it.
  */
 export function mayCampaign({ configurations, commitIndex, config }: RaftState): boolean {
   for (let i = configurations.length - 1; i >= 0; i--) {

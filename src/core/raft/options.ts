@@ -6,8 +6,8 @@ export interface RaftConfig {
   readonly self: MemberId;
   /**
    * Index of the configuration entry that added `self`; 0 for an initial member. Older configurations are not
-   * evidence of this node's membership, because an earlier change that included this ID may have been
-   * canceled before the node learned of it.
+   * evidence of this node's membership. An earlier change may have included this ID and been cancelled
+   * without the node's knowledge.
    */
   readonly since: LogIndex;
   /** Minimum election timeout. Each member picks a random timeout in [electionTicks, 2 × electionTicks). */
@@ -41,8 +41,8 @@ export const defaultRaftConfig: Omit<RaftConfig, "self"> = {
 };
 
 /**
- * Returns the heartbeat interval of an idle leader: twice the normal interval, provided that three doubled
- * intervals fit in an election timeout. Heartbeats are most of an idle cluster's work.
+ * Returns the heartbeat interval of an idle leader. The normal interval is doubled if three doubled intervals
+ * fit in an election timeout. Heartbeats are most of an idle cluster's work.
  */
 export function idleHeartbeatTicks({ heartbeatTicks, electionTicks }: RaftConfig): number {
   const ticks = 2 * heartbeatTicks;

@@ -74,9 +74,9 @@ export function reasonToStepDown(state: LeaderState): string | undefined {
 }
 
 /**
- * Returns how long uncommitted entries may wait without the quorum making progress. Each snapshot part counts
- * as progress, but after the last part the follower must verify, write and install the snapshot, which takes
- * longer than storing an entry.
+ * Returns how long uncommitted entries may wait without the quorum making progress. The limit is longer while
+ * the quorum is fetching a snapshot. Each snapshot part counts as progress, but the follower must then
+ * verify, write and install the snapshot. That takes longer than storing an entry.
  */
 function stalledTicksMax(state: LeaderState): number {
   const { electionTicks } = state.config;
@@ -84,8 +84,8 @@ function stalledTicksMax(state: LeaderState): number {
 }
 
 /**
- * Returns the latest tick T such that a quorum has acknowledged messages sent at or after T in this term, or
- * −1 if there is none.
+ * Returns the latest send tick that a quorum has acknowledged in this term, or −1 if there is none.
+ * Acknowledging a message also covers all earlier ticks.
  */
 export function quorumSentTick(state: LeaderState): number {
   return quorumReached(state.configuration, (voter) =>
@@ -94,8 +94,8 @@ export function quorumSentTick(state: LeaderState): number {
 }
 
 /**
- * Records any advance of the quorum's match index. The quorum may have to store many older entries before one
- * from this term can be committed, and storing them also counts as progress.
+ * Records any advance of the quorum's match index. Storing entries from earlier terms also counts as
+ * progress. The quorum may have to store many such entries before an entry from this term can commit.
  */
 export function recordQuorumProgress(state: LeaderState): void {
   const reachable = reachableQuorumIndex(state);
@@ -123,8 +123,8 @@ export function excludeUnreachable(state: LeaderState): void {
 }
 
 /**
- * Returns true if reachable followers that are fetching a snapshot are holding back `majorityIndex`, that is,
- * if it would rise once they had the whole log.
+ * Returns true if snapshot downloads are holding back `majorityIndex`. In other words, the index would rise
+ * if the reachable, downloading followers had the whole log.
  */
 export function isQuorumFetching(state: LeaderState): boolean {
   const reachable = quorumReached(state.configuration, (voter) => {

@@ -182,9 +182,9 @@ export class Raft {
   }
 
   /**
-   * Advances the logical clock by one tick. The host must first deliver all received messages, and must
-   * report only one tick after a process pause. Returns false if there is no output, in which case
-   * `takeOutput` can be skipped.
+   * Advances the logical clock by one tick. The host must first deliver all received messages. After a
+   * process pause, the host must report only one tick. Returns false if there is no output; `takeOutput` can
+   * then be skipped.
    */
   tick(): boolean {
     return this.#guarded(() => {
@@ -256,9 +256,9 @@ export class Raft {
   }
 
   /**
-   * Reports that a snapshot up to entry `last` is durable, so the log can be compacted up to the previous
-   * snapshot. `mayPin` indicates that the log has enough capacity to keep the entries after an older snapshot
-   * that a follower is still fetching.
+   * Reports that a snapshot up to entry `last` is durable. The log can then be compacted up to the previous
+   * snapshot. A follower may still be fetching an older snapshot. `mayPin` is true if the log has enough
+   * capacity to keep the entries after that snapshot.
    */
   snapshotTaken(last: LogBoundary, mayPin: boolean): void {
     this.#guarded(() => handleSnapshotTaken(this.#state, last, mayPin));

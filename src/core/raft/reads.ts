@@ -22,8 +22,8 @@ export function registerRead(state: RaftState, readId: number): boolean {
 }
 
 /**
- * Starts a heartbeat round for the reads that are not yet assigned to a round, provided that an entry from
- * this term has been committed (R1).
+ * Starts a heartbeat round for the reads that have no round yet. Does nothing until an entry from this term
+ * is committed (R1).
  */
 export function sendReadRound(state: LeaderState): void {
   if (state.commitIndex < state.termStartIndex) return;

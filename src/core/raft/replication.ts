@@ -227,9 +227,9 @@ function newestSnapshot({ snapshot }: RaftState): LogBoundary {
 const restartsMax = 2;
 
 /**
- * Records that a follower requested the snapshot part at `offset`, which implies that it has all earlier
- * bytes. Repeated download restarts suggest a corrupt snapshot that can never be installed, so the follower
- * is then offered the latest one.
+ * Records that a follower requested the snapshot part at `offset`. The request implies that the follower has
+ * all earlier bytes. A follower that repeatedly restarts the download is offered the latest snapshot. Such
+ * restarts suggest a corrupt snapshot that can never be installed.
  */
 export function handleSnapshotRequested(
   state: LeaderState,

@@ -18,13 +18,13 @@ import { isLeading, type RaftState, send, trace } from "./state.ts";
 import type { ConfigurationAt, LogBoundary, MemberId, SnapshotOffer } from "./types.ts";
 
 /**
- * Compacts the log once a snapshot up to `last` is durable. The log then starts at the previous snapshot: two
+ * Compacts the log once a snapshot up to `last` is durable. The log then starts at the previous snapshot. Two
  * snapshots are kept, and the log continues from either without a gap (S10). Older entries are retained in
  * two cases:
  * - Entries that are not yet on this member's disk must still be written, even though a majority has them.
- * - Reachable followers need the entries that follow the snapshot they are fetching (S4). If the log has no
- *   capacity for those entries (`mayPin` is false), the followers are offered the latest snapshot instead,
- *   because one slow follower must not stall the cluster.
+ * - Reachable followers need the entries after the snapshot that they are fetching (S4). If the log has no
+ *   capacity for those entries (`mayPin` is false), the followers are offered the latest snapshot instead.
+ *   One slow follower must not stall the cluster.
  */
 export function handleSnapshotTaken(state: RaftState, last: LogBoundary, mayPin: boolean): void {
   assert(last.index <= state.lastApplied, "a snapshot must include only applied entries", { last });
@@ -105,8 +105,8 @@ export function handleSnapshotFetched(
 }
 
 /**
- * If the log already contains everything in the snapshot, this function commits up to the snapshot's last
- * entry, keeps the log and returns true.
+ * Returns true if the log already contains everything in the snapshot. In that case, keeps the log and
+ * commits up to the snapshot's last entry.
  */
 function fastForward(state: RaftState, last: LogBoundary): boolean {
   if (last.index <= state.commitIndex) return true;

@@ -71,8 +71,8 @@ interface VolatileState {
   termLeader: MemberId | undefined;
   /**
    * Set when there is evidence that the current term's leader process has exited (`leader-lost.ts`).
-   * `skipSlot` means that this member has granted another member's pre-vote based on that hint, and will skip
-   * its own next turn to campaign so that the two members do not compete.
+   * `skipSlot` is set once this member grants another member's pre-vote based on that hint. This member then
+   * skips its next turn to campaign, so that the two members do not compete.
    */
   lostLeader: { readonly hint: LeaderLostHint; readonly sinceTick: number; skipSlot: boolean } | undefined;
   /** Tick of the last message from the current leader. */
@@ -95,8 +95,8 @@ interface VolatileState {
    */
   termStartIndex: LogIndex;
   /**
-   * True once a committed configuration has included this member. From then on, a later configuration that
-   * omits the member means that it was removed.
+   * True once a committed configuration has included this member. From then on, absence from a later
+   * configuration means that the member was removed.
    */
   wasMember: boolean;
 }
@@ -127,8 +127,8 @@ export interface Leadership {
    */
   majorityIndex: LogIndex;
   /**
-   * Tick at which a reachable quorum last stored entries or a snapshot part, or at which the log last went
-   * from fully committed to having uncommitted entries.
+   * Tick of the later of two events: a reachable quorum stored entries or a snapshot part, or a fully
+   * committed log gained uncommitted entries.
    */
   majorityProgressTick: number;
   uncommittedBytes: number;
@@ -155,7 +155,7 @@ export interface Progress {
    */
   mode: "probe" | "replicate" | "snapshot";
   /**
-   * In snapshot mode: the snapshot last offered. The log must continue from the end of that snapshot (S4); if
+   * In snapshot mode: the snapshot last offered. The log must continue from the end of that snapshot (S4). If
    * that part of the log has since been compacted, the next offer is for the latest snapshot.
    */
   offered: LogBoundary | undefined;
@@ -196,8 +196,8 @@ export interface Progress {
    */
   catchUp: { readonly target: LogIndex; readonly sinceTick: number } | undefined;
   /**
-   * For a learner: true if its last catch-up round took at most one election timeout and the current round
-   * has not yet exceeded that limit.
+   * For a learner: true if neither its last catch-up round nor the current one has exceeded one election
+   * timeout. False until a round has completed.
    */
   isCaughtUp: boolean;
 }
@@ -360,8 +360,8 @@ export function isHardStateDurable(state: RaftState): boolean {
 }
 
 /**
- * Sends a message immediately if the state that it depends on is durable, and otherwise after the write that
- * persists that state (E1, L7, R7). Every message depends on currentTerm and votedFor; a successful append
+ * Sends a message as soon as the state that it depends on is durable (E1, L7, R7). That is either immediately
+ * or after the write of that state. Every message depends on currentTerm and votedFor. A successful append
  * response also depends on the entries that it acknowledges.
  */
 export function send(state: RaftState, to: MemberId, message: Message): void {
@@ -386,8 +386,7 @@ export function promisedIndex(message: Message): LogIndex {
 
 /**
  * Queues a message until the state that it depends on is durable. The message replaces any queued message
- * that has the same kind and recipient, because peers retry while a disk is stalled and the queue must stay
- * bounded.
+ * with the same kind and recipient. This keeps the queue bounded when peers retry during a disk stall.
  */
 function sendAfterWrite(state: RaftState, envelope: Envelope): void {
   const { to, message } = envelope;
@@ -409,9 +408,9 @@ function mergeMatched(message: Message, { message: older }: Envelope): Message {
 }
 
 /**
- * Adopts a higher term: resets votedFor and discards all state from the old term. That includes messages
- * awaiting a write, because members ignore responses from older terms, and because the entries that those
- * messages acknowledge may be truncated before being written.
+ * Adopts a higher term: resets votedFor and discards all state from the old term. Messages awaiting a write
+ * are also discarded, for two reasons. Members ignore responses from older terms, and the acknowledged
+ * entries may be truncated before being written.
  */
 export function adoptTerm(state: RaftState, term: Term): void {
   assert(term > state.currentTerm, "currentTerm must increase", { from: state.currentTerm, to: term });

@@ -13,8 +13,8 @@ export type TransferResult =
   | { readonly kind: "started"; readonly target: MemberId }
   | { readonly kind: "not-leader" }
   /**
-   * Either a transfer is already in progress, or the target is ineligible: it is already the leader, is not a
-   * voter in both halves (M10), or is unreachable.
+   * Either a transfer is already in progress, or the target is ineligible. An eligible target is a reachable
+   * voter in both halves (M10), other than the leader.
    */
   | { readonly kind: "refused"; readonly reason: string };
 

@@ -92,7 +92,7 @@ export interface LeaderLostHint {
 
 /**
  * The leader attaches these fields to every message, and the follower echoes them in its response. `round`
- * increases within a term, and a response confirms all read rounds up to and including the echoed round.
+ * increases within a term. A response confirms all read rounds up to and including the echoed round.
  * `sentTick` is the leader's tick when it sent the message (used for check-quorum).
  */
 export interface Echo {
@@ -130,7 +130,10 @@ export interface PreVoteRequest {
 
 export interface PreVoteResponse {
   readonly kind: "pre-vote-response";
-  /** The responder's current term. The pre-candidate adopts it if it is higher (etcd #8243). */
+  /**
+   * The responder's current term. The pre-candidate adopts this term if it is higher than its own (etcd
+   * #8243).
+   */
   readonly term: Term;
   readonly nextTerm: Term;
   readonly granted: boolean;
@@ -215,8 +218,8 @@ export interface HeartbeatResponse {
 }
 
 /**
- * Notifies a stale leader of a higher term. The message carries no echo, because the receiver may by now be
- * the leader of a newer term and would count the echo as an acknowledgment in that term (R2).
+ * Notifies a stale leader of a higher term. The message deliberately carries no echo (R2). By now the
+ * receiver may lead a newer term, and would count an echo as an acknowledgment in that term.
  */
 interface TermOver {
   readonly kind: "term-over";
@@ -275,7 +278,7 @@ export interface RaftOutput {
   readonly write: WriteJob | undefined;
   /**
    * The host must start fetching snapshot `last` from member `from`, unless that fetch is already in
-   * progress, and call `snapshotFetched` once the snapshot is durable.
+   * progress. Once the snapshot is durable, the host must call `snapshotFetched`.
    */
   readonly fetch: { readonly from: MemberId; readonly last: LogBoundary } | undefined;
   /**
@@ -290,8 +293,8 @@ export interface RaftOutput {
   /** Reads that will never be confirmed, because this member is no longer the leader. */
   readonly readsDropped: readonly number[];
   /**
-   * The host must immediately check whether this leader's process is still running, and call `leaderLost` if
-   * it is not.
+   * The host must immediately check whether this leader's process has exited. If so, the host must call
+   * `leaderLost`.
    */
   readonly probe: MemberId | undefined;
   readonly trace: readonly TraceEvent[];

@@ -43,8 +43,8 @@ export interface CertificateRenewal {
 
 /**
  * A CA rotation has three steps: trust both CAs, sign with the new one, and stop trusting the old one. The
- * operator copies the directories to the nodes after each step, so every node always trusts the certificates
- * of all its peers.
+ * operator copies the directories to the nodes after each step. Every node therefore always trusts all of its
+ * peers' certificates.
  */
 export type Rotation = "both-trusted" | "new-signs" | "old-gone";
 
@@ -187,8 +187,8 @@ function rotate(folder: string, clusterName: string, now: Date): Rotation {
 }
 
 /**
- * Writes `sequencer.pub`. It contains the public sequencer key derived from each CA that the members trust,
- * so that resources accept sequencers signed with any of those keys.
+ * Writes `sequencer.pub`, which contains one public sequencer key derived from each trusted CA. Resources can
+ * then accept sequencers signed under any of those CAs.
  */
 function writePublicKeys(folder: string, trusted: string, own: string): void {
   const file = join(folder, "sequencer.pub");

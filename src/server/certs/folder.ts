@@ -1,12 +1,12 @@
 /**
  * Reads one node's certificates from its directory (`<security.tls>/<id>`). Loading is all-or-nothing: a
- * partially copied directory or a mismatched key is rejected with an error that names the file and the fix.
+ * partially copied directory or a mismatched key is rejected. The error names the file and the fix.
  *
- *    ca.crt               the CAs that members trust; two during a CA rotation
- *    node.crt  node.key   this member's identity, presented to peers and clients
- *    http.crt  http.key   optional: presented to clients instead of node.crt
- *    admin.hash           SHA-256 of the initial admin token
- *    sequencer.key        signs sequencers; the same on all nodes
+ *     ca.crt               the CAs that members trust; two during a CA rotation
+ *     node.crt  node.key   this member's identity, presented to peers and clients
+ *     http.crt  http.key   optional: presented to clients instead of node.crt
+ *     admin.hash           SHA-256 of the initial admin token
+ *     sequencer.key        signs sequencers; the same on all nodes
  */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
@@ -125,8 +125,8 @@ export function firstToExpire({ caExpiresAt, member, http }: NodeCertificates): 
 }
 
 /**
- * Returns the names listed in `http.crt` if none of them matches `host`, in which case clients that connect
- * to `host` will reject the certificate.
+ * Returns the names listed in `http.crt` if none of them matches `host`. Clients that connect to `host` would
+ * reject such a certificate.
  */
 export function mismatchedNames({ member, http }: NodeCertificates, host: string): string | undefined {
   if (http === member) return undefined;

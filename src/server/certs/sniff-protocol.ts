@@ -6,8 +6,8 @@ export const tlsHandshake = 0x16;
 
 /**
  * Calls `decide` once with the first bytes, which remain readable from the socket. Disconnects a client that
- * sends nothing within `timeoutMs`. Socket errors are ignored until `decide` is called, because their only
- * effect is to close the socket.
+ * sends nothing within `timeoutMs`. Socket errors are ignored until `decide` is called, because they only
+ * close the socket.
  */
 export function peekFirstBytes(
   socket: Socket,

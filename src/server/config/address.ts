@@ -70,8 +70,9 @@ export function isWildcard(host: string): boolean {
 }
 
 /**
- * Returns the address to bind to. If `localhost` resolves to both ::1 and 127.0.0.1, Node.js would listen
- * only on the first address, and clients that try the second could not connect.
+ * Returns the address to bind to, replacing `localhost` with 127.0.0.1. `localhost` may resolve to both ::1
+ * and 127.0.0.1, but Node.js listens only on the first address. Clients that try the second address would
+ * fail to connect.
  */
 export function bindAddressOf(address: HostPort): HostPort {
   return address.host.toLowerCase() === "localhost" ? { ...address, host: "127.0.0.1" } : address;

@@ -1,8 +1,8 @@
 /** Finds the "did you mean" suggestion for a misspelled word. */
 
 /**
- * Returns the closest candidate, ignoring case, provided that its edit distance is at most a third of the
- * word's length. Ties go to the first candidate.
+ * Returns the closest candidate, ignoring case. The edit distance must be at most a third of the word's
+ * length. Ties go to the first candidate.
  */
 export function closest(word: string, candidates: readonly string[]): string | undefined {
   let best: string | undefined;

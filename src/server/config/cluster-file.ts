@@ -94,8 +94,8 @@ const readErrorMessages: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Decodes a UTF-8 or UTF-16 file. Normalizes CR line endings. Also normalizes no-break spaces, which are
- * often pasted from web pages and which YAML does not treat as spaces. Throws if the encoding is invalid.
+ * Decodes a UTF-8 or UTF-16 file, and throws if the encoding is invalid. Normalizes CR line endings and
+ * no-break spaces. No-break spaces are often pasted from web pages, and YAML does not treat them as spaces.
  */
 export function decodeConfigFile(bytes: Uint8Array): string {
   const [first, second] = bytes;
@@ -243,10 +243,7 @@ class ConfigBuilder {
     });
   }
 
-  /**
-   * Must be called only if no problem was reported, which guarantees that every required field has a value of
-   * the correct type.
-   */
+  /** Call only if no problem was reported. Every required field then has a value of the correct type. */
   build(members: readonly MemberConfig[]): ClusterConfig {
     const groups: Record<string, Record<string, FieldValue | undefined>> = {};
     for (const { path, type } of fields) {

@@ -1,7 +1,7 @@
 /**
  * Generates a JSON Schema (draft 2020-12) for the cluster file from the key table in `schema.ts`. Editors use
- * it for completion and validation. The schema catches fewer errors than `config check`, which also performs
- * cross-field validation.
+ * the JSON Schema for completion and validation. It catches fewer errors than `config check`, which also
+ * performs cross-field validation.
  */
 import { unreachable } from "../../base/assert.ts";
 import { type FieldType, fieldsOf, groupNames, membersMax, splitPath } from "./schema.ts";

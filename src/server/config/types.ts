@@ -23,7 +23,8 @@ export interface ClusterConfig {
   readonly members: readonly MemberConfig[];
   readonly timing: TimingConfig;
   /**
-   * The first leader of a new cluster proposes these values. After that, only the replicated settings apply.
+   * The first leader of a new cluster proposes these values. From then on, the replicated settings apply and
+   * these values are ignored.
    */
   readonly settings: Settings;
   readonly node: NodeConfig;

@@ -46,8 +46,8 @@ export class YamlReader {
   readonly #lines = new LineCounter();
   readonly #document: Document.Parsed;
   /**
-   * True if lines are indented with tabs. The parser then guesses the structure, so any other errors that it
-   * reports are unreliable.
+   * True if lines are indented with tabs. The parser's other errors are then unreliable, because it has to
+   * guess the structure.
    */
   #hasTabIndent = false;
 

@@ -1,8 +1,8 @@
 /**
- * Counts the effects of applied entries: sessions opened and ended, grants, and wait and hold times. Every
- * node counts the entries that it applies, so a leader change leaves no gap in the metrics. Durations use the
- * cluster time in the entries, so they are correct even if an entry is applied late. Entries replayed from
- * the log at startup are not counted again. This is a hot path: it never reads a clock or allocates.
+ * Counts the effects of applied entries: sessions opened and ended, grants, and wait and hold times. A leader
+ * change leaves no gap in the metrics, because every node counts the entries that it applies. Durations use
+ * the entries' cluster time, so applying an entry late does not distort them. Entries replayed from the log
+ * at startup are not counted again. This code is a hot path: it never reads a clock or allocates.
  */
 import type { Outcome } from "../../core/locks/outcomes.ts";
 import {
@@ -58,8 +58,8 @@ export class AppliedCounts {
   /** The last entry that was in the log when this process started. */
   #lastAtStartup: AppliedEntryId = { index: 0, term: 0 };
   /**
-   * The number of live sessions before the next entry. Expirations are not reported in any outcome, so they
-   * are derived from the change in this count.
+   * The number of live sessions before the next entry. Expirations are derived from the change in this count,
+   * because no outcome reports them.
    */
   #sessions = 0;
   #lastFence = 0;
@@ -107,8 +107,8 @@ export class AppliedCounts {
   }
 
   /**
-   * Counts opened and ended sessions. Only the entry's own command can close or kill a session, so any other
-   * session that ended must have expired.
+   * Counts opened and ended sessions. An ended session counts as expired unless the entry's own command
+   * closed or killed it.
    */
   #noteSessions(before: number, after: number, outcome: Outcome, index: number): void {
     const opened = outcome.kind === "session" && outcome.created ? 1 : 0;
@@ -126,8 +126,8 @@ export class AppliedCounts {
   }
 
   /**
-   * Counts a grant. A hold that releases some of its permits is also reported as held, so a change counts as
-   * a grant only if it has a new fencing token.
+   * Counts a grant, which is recognized by its new fencing token. The `held` state is not enough, because
+   * releasing some of a hold's permits also reports that state.
    */
   #noteHeld({ grant, asked, enqueuedAt }: Claim, index: number): void {
     if (grant === undefined || grant.revision !== index || grant.fence <= this.#lastFence) return;

@@ -1,7 +1,7 @@
 /**
- * The event loop delay as a Prometheus summary. If each scrape reset the values, a frequent scraper would
- * hide stalls from an infrequent one. Quantiles are therefore computed over windows of at least 30 seconds,
- * and each window's values are still reported during the next window.
+ * The event loop delay as a Prometheus summary. Quantiles are computed over windows of at least 30 seconds.
+ * Each window's values are still reported during the next window. Scrapes do not reset the values, because a
+ * frequent scraper would then hide stalls from an infrequent one.
  */
 import { createHistogram, performance } from "node:perf_hooks";
 import type { MetricSample } from "./distribution.ts";

@@ -349,8 +349,8 @@ export class Metrics implements Timings {
   }
 
   /**
-   * Must be called before the first entry is applied, with the last entry on disk, the current number of
-   * sessions, and the snapshot index (0 if there is no snapshot).
+   * Must be called before the first entry is applied. The arguments are the last entry on disk, the current
+   * session count, and the snapshot index (0 without a snapshot).
    */
   noteStart(lastAtStartup: AppliedEntryId, sessions: number, snapshot: number): void {
     this.#set("snapshot_index", snapshot);

@@ -1,7 +1,7 @@
 /**
- * Tracks which clients are listening for which claims, and decides what to propose when a claim's last
- * listener disconnects (Guarantees §3, connection loss). This state is not replicated: the leader keeps it in
- * memory and discards it on stepping down.
+ * Tracks which clients are listening for which claims. Decides what to propose when a claim's last listener
+ * disconnects (Guarantees §3, connection loss). This state is not replicated: the leader keeps it in memory
+ * and discards it on stepping down.
  */
 import { SlotMap } from "../../base/slot-map.ts";
 import type { Claim, ClaimChange } from "../../core/locks/records.ts";
@@ -71,8 +71,8 @@ export class Attachments {
 
   /**
    * Marks a request for this claim as in flight. The caller must call the returned function exactly once,
-   * when the request ends. As long as the claim's own session has a request in flight, the client is not
-   * considered disconnected.
+   * when the request ends. The client counts as connected while the claim's own session has a request in
+   * flight.
    */
   trackRequest(sessionId: string, claimId: string): () => void {
     const key = requestKey(sessionId, claimId);
@@ -249,17 +249,14 @@ function requestKey(sessionId: string, claimId: string): string {
 }
 
 /**
- * Tracks grants that were never reported to a client and are being canceled. Until the cancel command is
- * applied, no response may report such a grant, or a client would rely on a hold that is about to end. See
- * Guarantees §3 (connection loss).
+ * Tracks unreported grants that are being cancelled. No response may report such a grant until the cancel
+ * command is applied. Otherwise a client would rely on a hold that is about to end. See Guarantees §3
+ * (connection loss).
  */
 export class UndeliveredGrants {
   readonly #claims = new Set<string>();
   #deferredResponses: (() => void)[] = [];
-  /**
-   * Claims that were abandoned while responses were being deferred because of earlier claims. These claims
-   * are rechecked afterwards.
-   */
+  /** Claims to recheck later. They were abandoned while earlier claims were holding back responses. */
   #abandonedLater: string[] = [];
 
   get isEmpty(): boolean {
@@ -271,10 +268,9 @@ export class UndeliveredGrants {
   }
 
   /**
-   * Adds a claim. If responses are already waiting for earlier claims to be canceled, postpones the claim
-   * instead and returns false. Without this rule, clients that keep disconnecting could delay those responses
-   * forever. `isResponseWaiting` is true if any responses are waiting besides those that this class has
-   * deferred.
+   * Adds a claim. If responses are already waiting on earlier cancellations, postpones the claim instead and
+   * returns false. Otherwise, repeated client disconnects could delay those responses forever.
+   * `isResponseWaiting` is true if any responses are waiting outside this class.
    */
   add(claimId: string, isResponseWaiting: boolean): boolean {
     if (!this.isEmpty && (isResponseWaiting || this.#deferredResponses.length > 0)) {

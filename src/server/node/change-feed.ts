@@ -20,8 +20,8 @@ export interface Change {
   readonly permits: number | undefined;
   readonly fence: number | undefined;
   /**
-   * For a grant, how long the claim waited. For an ended claim, how long it was held, or how long it waited
-   * if it was never granted.
+   * For a grant, the claim's wait time. For an ended claim, the hold time, or the wait time if the claim was
+   * never granted.
    */
   readonly lastedMs: number;
   readonly reason: ClaimEndReason | undefined;
@@ -47,8 +47,8 @@ const recordBytes = 160;
  */
 const evictionShare = 1 / 50;
 /**
- * If one entry's changes exceed this fraction of the list, they are discarded, because all changes from an
- * entry must fit in one response.
+ * One entry's changes are discarded if they exceed this fraction of the list. All changes from an entry must
+ * fit in one response.
  */
 const entryShare = 1 / 4;
 
@@ -143,8 +143,10 @@ export class Changes {
 }
 
 /**
- * Returns true for changes that are not worth reporting: the momentary queueing of a claim that was granted
- * or rejected immediately, the end of a rejected claim, and a Redis client's renewal of an existing hold.
+ * Returns true for changes that are not worth reporting:
+ * - the momentary queueing of a claim that was granted or rejected immediately
+ * - the end of a rejected claim
+ * - a Redis client's renewal of an existing hold
  */
 function isMomentary({ claim, state }: ClaimChange, revision: number): boolean {
   if (state === "waiting") return claim.state !== "waiting";

@@ -1,8 +1,8 @@
 /**
- * The leader's cluster clock, which timestamps log entries (Guarantees rule 2). It advances only while this
- * node is the leader and a quorum is responding, and only in capped steps. Pauses, partitions and leaderless
- * periods therefore never count toward cluster time, and cluster time never runs faster than real time. Wall
- * clocks are never used.
+ * The leader's cluster clock, which timestamps log entries (Guarantees rule 2). Pauses, partitions and
+ * leaderless periods never count toward cluster time, and cluster time never runs faster than real time. To
+ * ensure this, the clock advances in capped steps, and only on a leader with a responding quorum. Wall clocks
+ * are never used.
  */
 
 export interface ClusterClock {

@@ -27,8 +27,8 @@ export type Reply<T> =
    */
   | { readonly kind: "overloaded"; readonly reason: "queue" | "log-full" | "notes" | "claims" }
   /**
-   * The command did not take effect, because its log entry would be impossible for members to receive or
-   * decode. Request validation should have rejected the command.
+   * The command did not take effect, because members could not have received or decoded its log entry.
+   * Request validation should have rejected the command.
    */
   | { readonly kind: "unwritable" };
 
@@ -79,8 +79,8 @@ export interface NodeStatus {
   readonly appliedIndex: number;
   readonly lastIndex: number;
   /**
-   * The number of entries that other members report as committed but that this node has not applied. Excludes
-   * very recent commits, because under load a few of those are always unapplied.
+   * The number of entries that other members report as committed but this node has not applied. Excludes very
+   * recent commits, because a loaded node always lags by a few entries.
    */
   readonly missing: number;
   /** The snapshot that this node is fetching instead of entries, if any. */
@@ -101,8 +101,8 @@ export interface NodeStatus {
   readonly members: readonly MemberStatus[];
   readonly configuration: {
     /**
-     * The index of the configuration entry. A membership change request includes this index, so that the
-     * request is rejected if another change was made first.
+     * The index of the configuration entry. A membership change request includes this index, and is rejected
+     * if another change came first.
      */
     readonly index: number;
     readonly phase: ChangePhase;
@@ -206,9 +206,9 @@ export interface HoldfastNode {
    */
   noteResponded(claimId: string): void;
   /**
-   * Must be called when a request for this claim is closed before its response is written. If the claim has
-   * `cancelOnDisconnect` and no other request is in flight, this method cancels the claim if it is waiting,
-   * or releases it if it was granted but never reported to the client.
+   * Must be called when a request for this claim closes before its response is written. Has an effect only if
+   * the claim has `cancelOnDisconnect` and no other request is in flight. A waiting claim is then cancelled.
+   * A granted claim is released if the grant was never reported to the client.
    */
   abandon(claimId: string): void;
   status(): NodeStatus;

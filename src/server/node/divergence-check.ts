@@ -1,12 +1,11 @@
 /**
  * Checks that all members get the same results from the same entries (Guarantees rule 7, I12). Each member
  * hashes the effects of every span of entries and sends the hash to its peers. A member that disagrees with a
- * quorum has faulty memory or a faulty build, and must stop before it serves incorrect data. This file only
+ * quorum has faulty memory or a faulty build. It must stop before serving incorrect data. This file only
  * detects divergence; the driver stops the process.
  *
- * The hash covers what a client could observe: outcomes, grants, ended claims and totals. Hashing every
- * record would take time proportional to the state size, so the full state is hashed only when a snapshot is
- * read.
+ * The hash covers what a client could observe: outcomes, grants, ended claims and totals. The full state is
+ * hashed only when a snapshot is read, because that takes time proportional to the state size.
  */
 import { createHasher, type Hasher } from "../../base/hash.ts";
 import type { Tally } from "../../core/codec/message.ts";

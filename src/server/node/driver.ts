@@ -141,8 +141,8 @@ class Driver implements NodeDriver {
           boundaryAt: (index) => this.#raft.boundaryAt(index),
           entries: (from, to, bytesMax) => this.#raft.entries(from, to, bytesMax),
           taken: (last) => {
-            // Once the log is half full, stop retaining entries for a follower that is fetching an older
-            // snapshot, so that a slow follower cannot fill the log. That follower restarts with the latest
+            // Prevent a slow follower from filling the log. Once the log is half full, stop retaining entries
+            // for a follower that is fetching an older snapshot. That follower restarts with the latest
             // snapshot.
             const mayPin = this.#options.storage.logBytes < limits.logBytes / 2;
             this.#raft.snapshotTaken(last, mayPin);
@@ -388,8 +388,8 @@ class Driver implements NodeDriver {
     try {
       this.#executeOutput(this.#raft.takeOutput());
     } catch (error) {
-      // If this member has been removed, report the removal rather than failing because the other members
-      // have moved to a newer cluster version.
+      // A removed member reports its removal and ignores the version error. The other members may have moved
+      // to a newer cluster version.
       if (!(error instanceof NewerVersionError && this.#raft.isRemoved)) throw error;
     }
     this.#noteRole();
@@ -433,8 +433,8 @@ class Driver implements NodeDriver {
   }
 
   /**
-   * Applies a bounded batch of committed entries. After a restart the whole log commits in one step, and
-   * applying it all in one turn would starve ticks and messages.
+   * Applies a bounded batch of committed entries. After a restart, the whole log commits in one step.
+   * Applying all of it in one turn would starve ticks and messages.
    */
   #applyBatch(): void {
     for (const entry of this.#toApply.splice(0, appliesPerTurnMax)) {
@@ -518,8 +518,8 @@ class Driver implements NodeDriver {
     const ended = this.#leaderTerm;
     this.#leaderTerm = undefined;
     ended?.end(this.staleView());
-    // A callback run by `end` may propose again immediately, which creates the new leader term before this
-    // line runs.
+    // The new leader term may already exist. A callback run by `end` can create it by proposing again
+    // immediately.
     if (term !== undefined) this.#leaderTerm ??= this.#createLeaderTerm(term);
   }
 
@@ -580,8 +580,7 @@ class Driver implements NodeDriver {
       this.#host.trace({ kind: "version", version: this.#state.version, index });
     const tally = this.#divergenceCheck.noteApplied(entry.index, outcome, changes, this.#state);
     if (tally !== undefined) this.#broadcastTally(tally);
-    // The node stopped because a quorum computed a different result, so do not report this node's result to
-    // any client.
+    // Do not report this result to any client. The node stopped because a quorum computed a different one.
     if (this.#isStopped) return;
     this.#snapshots.noteApplied(entry);
     if (entry.kind === "configuration") this.#noteConfiguration();

@@ -1,7 +1,7 @@
 /**
  * Decides which driver events a node logs, at what level and with which fields. Logs one line for each event
- * that an operator needs to know about, and suppresses noise: per-message events, repeated election attempts,
- * and individual lines for a thousand sessions that expire together. Does no I/O itself.
+ * that matters to an operator. Suppresses noise: per-message events, repeated election attempts, and
+ * per-session lines during a mass expiry. Does no I/O itself.
  */
 
 import { memberName } from "../../base/identity.ts";
@@ -28,7 +28,7 @@ export const endLogsPerSecondMax = 20;
 /** The maximum number of lock names per log line. */
 const namesMax = 5;
 
-/** End reasons that indicate that the holder or waiter did not request the end of its claim. */
+/** End reasons for claims that ended without a request from the holder or waiter. */
 const involuntaryReasons: ReadonlySet<ClaimEndReason | undefined> = new Set([
   "session-expired",
   "session-killed",
@@ -67,8 +67,8 @@ export class EventLog {
         return this.#log("info", kind, { ...fields, ...this.#noteLeader(event.leader) });
       case "leader-lost":
         return this.#log("info", kind, { ...fields, leader: memberName(event.leader) });
-      // These events mean that work is being redone. If they recur, check for a slow disk or network, a limit
-      // that is too low, or a member whose state has diverged.
+      // These events mean that work is being redone. If they recur, check for a slow disk or network, too low
+      // a limit, or a diverged member.
       case "snapshot-dropped":
       case "fetch-dropped":
       case "disagreement":

@@ -68,7 +68,7 @@ export interface NodeHost {
   installed?(last: LogBoundary): void;
   /**
    * Called at startup and whenever either configuration changes. `committed` is the applied configuration, or
-   * undefined if there is none yet. `newest` is the last configuration in the log, committed or not, and
+   * undefined if there is none yet. `newest` is the last configuration in the log, committed or not. It
    * defines the quorum for committing entries.
    */
   reconfigured?(committed: ConfigurationAt | undefined, newest: ConfigurationAt): void;

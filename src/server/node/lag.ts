@@ -42,9 +42,8 @@ export class Lag {
 
   /**
    * Returns the number of committed but unapplied entries, or 0 if the node has caught up. `peers` supplies
-   * the revisions that the peers reported in their handshakes. Heartbeats never report a commit index beyond
-   * the follower's own log, so these revisions are the only way for a restarted node to learn how far behind
-   * it is.
+   * the revisions that the peers reported in their handshakes. Only these revisions tell a restarted node how
+   * far behind it is. Heartbeats never report a commit index beyond the follower's own log.
    */
   missing(
     applied: LogIndex,

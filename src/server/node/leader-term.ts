@@ -60,8 +60,8 @@ const batchMax = 2_000;
 const batchBytesMax = 4 * 1024 * 1024;
 
 /**
- * The commands that are accepted while the log is full, because ending claims and sessions is how the log
- * regains capacity.
+ * The commands that are accepted while the log is full. The log regains capacity when claims and sessions
+ * end.
  */
 const allowedWhenFull: ReadonlySet<Proposal["kind"]> = new Set([
   "release",
@@ -167,8 +167,8 @@ export class LeaderTerm {
       reply(result.kind === "applied" ? result : this.#toFailureReply(result)),
     );
     const session = this.#state.sessions.get(item.sessionId);
-    // Do not delay this renewal. It may acknowledge a lost hold, which unblocks other claims. Or the session
-    // may have ended, in which case the client should be notified quickly.
+    // Do not delay this renewal, for one of two reasons. It may acknowledge a lost hold and thereby unblock
+    // other claims. Or the session may have ended, and the client should learn that quickly.
     if (session === undefined || session.unseenEnds.length > 0) this.#queue.hurryKeepAlives();
   }
 
@@ -192,8 +192,8 @@ export class LeaderTerm {
   }
 
   /**
-   * Responds to a proposal. If the response concerns a grant that is being canceled, it is deferred until the
-   * cancel command is applied.
+   * Responds to a proposal. A response about a grant that is being cancelled waits until the cancel command
+   * is applied.
    */
   #respond(result: ProposalResult, reply: (reply: Reply<Outcome>) => void): void {
     if (result.kind !== "applied") return reply(this.#toFailureReply(result));
@@ -202,8 +202,7 @@ export class LeaderTerm {
     const { kind } = outcome;
     const isOwnClaim = kind === "claim" || kind === "shrunk";
     this.#undelivered.deferResponse(() => {
-      // Look up the claim again, because the outcome's record is no longer updated once its hold has been
-      // packed.
+      // Look up the claim again. The outcome's record goes stale once the hold is packed.
       const claim = this.#state.claims.get(outcome.claim.id) ?? outcome.claim;
       // If the claim belongs to this request, report that the claim has ended. Otherwise the client must
       // retry, as it would after a leader change.
@@ -269,8 +268,8 @@ export class LeaderTerm {
 
   /**
    * Raises the cluster version to the newest one that every member supports. Members report their version in
-   * the handshake. An offline member may come back running any build, so an upgrade completes only once every
-   * node is running the new release.
+   * the handshake. An upgrade completes only once every node is running the new release, because an offline
+   * member could return with any build.
    */
   #maybeRaiseVersion(): void {
     const { version } = this.#state;
@@ -288,8 +287,8 @@ export class LeaderTerm {
   }
 
   /**
-   * Proposes an empty time entry if the log is full even though the latest snapshot already covers every
-   * entry. The new entry allows another snapshot to be taken, which frees log space.
+   * Proposes an empty time entry if the log is full but the latest snapshot already covers every entry. The
+   * new entry makes another snapshot possible, and that snapshot frees log space.
    */
   #maybeFreeLogSpace(): void {
     if (this.#isTimeProposed || this.#deps.logFullness() === "no" || !this.#deps.isSnapshotCurrent()) return;

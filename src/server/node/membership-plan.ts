@@ -100,8 +100,7 @@ export function planMembers(request: MembershipRequest, { at, joiners }: Members
 
 /**
  * Returns the member list without `named`. Removing a learner cancels the change that was adding it. If the
- * learner was meant to replace a voter, that voter is kept, because it may be one of the few voters that
- * still work.
+ * learner was meant to replace a voter, that voter is kept. It may be one of the few working voters.
  */
 function without(
   named: MemberId,

@@ -73,8 +73,8 @@ export class ProposalQueue {
 
   /**
    * Queues a keepalive. It is proposed on the next tick, or earlier together with any other entry (Guarantees
-   * rule 3). If many sessions are renewing, the keepalive waits a few more ticks so that their renewals can
-   * share entries.
+   * rule 3). When many sessions are renewing, the keepalive waits a few more ticks to share an entry with
+   * their renewals.
    */
   addKeepAlive(item: KeepAliveItem, waiter: (result: RenewalResult) => void): void {
     if (this.#keepAlives.length === 0) {
@@ -99,8 +99,8 @@ export class ProposalQueue {
   }
 
   /**
-   * Takes at most `max` proposals. Renewals go first, so that no other entry expires a session whose renewal
-   * has already arrived (rule 5).
+   * Takes at most `max` proposals. Renewals go first (rule 5). Otherwise another entry could expire a session
+   * whose renewal has already arrived.
    */
   takeBatch(max: number): readonly QueuedProposal[] {
     const isRenewing = this.#proposals.length > 0 || this.#isKeepAliveDue();

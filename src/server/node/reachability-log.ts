@@ -1,6 +1,6 @@
 /**
- * Logs that a member is unreachable or that there is no leader, once the outage has lasted longer than a
- * restart or an election would take. Also logs when an unreachable member recovers.
+ * Logs that a member is unreachable or that there is no leader. An outage is logged only after it outlasts a
+ * normal restart or election. Also logs when an unreachable member recovers.
  */
 import type { LogEventName } from "../../base/log-events.ts";
 import type { Logger } from "../../base/logger.ts";

@@ -1,9 +1,9 @@
 /**
- * Loads the state that a member starts from. This is normally the latest snapshot that the log references. If
- * that snapshot is unreadable, falls back to an older snapshot or the empty state, provided that the log
- * continues from there without a gap. Deletes snapshots that the log does not reference: such a file is left
- * by a crash after it was written but before it was recorded, so nothing depends on it. Rejects data from a
- * newer version before changing anything.
+ * Loads the state that a member starts from, normally the latest snapshot referenced by the log. If that
+ * snapshot is unreadable, falls back to an older snapshot or the empty state. The log must continue from the
+ * fallback without a gap. Deletes unreferenced snapshots, because nothing depends on them. Such files come
+ * from a crash between writing and recording a snapshot. Rejects data from a newer version before changing
+ * anything.
  */
 import { versionRaisedBy } from "../../core/codec/command.ts";
 import { checkVersion, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
@@ -99,9 +99,9 @@ export function loadStart(
 }
 
 /**
- * Throws NewerVersionError if an entry in this member's log raises the cluster version to one that this build
- * does not support. This applies even if the entry is not committed yet, because every member was running a
- * newer build when the entry was written.
+ * Throws NewerVersionError if an entry in this member's log raises the cluster version beyond what this build
+ * supports. Uncommitted entries count too, because every member was running a newer build when the entry was
+ * written.
  */
 function checkEntries(entries: readonly Entry[], known: number): void {
   for (const { kind, data } of entries)

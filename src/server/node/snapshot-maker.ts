@@ -1,9 +1,8 @@
 /**
  * Creates a snapshot without blocking the node, using a second lock machine. That machine loads the previous
  * snapshot, applies the committed entries up to the target index, and writes out its state. The snapshot is
- * therefore consistent as of one index, whatever the node does in the meantime (S7). The job runs in a child
- * process (`snapshot-process.ts`), except in tests and the simulator, where it runs inline on the caller's
- * thread.
+ * therefore consistent as of one index, regardless of the node's concurrent activity (S7). The job runs in a
+ * child process (`snapshot-process.ts`). In tests and the simulator, it runs inline on the caller's thread.
  */
 import { decodeCommand } from "../../core/codec/command.ts";
 import { SnapshotEncoder, type SnapshotHeader } from "../../core/codec/snapshot.ts";
@@ -89,7 +88,7 @@ export function makeSnapshot(
   readWhole(reader, files.read.bind(files, base), (result) => {
     if (result.kind === "loaded") return catchUp(result.loaded.state);
     if (result.kind === "failed" || result.kind === "outgrown") return fail(result.error);
-    // Installing a snapshot from the leader may have deleted the base snapshot, in which case the job has
+    // Installing a snapshot from the leader may have deleted the base snapshot. In that case, the job has
     // been cancelled.
     entries(base + 1, (batch) => {
       if (batch === undefined) return done({ kind: "called-off" });

@@ -170,8 +170,8 @@ export class Snapshots {
 
   /**
    * Starts a snapshot if one is due. `last` returns the boundary of the last applied entry. If `isLogFull` is
-   * set, any new entry triggers a snapshot: the entries that fill the log may lie between the two retained
-   * snapshots, in which case only a third snapshot allows them to be compacted.
+   * set, any new entry triggers a snapshot. The entries that fill the log may lie between the two retained
+   * snapshots. Compacting those entries requires a third snapshot.
    */
   maybeMake(last: () => LogBoundary, isLogFull: boolean): void {
     if (this.#making !== undefined || this.#bytesBehind === 0) return;
@@ -192,8 +192,8 @@ export class Snapshots {
   }
 
   /**
-   * Completes the requests satisfied by the snapshot that just finished, and starts another snapshot if any
-   * request needs newer entries.
+   * Completes the requests that the finished snapshot satisfies. Starts another snapshot if any request needs
+   * newer entries.
    */
   #handleEnded(failure: string | undefined): void {
     if (failure !== undefined) return this.#completeRequests({ kind: "failed", why: failure });
@@ -261,8 +261,8 @@ export class Snapshots {
   }
 
   /**
-   * Records that an installed snapshot replaced the state. Cancels any snapshot being created, because the
-   * log entries that it needs no longer exist.
+   * Records that an installed snapshot replaced the state. Cancels any snapshot job, because the job's log
+   * entries no longer exist.
    */
   noteInstalled(last: LogBoundary): void {
     if (this.#making !== undefined) this.#making.isCancelled = true;
@@ -277,8 +277,8 @@ export class Snapshots {
   }
 
   /**
-   * Deletes the snapshots older than `boundary` after a durable write has compacted the log. Keeps those that
-   * a backup is reading.
+   * Deletes the snapshots older than `boundary` after a durable write has compacted the log. Keeps any
+   * snapshot that is being read for a backup.
    */
   noteBoundary(boundary: LogIndex): void {
     const sinceMs = this.#options.host.monotonicMs() - backupIdleMs;

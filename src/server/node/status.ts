@@ -56,8 +56,8 @@ export function memberStatuses(sources: {
 }
 
 /**
- * Returns true for a voter that is only in the outgoing configuration, or that is missing from the target
- * configuration of a membership change.
+ * Returns true for a voter that is only in the outgoing configuration, or missing from a membership change's
+ * target.
  */
 function isLeaving({ voters, outgoing, wished }: Configuration, member: MemberId): boolean {
   if (outgoing.length > 0) return !voters.includes(member);

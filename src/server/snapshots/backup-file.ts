@@ -1,7 +1,6 @@
 /**
  * Reads and writes backup files. A backup is byte-identical to a snapshot on the node that served it. The
- * file is verified while being received, and gets its final name only once it is complete and holds a valid
- * state.
+ * file is verified while being received. It gets its final name only once it is complete and valid.
  */
 import { createHash, randomBytes } from "node:crypto";
 import { createReadStream, rmSync } from "node:fs";

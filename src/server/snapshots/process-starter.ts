@@ -1,8 +1,10 @@
 /**
- * Starts a helper program repeatedly on behalf of a process with a large heap. Forking a large process stalls
- * it while the kernel copies its page tables, and again on the first write to each page: about 100 ms in
- * total with a million locks. To avoid that, a shell that uses about 1 MB is spawned while the process is
- * still small, and the shell starts the program. If there is no shell, the process forks directly.
+ * Starts a helper program repeatedly on behalf of a process with a large heap. A shell of about 1 MB starts
+ * the program, so the large process need not fork. The shell is spawned while the process is still small. If
+ * there is no shell, the process forks directly.
+ *
+ * Forking would stall a large process for about 100 ms in total with a million locks. The stalls occur while
+ * the kernel copies the page tables, and on the first write to each page.
  */
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -25,7 +27,7 @@ export interface ProcessExit {
 }
 
 /**
- * Called before the program runs, once for each process from which the program inherits its priority.
+ * Called before the program runs, once for each process that passes its priority on to the program.
  * `hasOwnSession` is true if that process is a session leader.
  */
 export type SpawnListener = (pid: number | undefined, hasOwnSession: boolean) => void;
@@ -33,9 +35,9 @@ export type SpawnListener = (pid: number | undefined, hasOwnSession: boolean) =>
 const shell = "/bin/sh";
 /**
  * For each line on stdin, the shell runs the program given in its arguments and then prints the exit code.
- * The program inherits the IPC channel to this process. The shell and the program both exit when this process
- * does, so they ignore the signals that a terminal or service manager broadcasts. The shell's own messages
- * about killed programs are discarded.
+ * The program inherits the IPC channel to this process. The shell and the program ignore signals broadcast by
+ * a terminal or service manager. Instead, both exit when this process does. The shell's own messages about
+ * killed programs are discarded.
  */
 const script =
   'trap "" HUP INT TERM; exec 4>&2 2>/dev/null; while read -r _; do (exec "$@" 2>&4 4>&- </dev/null >/dev/null); echo "$?"; done';

@@ -27,8 +27,9 @@ function send(message: FromMaker, then = (): void => undefined): void {
 }
 
 /**
- * Returns an entry source that prefetches entries up to `last`. A busy node is slow to reply, so as soon as a
- * batch arrives, the next one is requested. That request is in flight while the current batch is applied.
+ * Returns an entry source that prefetches entries up to `last`, because a busy node is slow to reply. Each
+ * batch is requested as soon as the previous one arrives. The request is in flight while that previous batch
+ * is applied.
  */
 function prefetchEntries(last: LogIndex): EntrySource {
   let take: Parameters<EntrySource>[1] | undefined;
@@ -56,6 +57,6 @@ process.once("message", ({ path, order: job }: SnapshotTask) => {
   const ended = (made: SnapshotJobResult): void => send({ kind: "ended", made }, () => process.exit());
   makeSnapshot(snapshotFilesIn(path), job, prefetchEntries(job.header.last.index), ended);
 });
-// Wait for the node's reply to this message before starting, so that no snapshot is created if the node was
-// killed while this process was starting up.
+// Wait for the node's reply to this message before starting. The node may have been killed during this
+// process's startup, and no snapshot should be created then.
 send({ kind: "begun" });

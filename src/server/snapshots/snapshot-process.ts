@@ -1,8 +1,9 @@
 /**
  * Creates snapshots in a child process, so that the second lock machine does not use the node's event loop or
- * heap. A worker thread would share the node's address space, where allocating and garbage-collecting a
- * gigabyte would intermittently stall all other threads. The child requests entries as it needs them, and
- * exits after each snapshot or when the node exits. Its entry point is `snapshot-main.ts`.
+ * heap. A worker thread would not suffice, because it shares the node's address space. Allocating and
+ * garbage-collecting a gigabyte there would intermittently stall all other threads. The child requests
+ * entries as needed. It exits after each snapshot or when the node exits. Its entry point is
+ * `snapshot-main.ts`.
  */
 
 import { writeFileSync } from "node:fs";
@@ -22,8 +23,8 @@ export interface SnapshotTask {
 }
 
 /**
- * The messages that the child sends: to report that it is ready for its task, to request entries starting at
- * an index, or to report that it has finished.
+ * Messages from the child. `begun` reports that the child is ready for its task. `more` requests entries
+ * starting at an index. `ended` reports that the child has finished.
  */
 export type FromMaker =
   | { readonly kind: "begun" }
@@ -103,8 +104,8 @@ export function createProcessMaker(
 
 /**
  * Lowers a process's priority, because snapshots are less urgent than the node's own work. If this fails, the
- * snapshot runs at normal priority. With autogroup scheduling, Linux compares process priorities only within
- * a session, so if the process has its own session, that session's priority is lowered too.
+ * snapshot runs at normal priority. If the process has its own session, the session's priority is lowered
+ * too. With autogroup scheduling, Linux compares process priorities only within a session.
  */
 export function lowerPriority(
   pid: number | undefined,

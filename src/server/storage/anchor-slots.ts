@@ -71,7 +71,7 @@ export function encodeAnchor(state: AnchorState): Uint8Array {
 }
 
 /**
- * Opens the anchor, given the device's entire contents. Throws DamageError if neither slot is valid, or
+ * Opens the anchor, given the device's entire contents. Throws DamageError if neither slot is valid. Throws
  * NewerFormatError if the format is too new.
  */
 export function openAnchor(bytes: Uint8Array, device: SlotDevice): AnchorFile {

@@ -1,9 +1,9 @@
 /**
- * The anchor is a small file next to the database that records the last durable step number, the term and the
- * vote. It is used to detect silent data loss in the database. Such loss has been observed: after one flipped
- * bit in a length field, LevelDB opened with a third of its synced batches missing. The anchor holds no
- * entries and is read only at startup. `anchor-slots.ts` defines the format. The file is opened with O_DSYNC,
- * so a completed write is durable.
+ * The anchor is a small file next to the database, used to detect silent data loss in that database. It
+ * records the last durable step number, the term and the vote. Silent loss has been observed: after one
+ * flipped bit in a length field, LevelDB opened with a third of its synced batches missing. The anchor holds
+ * no entries and is read only at startup. `anchor-slots.ts` defines the format. The file is opened with
+ * O_DSYNC, so a completed write is durable.
  */
 import { closeSync, constants, fsyncSync, openSync, readFileSync, write } from "node:fs";
 import {
@@ -30,8 +30,8 @@ export function createAnchorFile(path: string, state: AnchorState): AnchorFile {
 }
 
 /**
- * Opens the anchor file. Throws DamageError if neither slot is valid, NewerFormatError, or an I/O error
- * (ENOENT if the file is missing).
+ * Opens the anchor file. Throws DamageError if neither slot is valid. May also throw NewerFormatError or an
+ * I/O error (ENOENT if the file is missing).
  */
 export function openAnchorFile(path: string): AnchorFile {
   const file = openSync(path, constants.O_RDWR | dsyncFlag);

@@ -106,8 +106,8 @@ const backupFileName = "backup";
 export const rejectionFileName = "REFUSED";
 
 /**
- * The directory entries that `init` ignores when it checks that a directory is empty: `lost+found` on a fresh
- * ext4 volume, and the temporary file left by a killed `init`.
+ * Directory entries that `init` ignores in its emptiness check. These are `lost+found` on a fresh ext4
+ * volume, and the temporary file left by a killed `init`.
  */
 const ignoredNames: ReadonlySet<string> = new Set(["lost+found", `${identityFileName}.tmp`]);
 
@@ -163,10 +163,10 @@ export function initDataDirectory(options: {
 }
 
 /**
- * Opens and locks the directory, verifies that it is intact and belongs to the expected node, and loads its
- * log into memory. With `entriesBefore`, loads only that many entries before the latest snapshot; older ones
- * are needed only if that snapshot is corrupt. Rejects with DataDirectoryError. Errors with code `damaged` or
- * `lost` are also recorded in the directory.
+ * Opens and locks the directory, and loads its log into memory. Verifies that the directory is intact and
+ * belongs to the expected node. With `entriesBefore`, loads only that many entries before the latest
+ * snapshot. Older entries are needed only if that snapshot is corrupt. Rejects with DataDirectoryError.
+ * Errors with code `damaged` or `lost` are also recorded in the directory.
  */
 export async function openDataDirectory(options: {
   readonly path: string;
@@ -210,8 +210,8 @@ function identify(path: string, expect: { readonly clusterName: string; readonly
 }
 
 /**
- * Throws if an earlier startup recorded damage, or on an I/O error. LevelDB erases the evidence of corruption
- * when it opens a database, so without this record the next startup would succeed. Never writes.
+ * Throws if an earlier startup recorded damage, or on an I/O error. Never writes. Without the record, the
+ * next startup would succeed, because LevelDB erases the evidence of corruption on opening a database.
  */
 export function checkNotRejected(path: string): void {
   if (!statSync(path).isDirectory()) throw failure("unusable", path, `${path} is not a directory`);
@@ -408,7 +408,7 @@ async function checkLogs(storePath: string): Promise<TornFiles> {
 
 /**
  * If LevelDB's info log reports damage, returns a damage error in place of the system error. Damage takes
- * precedence because LevelDB reports dropped data only once, whereas the system error may be transient.
+ * precedence: LevelDB reports dropped data only once, whereas the system error may be transient.
  */
 function preferDamage(error: unknown, checkInfoLog: () => void): unknown {
   try {
@@ -420,8 +420,7 @@ function preferDamage(error: unknown, checkInfoLog: () => void): unknown {
 }
 
 /**
- * Converts a missing store or anchor into a LossError, because a bound directory that lacks one of them has
- * lost data.
+ * Converts a missing store or anchor into a LossError. A bound directory must have both, so it has lost data.
  */
 function lossWhenMissing(error: unknown, hasStore: boolean): unknown {
   const absent = (error as NodeJS.ErrnoException).code === "ENOENT";

@@ -1,8 +1,8 @@
 /**
  * Prepares a backup's state for a new cluster. In the resulting state, no session from the old cluster holds
- * or waits for anything, and every new fencing token exceeds any that the old cluster issued, before or after
- * the backup. Cluster time resumes from the backup's value. All members that restore the same backup reach
- * the same state.
+ * or waits for anything. Every new fencing token exceeds all of the old cluster's tokens, even those issued
+ * after the backup. Cluster time resumes from the backup's value. All members that restore the same backup
+ * reach the same state.
  */
 import { assert } from "../../../base/assert.ts";
 import { compareStrings } from "../../../base/order.ts";
@@ -10,18 +10,17 @@ import { apply } from "../machine.ts";
 import type { LockState } from "../records.ts";
 
 /**
- * This gap exceeds the number of fencing tokens that the old cluster may have issued after the backup: it
- * allows for a million per second for an hour. The new cluster's first leader raises the counter further, to
- * 2^20 times the Unix time of the bootstrap in seconds, so that two restores of one backup never issue the
- * same tokens.
+ * This gap skips any fencing tokens that the old cluster issued after the backup. It allows for a million
+ * tokens per second for an hour. The new cluster's first leader raises the counter further, to 2^20 times the
+ * bootstrap's Unix time in seconds. As a result, two restores of one backup never issue the same tokens.
  */
 export const fenceLeap = 2 ** 32;
 
 /**
- * Modifies `state`, which must have settings. Each session is ended by its own entry, as if an operator had
- * killed it, so its locks become available once the lease and lock-delay have elapsed. The state keeps the
- * old cluster ID until the first leader's `found` command replaces it, and that leader proposes no other
- * command before then (`hasBootstrapped`).
+ * Modifies `state`, which must have settings. A separate entry ends each session, like an operator's kill.
+ * The session's locks become available once the lease and lock-delay have elapsed. The state keeps the old
+ * cluster ID until the first leader's `found` command replaces it. That leader proposes no other command
+ * before then (`hasBootstrapped`).
  */
 export function prepareRestore(state: LockState): void {
   assert(state.settings !== undefined, "only a backup of a bootstrapped cluster can be restored");

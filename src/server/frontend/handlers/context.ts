@@ -36,8 +36,8 @@ export function createContext(
   };
   if (options.tls === undefined) return context;
   const urlOf = (who: string): string | undefined => options.urlOf(who)?.replace(/^https:/, "http:");
-  // The plain-HTTP context inherits all other fields from the main context, so it also sees later changes to
-  // them.
+  // The plain-HTTP context inherits all other fields from the main context. Later changes to those fields
+  // therefore apply to both contexts.
   const plain: HttpContext = Object.create(context, { options: { value: { ...options, urlOf } } });
   return Object.assign(context, { plain });
 }

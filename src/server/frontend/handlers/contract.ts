@@ -80,9 +80,9 @@ export interface HttpServerOptions extends GateOptions {
   /** The cluster's name, for `GET /v1/cluster`. */
   readonly clusterName?: string;
   /**
-   * Called on an unexpected exception, which indicates a bug. After an InvariantError the node's state cannot
-   * be trusted, so the process must exit. If this method is omitted, an InvariantError is rethrown as an
-   * uncaught exception, and any other error is emitted as a process warning.
+   * Called on an unexpected exception, which indicates a bug. After an InvariantError the process must exit,
+   * because the node's state cannot be trusted. If this method is omitted, an InvariantError is rethrown as
+   * an uncaught exception. Any other error is then emitted as a process warning.
    */
   internalError?(error: unknown, requestId: string): void;
 }

@@ -48,8 +48,9 @@ export interface HttpRequest {
   /** The caller, already authorized for this route. */
   readonly caller: Caller;
   /**
-   * Called when the requested claim is queued. Present only on transports where a request may stay pending
-   * indefinitely, such as a WebSocket. Otherwise a request is held open only as long as proxies allow.
+   * Called when the requested claim is queued. Present only on transports that let a request stay pending
+   * indefinitely, such as a WebSocket. On other transports, a request is held open only as long as proxies
+   * allow.
    */
   readonly queued?: () => void;
   /** Present if the request is an operation within a batch. */
@@ -72,7 +73,7 @@ interface BatchPart {
    */
   readonly addNamedClaim: (claimId: string) => void;
   /**
-   * Returns an error for a read operation if the batch's results are already so large that this operation's
+   * Returns an error for a read operation if the batch's results are already too large. This operation's
    * result would be rejected anyway.
    */
   readonly checkBudget: () => Problem | undefined;
@@ -255,9 +256,9 @@ export class Exchange {
   }
 
   /**
-   * Calls `render` with the applied state. The read is confirmed by a quorum, unless the client accepts stale
-   * state and `isEnough` finds the requested data in the local state. A stale view is never used for a
-   * negative result; in that case the read goes to the leader (Guarantees rule 1).
+   * Calls `render` with the applied state. By default, a quorum confirms the read. Confirmation is skipped if
+   * the client accepts stale state and `isEnough` finds the requested data locally. A negative result never
+   * comes from a stale view; such a read goes to the leader (Guarantees rule 1).
    */
   read(render: (view: View) => void, isEnough: (view: View) => boolean): void {
     const { node, request } = this;
@@ -275,9 +276,9 @@ export class Exchange {
   }
 
   /**
-   * Like `read`, but always confirmed by a quorum. Skips `render` if the client has disconnected. One
-   * heartbeat round can confirm many reads at once, so the call to `render` may be queued. In that case,
-   * `render` receives the state that is current when it runs.
+   * Like `read`, but always confirmed by a quorum. Skips `render` if the client has disconnected. The call to
+   * `render` may be queued, because one heartbeat round can confirm many reads. A queued `render` receives
+   * the state as of the time it runs.
    */
   readConfirmed(render: (view: View) => void): void {
     const { context, node } = this;
@@ -301,9 +302,9 @@ export class Exchange {
   }
 
   /**
-   * Calls `then` if every member supports this lock machine version, and rejects the request otherwise. A
-   * command that requires this version would crash a member running an older release and prevent that member
-   * from restarting. `what` supplies the subject and verb of the error message.
+   * Calls `then` if every member supports this lock machine version, and rejects the request otherwise. On an
+   * older release, a command from this version would crash the member and prevent it from restarting. `what`
+   * supplies the subject and verb of the error message.
    */
   requireVersion(version: number, what: string, then: (state: View["state"]) => void): void {
     this.readConfirmed(({ state }) => {

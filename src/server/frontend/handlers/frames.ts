@@ -40,7 +40,7 @@ export interface FrameCaller {
 }
 
 /**
- * RFC 6455 close code, used when the server cannot respond to a frame because it has no valid request number.
+ * RFC 6455 close code for a frame without a valid request number. The server cannot respond to such a frame.
  */
 const unreadableCode = 1008;
 
@@ -117,7 +117,7 @@ export class Frames {
 
   /**
    * Handles a lost connection to a client that may still be alive. The client's waiting claims keep their
-   * queue positions for as long as they would after a leader failure.
+   * queue positions, with the same time limit as after a leader failure.
    */
   handleCut(): void {
     this.#isClosed = true;

@@ -22,8 +22,8 @@ export interface LocalRequest {
 }
 
 /**
- * Dispatches a request in-process and calls `respond` once. Returns a function that simulates a disconnect;
- * if that function is called first, `respond` is never called. Throws if the route does not exist.
+ * Dispatches a request in-process and calls `respond` once. Returns a function that simulates a disconnect.
+ * After a disconnect, `respond` is never called. Throws if the route does not exist.
  */
 export function dispatchLocal(
   context: HttpContext,

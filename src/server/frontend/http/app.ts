@@ -109,7 +109,7 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
     noteRequest(request.raw, reply.raw);
     maybePrecompile(context);
     const { match } = targetOf(request);
-    // Health checks have priority, because a supervisor that gets no response would kill the node at the
+    // Health checks have priority. Otherwise a supervisor might get no response and kill the node at the
     // worst possible time.
     const isUrgent = isHealthCheck(match) || (match.kind === "route" && match.id === "keep-alive");
     context.inbox.take(isUrgent, {
@@ -298,9 +298,9 @@ function isHealthCheck(match: RouteMatch): boolean {
 }
 
 /**
- * The status page's static files contain no data, so any origin may load them. This exemption is needed
- * because browsers send `Origin` for module scripts, and `Origin` does not match `Host` behind a proxy that
- * rewrites `Host`.
+ * The status page's static files contain no data, so any origin may load them. Without this exemption, module
+ * scripts would fail behind a proxy that rewrites `Host`. Browsers send `Origin` for those scripts, and it
+ * would not match `Host`.
  */
 function isPageFile(match: RouteMatch): boolean {
   return match.kind === "route" && match.id === "get-page-file";
@@ -400,8 +400,8 @@ function serveNodeRoute(
 ): void {
   const { socket } = request.raw;
   const connection = connectionOf(context, socket);
-  // The limit is checked here rather than in a hook, because all pipelined requests in a packet pass through
-  // the hooks before the first one is handled.
+  // Check the limit here rather than in a hook. All pipelined requests in a packet pass through the hooks
+  // before the first request is handled.
   if (connection.size >= context.limits.requestsPerConnection)
     return sendProblem(context, tooManyPending, request, reply);
   const isLong = longRoutes.has(id);
@@ -444,8 +444,8 @@ function requestOf(request: FastifyRequest, route: RouteId): HttpRequest {
 }
 
 /**
- * Returns the connection's in-flight requests. They share one close listener on the socket, because Node.js
- * does not emit `close` on a pipelined response that is queued behind another.
+ * Returns the connection's in-flight requests. The requests share one close listener on the socket, because
+ * Node.js does not emit `close` on a queued pipelined response.
  */
 function connectionOf({ connections }: HttpContext, socket: Socket): ClientConnection {
   const known = connections.get(socket);
@@ -467,8 +467,8 @@ function sendProblem(
   const body = problemBody(problem, request.id, context.options);
   const { match } = targetOf(request);
   if (match.kind === "wrong-method") reply.header("allow", match.allow.join(", "));
-  // Keep the connection open. If it were closed while the client is still sending, the client might never
-  // receive the response.
+  // Keep the connection open. Closing it while the client is still sending could prevent the client from
+  // receiving the response.
   if (problem.code === "too-large") reply.removeHeader("connection");
   if (context.isClosing || wasDeniedSlot(request.raw.socket)) reply.header("connection", "close");
   reply

@@ -1,8 +1,8 @@
 /**
  * Handles requests that are malformed, too slow or too large for the HTTP parser. The error response is
  * written directly to the socket, which is then closed. If an earlier, complete request is still pending, the
- * socket is closed without a response, because the client would mistake the 400 for the response to that
- * request.
+ * socket is closed without a response. The client would otherwise mistake the 400 for the response to that
+ * earlier request.
  */
 
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from "node:http";

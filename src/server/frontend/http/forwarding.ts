@@ -20,8 +20,8 @@ export interface ForwardedCaller {
 }
 
 /**
- * A message from the leader to a forwarding member. If the client has no pending request, `done` is the
- * number of frames that the leader has fully responded to. Otherwise `done` is 0.
+ * A message from the leader to a forwarding member. `done` is the number of the client's frames that the
+ * leader has fully responded to. It is 0 while the client has a pending request.
  */
 export interface ForwardedResponses {
   readonly link: number;
@@ -151,8 +151,8 @@ export class Forwarding {
   }
 
   /**
-   * Returns false if this node should serve the client itself, which may mean redirecting the client to the
-   * leader. When another node is the leader, each call counts as one new client toward the redirect quota.
+   * Returns false if this node should serve the client itself, possibly with a redirect to the leader. When
+   * another node is the leader, each call counts as one new client toward the redirect quota.
    */
   mayStay(): boolean {
     if (performance.now() - this.#polledMs > 2 * pollEveryMs) this.#poll();
@@ -177,8 +177,8 @@ export class Forwarding {
     );
     this.#clients.set(id, client);
     if (this.#clients.size === 1) this.#pollAfter(pollEveryMs);
-    // Deferred, because the caller must receive the returned forwarder before the client can be switched to
-    // local serving.
+    // Defer the poll, because it may switch the client to local serving. The caller must receive the returned
+    // forwarder first.
     if (this.#link === undefined) setImmediate(() => this.#poll());
     return {
       take: (text) => client.take(text),

@@ -1,7 +1,7 @@
 /**
- * Serves the status page at `/`: a document that shows the essentials without JavaScript, plus its scripts,
- * stylesheet and icon. An unauthorized caller gets the page without data rather than an error, because a
- * browser cannot send a token until the page has prompted for one.
+ * Serves the status page at `/`, with its scripts, stylesheet and icon. The document shows the essentials
+ * without JavaScript. An unauthorized caller gets the page without data, rather than an error. The page must
+ * load before it can prompt the user for a token.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import type { FastifyReply, FastifyRequest } from "fastify";
@@ -119,8 +119,8 @@ async function loadDataFor(
 ): Promise<{ readonly seen?: PageData; readonly refused?: PageLoadError }> {
   const { options, host } = context;
   if (options.node() === undefined) return { refused: new PageLoadError(503, notStarted(options, caller)) };
-  // Check access here rather than by making a request, because a rejected request would write an audit entry
-  // every time a secured cluster's status page is opened.
+  // Check access here rather than by making a request. On a secured cluster, a rejected request would write
+  // an audit entry on every page load.
   const rejection = routeRejectionOf(caller, { kind: "route", id: "get-cluster", param: "" });
   if (rejection !== undefined) return { refused: new PageLoadError(401, rejection.problem.detail) };
   const get: HttpGet = (path) =>

@@ -47,8 +47,8 @@ export async function createHttpServer(
   const app = createApp(context, forwarding && new LeaderProxy(options, forwarding.outbound));
   await app.ready();
   const listener = createListener(app.server, options, limits, heldBytes);
-  // Total header size is already limited. If the header count were limited too, Node.js would silently drop
-  // the excess headers, which may include Content-Length.
+  // Do not limit the header count, because Node.js would silently drop the excess headers, possibly including
+  // Content-Length. Total header size is already limited.
   app.server.maxHeadersCount = 0;
   // An unknown `Expect` value may be ignored (RFC 9110 §10.1.1), so the request is handled normally.
   app.server.on("checkExpectation", (request, response) => app.server.emit("request", request, response));
@@ -71,9 +71,9 @@ interface Forwarders {
 }
 
 /**
- * Length of the accept queue, capped by `net.core.somaxconn`. When the queue is full, the kernel drops
- * connection attempts, which are retried after 1 s, 3 s and 7 s. The value is high because all clients of a
- * failed leader reconnect at the same time.
+ * Length of the accept queue, capped by `net.core.somaxconn`. The value is high because all clients of a
+ * failed leader reconnect at once. When the queue is full, the kernel drops connection attempts. Dropped
+ * attempts are retried after 1 s, 3 s and 7 s.
  */
 const backlog = 65_535;
 

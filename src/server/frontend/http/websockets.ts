@@ -25,8 +25,8 @@ export interface Sockets {
 }
 
 /**
- * Lower bound for the frame size limit. Clients batch requests into frames, so frames of this size are
- * accepted even if the node's body limit is lower.
+ * Lower bound for the frame size limit, even if the node's body limit is lower. Frames need this much room
+ * because clients batch requests into them.
  */
 const frameBytesMin = 65_536;
 

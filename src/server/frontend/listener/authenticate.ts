@@ -238,8 +238,8 @@ export function hasExpired({ expiresWallMs }: Caller): boolean {
 }
 
 /**
- * Returns a denial unless the caller has the role for `name`. If `name` is `*`, the role is required for all
- * names; if `name` is undefined, for at least one name.
+ * Returns a denial unless the caller has the role for `name`. If `name` is `*`, the caller needs the role for
+ * all names. If `name` is undefined, the role for any one name suffices.
  */
 export function accessDenialOf(
   caller: Caller,

@@ -1,9 +1,8 @@
 /**
- * The connection slots of one port. A client takes a slot with its first authorized request, and keeps it
- * until the connection closes. All other connections, including those in a TLS handshake, count as
- * unauthenticated. When there are too many unauthenticated connections, the one that has been idle the
- * longest is evicted. As a result, unauthenticated connections never use up slots, and a new client has time
- * to present its token.
+ * The connection slots of one port. A client takes a slot with its first authorized request, and keeps the
+ * slot until the connection closes. All other connections, including those in a TLS handshake, count as
+ * unauthenticated and use no slot. When there are too many unauthenticated connections, the longest-idle one
+ * is evicted. This order gives a new client time to present its token.
  */
 import type { Socket } from "node:net";
 
@@ -45,8 +44,8 @@ export class ConnectionSlots {
   /** Ordered from least to most recently active. */
   readonly #unauthenticated = new Set<AcceptedConnection>();
   /**
-   * Connections in a TLS handshake, keyed by their local and remote addresses, because Node.js does not
-   * expose which TCP socket a new TLS socket wraps.
+   * Connections in a TLS handshake, keyed by their local and remote addresses. Node.js does not expose which
+   * TCP socket a new TLS socket wraps.
    */
   readonly #handshakes = new Map<string, AcceptedConnection>();
 

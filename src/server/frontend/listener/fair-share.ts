@@ -10,8 +10,8 @@ export function ownerOf({ realm, name }: Partial<Caller>): string {
 }
 
 /**
- * A pool of slots or bytes. Each caller may take at most 90% of what the other callers leave free, so some
- * capacity always remains for another caller.
+ * A pool of slots or bytes that always keeps some capacity for another caller. Each caller may take at most
+ * 90% of what the other callers leave free.
  */
 export class FairShare {
   readonly #max: number;

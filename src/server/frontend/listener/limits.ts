@@ -23,14 +23,14 @@ export interface ListenerLimits {
    */
   readonly checkMs: number;
   /**
-   * Idle timeout. If a proxy sends a request just as the node closes the connection, the proxy has to return
-   * 502, so the proxy's idle timeout must be shorter than this one. Google Cloud's load balancer uses a fixed
-   * timeout of 600,000 ms.
+   * Idle timeout. A proxy's idle timeout must be shorter than this value. Otherwise the proxy may send a
+   * request just as the node closes the connection, and must then return 502. Google Cloud's load balancer
+   * uses a fixed timeout of 600,000 ms.
    */
   readonly keepAliveMs: number;
   /**
-   * A connection with no traffic in either direction for this long is closed, because a client that does not
-   * read ties up memory. Invariant: > the longest `pollMs`.
+   * A connection is closed after this long without traffic in either direction. A client that does not read
+   * would otherwise tie up memory. Invariant: > the longest `pollMs`.
    */
   readonly stalledMs: number;
   /** Maximum size of the request line and headers combined. */
@@ -47,8 +47,8 @@ export interface ListenerLimits {
   /** The node stops reading from a WebSocket once this many response bytes are unread. */
   readonly unreadBytes: number;
   /**
-   * Once this many response bytes are unread, a connection of any protocol gets short errors instead of
-   * normal responses. Invariant: > `unreadBytes`.
+   * Limit on a connection's unread response bytes, for all protocols. At the limit, the client gets short
+   * errors instead of normal responses. Invariant: > `unreadBytes`.
    */
   readonly responseBytes: number;
   /**

@@ -93,8 +93,7 @@ export function createListener(
           return socket.destroySoon();
         }
         const activity = others.serve(socket);
-        // This client's requests are proxied to the leader, and only the leader sees its token, so assign the
-        // client a slot now.
+        // Assign the client a slot now. Its requests are proxied, so only the leader sees its token.
         if (accepted !== undefined && activity().kind === "at-ease") slots.take(accepted);
         return connections.add(socket, { isHttp: false }, activity);
       }

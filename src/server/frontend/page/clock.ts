@@ -1,6 +1,6 @@
 /**
- * Advances the durations in a view. A node computes durations as of its last applied entry, so without this
- * adjustment they would appear frozen whenever there are no writes. Pure.
+ * Advances the durations in a view, so that they do not appear frozen between writes. A node computes
+ * durations as of its last applied entry. Pure.
  */
 
 /** Fields that count up (`growing`), and fields that count down (`left`). */

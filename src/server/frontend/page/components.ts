@@ -17,8 +17,8 @@ export function banner(level: ClusterHealth["level"], { title, advice }: BannerC
 }
 
 /**
- * Normal end reasons. If a hold ended for one of these reasons, the lock can be in lock-delay only because
- * the holder requested the delay with `--at-least`.
+ * Normal end reasons. After a normal end, a lock is in lock-delay only if the holder requested the delay with
+ * `--at-least`.
  */
 const normalEnds: ReadonlySet<string> = new Set(["released", "session-closed"]);
 

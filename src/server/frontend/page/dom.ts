@@ -1,7 +1,6 @@
 /**
- * Types for the subset of the DOM that the page uses. TypeScript's DOM library is not used because it would
- * apply to the whole project, and server code that mistakenly uses `document` would then compile without
- * errors.
+ * Types for the subset of the DOM that the page uses. TypeScript's DOM library is not used, because it would
+ * apply to the whole project. A mistaken use of `document` in server code would then compile without errors.
  */
 
 export interface DomNode {

@@ -90,8 +90,8 @@ function healthyTitle(count: number, leader: string): string {
 }
 
 /**
- * Returns advice to check the other members, because they may still have a quorum if this node is partitioned
- * from them.
+ * Returns advice to check the other members. This node may be partitioned from members that still have a
+ * quorum.
  */
 function partitionAdvice(unreachable: readonly MemberView[]): readonly string[] {
   const urls = unreachable.flatMap(({ http }) => http ?? []);

@@ -1,7 +1,7 @@
 /**
- * The status page's browser script. Whenever something changes, the script refetches the data from the node
- * that served the page and renders the result. It refetches at most once per second, and only while the page
- * is visible. The token is kept only in memory.
+ * The status page's browser script. On every change, the script refetches the data from the page's node and
+ * renders the result. It refetches at most once per second, and only while the page is visible. The token is
+ * kept only in memory.
  */
 import type { ChangesView } from "../../../api/types.ts";
 import { advanceTimes } from "./clock.ts";
@@ -20,8 +20,8 @@ declare const document: DomDocument;
 
 const everyMs = 1_000;
 /**
- * Long-poll timeout for changes. On timeout the page refreshes if anything was written to the log, because
- * renewals are not reported as changes.
+ * Long-poll timeout for changes. On timeout, the page refreshes if the log has grown. This catches renewals,
+ * which are not reported as changes.
  */
 const changesPollMs = 10_000;
 /** Refresh interval for searches, which scan all names in the cluster. */
@@ -32,7 +32,9 @@ const revokeGraceMs = 300_000;
 const typingMs = 250;
 /** Retry delay after an authentication failure. The delay is long because the node logs each failure. */
 const authRetryMs = 15_000;
-/** Maximum share of the node's time that one page should use. Very long lists are expensive to compute. */
+/**
+ * Limits one page's polling to this fraction of the node's time. Very long lists are expensive to compute.
+ */
 const shareOfTime = 0.25;
 /** Timeout for a refresh. A paused node keeps its connections open without responding. */
 const timeoutMs = 5_000;
@@ -60,8 +62,8 @@ let timer: ReturnType<typeof setTimeout> | undefined;
 /** True from a link click until the target's content is shown. */
 let isNavigating = false;
 /**
- * As of its last response, how long the node had been out of contact with a leader. Cluster time has been
- * stopped for at least this long.
+ * How long the node had been out of contact with a leader, according to the node's last response. Cluster
+ * time has been stopped for at least this long.
  */
 let quietMs = 0;
 /** Result of the last revoke attempt. */

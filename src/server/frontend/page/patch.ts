@@ -1,6 +1,6 @@
 /**
- * Patches a DOM subtree to match a virtual tree, leaving unchanged nodes untouched. This preserves the text
- * selection, typed input and keyboard focus, even if the row that contains them moves.
+ * Patches a DOM subtree to match a virtual tree, leaving unchanged nodes untouched. The text selection, typed
+ * input and keyboard focus are preserved, even when their row moves.
  */
 import type { DomDocument, DomElement, DomNode } from "./dom.ts";
 import type { Tree, VirtualElement } from "./vdom.ts";

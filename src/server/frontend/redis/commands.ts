@@ -27,8 +27,8 @@ type Lease = number | "none" | "kept";
 
 export interface KeySpace {
   /**
-   * Returns the key's state. Throws an ErrorReply if the client lacks permission to read the key, or to write
-   * it when `isToChange` is set.
+   * Returns the key's state. Throws an ErrorReply if the client may not read the key. With `isToChange`, the
+   * client needs write permission.
    */
   get(key: string, isToChange?: boolean): KeyEntry;
   put(key: string, value: RedisValue, lease: Lease): void;
@@ -136,8 +136,8 @@ function integer(text: string): number {
 function leaseIn(space: KeySpace, unit: string, time: string, least = -Infinity): number {
   const given = integer(time);
   const ms = given * (unit.startsWith("P") ? 1 : 1_000) - (unit.endsWith("AT") ? space.wallMs() : 0);
-  // Snapshots can store only integers below 2 ** 53. Leave headroom, because the time that the key has
-  // already been held is added to this value.
+  // Snapshots can store only integers below 2 ** 53. Leave headroom, because the key's elapsed hold time is
+  // added to this value.
   if (given < least || ms > 2 ** 52) throw new ErrorReply("ERR invalid expire time");
   return ms;
 }

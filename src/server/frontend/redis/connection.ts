@@ -107,8 +107,8 @@ export class RedisConnection {
   #owner = "";
   #isClosing = false;
   /**
-   * The client's identity. It is cached only while one chunk of input is processed, because no other code can
-   * run and change the identity during that time.
+   * The client's identity, cached only while one chunk of input is processed. During that time, no other code
+   * can run and change the identity.
    */
   #identified: Identified | undefined;
   /** Number of requests received. */
@@ -228,8 +228,8 @@ export class RedisConnection {
     }
     if (handshakeCommands.has(name) || this.hasAnyRight) return this.#handle(name, request);
     if (token === undefined) return needsToken;
-    // A deposed leader might not know about a new token, so reply only after a quorum has confirmed that this
-    // node is the leader.
+    // Reply only after a quorum has confirmed this node's leadership. A deposed leader might not know about a
+    // new token.
     return () =>
       this.hasAnyRight
         ? new ErrorReply("TRYAGAIN this node has only just learned about the token")
@@ -325,8 +325,8 @@ export class RedisConnection {
   }
 
   /**
-   * Checks the token in a deferred `Step`, so that the reply is sent only after a quorum has confirmed that
-   * this node is the leader. A deposed leader might not know about a new token.
+   * Checks the token in a deferred `Step`, which delays the reply until a quorum has confirmed this node's
+   * leadership. A deposed leader might not know about a new token.
    */
   #auth(welcome: RedisReply, token = ""): Step | ErrorReply {
     if (!this.#host.hasTokens()) return new ErrorReply("ERR Client sent AUTH, but no password is set");
@@ -348,8 +348,8 @@ export class RedisConnection {
     if (name === "SETNAME") return this.#become({ clientName: value ?? null });
     if (/^(SETINFO|NO-EVICT|NO-TOUCH)$/.test(name) || (name === "TRACKING" && /^off$/i.test(value ?? "")))
       return ok;
-    // Recent client versions request these notifications when they connect, but work without them, so do not
-    // log the rejection.
+    // Do not log this rejection. Recent client versions request these notifications on connecting, but work
+    // without them.
     if (name !== "MAINT_NOTIFICATIONS") this.#host.onUnsupported(`CLIENT ${name}`);
     return new ErrorReply(`ERR unknown subcommand '${what.slice(0, 64)}': Holdfast keeps locks, not data`);
   }

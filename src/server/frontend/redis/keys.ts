@@ -48,13 +48,13 @@ const requestsMax = 1_000;
 /** Time limit for evaluating one batch, because evaluation blocks the leader. */
 const turnMs = 10;
 /**
- * Delay before the next batch starts. Clients that just received a reply can send their follow-up requests
- * during this delay, so that those share a log entry with the requests already queued.
+ * Delay before the next batch starts. The delay gives clients time to send follow-up requests after a reply.
+ * Those requests then share a log entry with the requests already queued.
  */
 const gatherMs = 2;
 /**
- * Maximum number of attempts for a batch whose locks were changed concurrently, by HTTP clients or by lease
- * expiry.
+ * Maximum number of attempts per batch. A batch is retried if an HTTP client or a lease expiry changed its
+ * locks concurrently.
  */
 const triesMax = 20;
 
@@ -106,8 +106,8 @@ export class Keys {
   }
 
   /**
-   * Dequeues one request at a time, so that a newly arrived caller does not wait behind many requests that
-   * were dequeued in advance.
+   * Dequeues one request at a time. Dequeuing many in advance would make a newly arrived caller wait behind
+   * all of them.
    */
   #take(): KeysRequest | undefined {
     return this.#retries.shift() ?? this.#waiting.next();

@@ -233,8 +233,8 @@ class Compiler {
   // ---- expressions ----------------------------------------------------------------------------------------
 
   /**
-   * Parses a comma-separated list of values. `unpack(list)` expands to all items if it is the last value, and
-   * otherwise to only the first item.
+   * Parses a comma-separated list of values. As the last value, `unpack(list)` expands to all items.
+   * Elsewhere it yields only the first item.
    */
   #values(): Expression<LuaValue[]> {
     const parts: Expression[] = [];

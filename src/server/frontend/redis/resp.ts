@@ -141,8 +141,8 @@ export function encodeReply(reply: RedisReply, version: 2 | 3): string {
   if (typeof reply === "number") return `:${reply}\r\n`;
   if (reply === null) return version === 3 ? "_\r\n" : "$-1\r\n";
   if (reply instanceof Status || reply instanceof ErrorReply) {
-    // Prevent reply injection through line breaks, or through wide characters that become a line break when
-    // truncated to one byte.
+    // Prevent reply injection through line breaks. Also replace wide characters, because truncation to one
+    // byte can turn them into line breaks.
     const text = reply.text.replace(/[\r\n]+/g, " ").replace(/[\u0100-\uffff]/g, "?");
     return `${reply instanceof Status ? "+" : "-"}${text}\r\n`;
   }

@@ -39,8 +39,8 @@ export interface RedisOptions extends GateOptions {
 }
 
 /**
- * First byte of a connection proxied by another member. Such a connection is never proxied again, because
- * members that disagree about who the leader is could otherwise form a proxy loop.
+ * First byte of a connection proxied by another member. Such a connection is never proxied again. Otherwise
+ * members that disagree about the leader could form a proxy loop.
  */
 const plus = 0x2b;
 const checkEveryMs = 50;

@@ -40,8 +40,8 @@ export class Transaction {
   }
 
   /**
-   * Queues a request, which `read` converts into a step or reply. If the request has an error, EXEC will
-   * abort, so all queued steps are dropped.
+   * Queues a request, which `read` converts into a step or reply. An error in the request drops all queued
+   * steps, because EXEC will abort.
    */
   add(request: readonly string[], read: () => Step | RedisReply): ErrorReply | undefined {
     this.#bytes += bytesOf(request);

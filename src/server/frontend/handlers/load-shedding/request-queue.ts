@@ -1,8 +1,8 @@
 /**
- * Queues requests under load. Each event loop iteration handles requests for only a few milliseconds, so that
- * peer messages, disk writes and timers are also processed. A leader that spent a full second on client
- * requests would lose leadership. Renewals have priority, so that a burst of acquire requests cannot cause a
- * holder to lose its lock. Other requests are rejected once the oldest queued request has waited too long.
+ * Queues requests under load. Each event loop iteration handles requests for only a few milliseconds. That
+ * leaves time for peer messages, disk writes and timers. A leader that spent a full second on client requests
+ * would lose leadership. Renewals have priority, so a burst of acquire requests cannot make a holder lose its
+ * lock. Other requests are rejected once the oldest queued request has waited too long.
  */
 import { LinkedList } from "../../../../base/linked-list.ts";
 
@@ -43,7 +43,7 @@ export class Inbox {
 
   /**
    * Returns false if this iteration has used up its time slice. The slice may have started in an earlier
-   * iteration, because resetting it on every iteration would slow down all requests.
+   * iteration. Resetting the slice on every iteration would slow down all requests.
    */
   #hasTime(nowMs: number): boolean {
     if (nowMs - this.#sinceMs < turnMs) return true;

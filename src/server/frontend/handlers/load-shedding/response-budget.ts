@@ -1,8 +1,8 @@
 /**
- * Limits the size of a response. Clients control the strings in a response, and a leader that serializes
- * hundreds of megabytes starves other clients. All claims in a response share one character budget. Once the
- * budget is exhausted, lists are truncated, and claims that must still be included are rendered without
- * metadata, which is their only large field.
+ * Limits the size of a response. Clients control the strings in a response, and serializing hundreds of
+ * megabytes would starve the leader's other clients. All claims in a response share one character budget.
+ * Once the budget is exhausted, lists are truncated. Required claims are then rendered without metadata,
+ * their only large field.
  */
 import type { Metadata } from "../../../../core/locks/commands.ts";
 

@@ -259,8 +259,8 @@ function deadlock(claim: Claim, rejection: ClaimRejection, view: View, budget?: 
   const blockedBy = obstacleView(claim, rejection, view, budget).blockedBy.map((shown, i) => {
     const heldAt = rejection.blockedBy[i]?.heldAt;
     if (shown.name !== undefined) return shown;
-    // The caller is not allowed to read this resource name, so omit the claim ID, which could be used to look
-    // up the claim.
+    // Omit the claim ID, because the caller may not read this resource name. The ID could be used to look up
+    // the claim.
     const held = heldAt === undefined ? undefined : { heldMs: Math.max(0, view.clusterTimeMs - heldAt) };
     return { ...shown, claimId: "", ...held };
   });

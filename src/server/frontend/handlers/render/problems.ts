@@ -47,8 +47,8 @@ export function badRequest(detail: string): ProblemError {
 }
 
 /**
- * Returns the error message for a node that has not joined a cluster yet. The reason contains member names,
- * so it is included only for callers with the role required by `GET /v1/cluster`.
+ * Returns the error message for a node that has not joined a cluster yet. Only callers authorized for
+ * `GET /v1/cluster` see the reason, because it contains member names.
  */
 export function notStarted(options: HttpServerOptions, caller: Caller): string {
   const reason = hasRole(caller, "monitor") ? `: ${options.starting()}` : "";

@@ -68,15 +68,15 @@ export function wallTime(wallMs: number): string {
 // ---- sessions ---------------------------------------------------------------------------------------------
 
 /**
- * Upper bound on the renewal interval. One client of a named holder may close and reopen the session, and the
+ * Upper bound on the renewal interval. One client of a named holder may close and reopen the session. The
  * other clients must notice before the cluster forgets the ended session. By default, ended sessions are
  * forgotten after one hour.
  */
 const renewalMsMax = 20 * 60_000;
 
 /**
- * Returns the lease from the client's point of view. The renewal interval is jittered, so that clients that
- * start together do not keep renewing in lockstep.
+ * Returns the lease from the client's point of view. The renewal interval is jittered to keep clients from
+ * renewing in lockstep after a simultaneous start.
  */
 function leaseView(
   { ttlMs, ref }: Session,
@@ -164,9 +164,9 @@ export function revokesOf(session: Session, view: View): KeepAliveView["revokes"
 }
 
 /**
- * Lists a named holder's holds whose revocation one of its processes has already acknowledged. The other
- * processes may still be relying on the lease, so these holds are reported to them until that lease has
- * expired.
+ * Lists a named holder's revoked holds that one of its processes has already acknowledged. The other
+ * processes may still be relying on the lease. These holds are therefore reported to those processes until
+ * that lease has expired.
  */
 function revokedFromNamedHolder(session: Session, { state, clusterTimeMs }: View): KeepAliveView["revokes"] {
   if (!session.id.startsWith("as.") || state.barriers.size === 0) return [];
@@ -329,8 +329,8 @@ function positionOf(claim: Claim): number {
 }
 
 /**
- * Returns a fallback reason for a claim that is still waiting although nothing blocks it. This happens when
- * the claim has expired but the state machine has not handled the expiry yet.
+ * Returns a fallback reason for a waiting claim that nothing blocks. Such a claim has expired, but the state
+ * machine has not handled the expiry yet.
  */
 function overdueReason({ resources }: Claim): ClaimRejection {
   const queueLength = resources[0]?.resource.queue.size ?? 0;
@@ -364,9 +364,9 @@ export function obstacleView(
 }
 
 /**
- * Caches the last hold of each lock that is in lock-delay, keyed by the hold's barrier. A barrier restored
- * from a snapshot does not record its claim ID. The cache is needed because finding that claim is slow, and
- * many clients may request the same lock.
+ * Caches the last hold of each lock in lock-delay, keyed by the hold's barrier. A barrier restored from a
+ * snapshot does not record its claim ID. Searching for that claim is slow, and many clients may request the
+ * same lock.
  */
 const lastHolds = new WeakMap<Barrier, { readonly delayedBy?: EndedHolderView }>();
 
@@ -422,8 +422,8 @@ function blockerView(blocker: Blocker, view: View, budget: ResponseBudget, wante
 }
 
 /**
- * Describes what a holder is itself waiting for, including the claims that block it and what they in turn are
- * waiting for. Returns undefined if the holder's `owner` is not waiting.
+ * Describes what a holder is itself waiting for. Includes the blocking claims and, in turn, what those claims
+ * are waiting for. Returns undefined if the holder's `owner` is not waiting.
  */
 export function waitsForView(
   session: Session | undefined,

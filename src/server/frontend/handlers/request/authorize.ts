@@ -66,9 +66,9 @@ export function routeRejectionOf(
 }
 
 /**
- * Resolves a rejection that may be based on stale token data. The rejection becomes final once a quorum
- * confirms that this node is the leader, because the leader knows all tokens. If this node is not the leader,
- * the request is redirected.
+ * Resolves a rejection that may be based on stale token data. Only the leader is sure to know all tokens. The
+ * rejection therefore becomes final once a quorum confirms this node's leadership. If this node is not the
+ * leader, the request is redirected.
  */
 export function rejectAfterConfirmedRead(
   exchange: Exchange,
@@ -83,8 +83,8 @@ export function rejectAfterConfirmedRead(
 }
 
 /**
- * Re-identifies the caller of a long-running request. If the caller is no longer authorized, for example
- * because its token was deleted, rejects the request and returns undefined.
+ * Re-identifies the caller of a long-running request. Rejects the request and returns undefined if the caller
+ * is no longer authorized. For example, the caller's token may have been deleted.
  */
 export function reauthorize(
   exchange: Exchange,
@@ -151,8 +151,8 @@ export function demandOfHolder(caller: Caller, name: string): void {
 }
 
 /**
- * Throws a ProblemError unless the caller has the role (for `name`, if given). If `name` is given, an expired
- * token is rejected, because such a request starts a new operation.
+ * Throws a ProblemError unless the caller has the role (for `name`, if given). A request with a `name` starts
+ * a new operation, so it is also rejected for an expired token.
  */
 export function demandRole(caller: Caller, needed: AccessRole, name?: string): void {
   const lacking =

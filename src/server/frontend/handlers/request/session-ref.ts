@@ -45,12 +45,12 @@ export function keptClaimId(
 ): string {
   if (generatedIdPattern.test(claimId)) return claimId;
   const known = find(claimId);
-  // A caller that owns the claim with the untagged ID cannot also have a claim with the tagged ID.
+  // If the caller owns the claim with the untagged ID, the caller has no claim with the tagged ID.
   if (known !== undefined && known.session.realm === realm) return claimId;
   const tag = tagOf(realm);
   if (claimId.endsWith(tag)) return claimId;
-  // If appending the tag would make the ID too long, the ID is hashed. The result has the maximum length,
-  // which is how `chosenClaimId` recognizes it.
+  // The ID is hashed if the tag would make it too long. `chosenClaimId` recognizes a hashed ID because it has
+  // the maximum length.
   const isShort = claimId.length + tagLength < claimIdLength;
   const own = (isShort ? claimId : hexOf(claimId).slice(0, claimIdLength - tagLength)) + tag;
   // Tagging an ID that already looks tagged prevents a caller from taking another token's tagged ID.

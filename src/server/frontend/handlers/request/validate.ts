@@ -39,9 +39,9 @@ const compileEveryMs = 20;
 let isAhead = false;
 
 /**
- * Precompiles all schemas in the background, once per process. After a failover, all clients reach the new
- * leader at the same time, so the schemas should be compiled by then. `after` schedules a function to run
- * after a delay in milliseconds.
+ * Precompiles all schemas in the background, once per process. The schemas should be ready before a failover,
+ * when all clients reach the new leader at once. `after` schedules a function to run after a delay in
+ * milliseconds.
  */
 export function compileAhead(after: (ms: number, run: () => void) => void): void {
   if (isAhead) return;

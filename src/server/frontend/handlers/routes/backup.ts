@@ -1,7 +1,7 @@
 /**
  * POST /v1/cluster:snapshot and GET /v1/cluster/backup. Both save a point-in-time copy of the state while the
- * node keeps serving. A backup is a snapshot taken after a confirmed read, so it contains every write
- * acknowledged before the request.
+ * node keeps serving. A backup contains every write acknowledged before the request, because its snapshot
+ * follows a confirmed read.
  */
 import { Readable } from "node:stream";
 import type { HoldfastNode, SnapshotReply } from "../../../node/contract.ts";

@@ -48,8 +48,8 @@ export function batch(exchange: Exchange, dispatch: Dispatch): void {
 }
 
 /**
- * Maximum combined length of a batch's results. The limit does not apply to the first result, or to acquire
- * and release results, which are about as long as their requests.
+ * Maximum combined length of a batch's results. The first result is exempt. Acquire and release results are
+ * also exempt, because they are about as long as their requests.
  */
 const resultsCharacters = 800_000;
 
@@ -151,8 +151,8 @@ class RunningBatch {
       connection: this.#inFlight,
       respond: (status, _headers, text) => {
         const body = String(text);
-        // It is safe to drop a renewal's result, because the notifications in it are resent until the client
-        // acknowledges them.
+        // A renewal's result is safe to drop. Its notifications are resent until the client acknowledges
+        // them.
         const isRepeatable = op === "get" || op === "keepalive";
         const isLong = this.#characters > 0 && this.#characters + body.length > resultsCharacters;
         if (isRepeatable && isLong && status === 200) this.#reject(i, tooLong);

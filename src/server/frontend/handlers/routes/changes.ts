@@ -1,7 +1,7 @@
 /**
  * GET /v1/changes: watches for changes to locks and semaphores. Any node can serve this route from its
- * applied state. A follower may lag behind the leader, but the order and revisions of changes are the same on
- * all nodes, so a watcher can resume on another node.
+ * applied state, although a follower may lag behind the leader. A watcher can resume on another node, because
+ * changes have the same order and revisions on all nodes.
  */
 import type { ChangesQuery } from "../../../../api/schemas.ts";
 import type { HoldfastNode, NotLeading } from "../../../node/contract.ts";

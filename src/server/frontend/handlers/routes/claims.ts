@@ -86,8 +86,8 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
     });
   };
   // Called if the client disconnected before the acquire was applied. The claim cannot be abandoned any
-  // earlier, because only the outcome shows that the claim belongs to this client and not to another session
-  // that uses the same claim ID.
+  // earlier, because another session may be using the same claim ID. Only the outcome shows that the claim
+  // belongs to this client.
   const onDisconnected = (outcome: Outcome): void => {
     if (outcome.kind === "claim") node.abandon(claimId);
   };
@@ -124,8 +124,8 @@ export function getClaim(exchange: Exchange): void {
     (view) => {
       const found = findReadableClaim(exchange, requestedId, view);
       if (found === undefined) return exchange.problem(claimUnknown);
-      // A client must not act on a stale response, so a stale read does not long-poll and does not count as
-      // notifying the client of its claim.
+      // A stale read neither long-polls nor counts as notifying the client of its claim. A client must not
+      // act on a stale response.
       if (consistency === "stale") return exchange.respond(200, claimView(found, view, exchange.budget()));
       if (found.state !== "waiting" || pollMs === 0) return respondToPoll(exchange, found, view);
       exchange.onHangUp(() => leavePoll(exchange, found));
@@ -140,8 +140,8 @@ export function getClaim(exchange: Exchange): void {
 }
 
 /**
- * Responds to a poll. If the claim stopped waiting because the same named holder acquired the resource
- * through another claim, the response refers the client to that other claim.
+ * Responds to a poll. The wait may have ended because the same named holder acquired the resource through
+ * another claim. The response then refers the client to that other claim.
  */
 function respondToPoll(exchange: Exchange, claim: Claim, view: View): void {
   const isServed = claim.end?.denial !== undefined && claim.end.reason === "cancelled";
@@ -223,9 +223,9 @@ function attach(exchange: Exchange, sessionId: string, claimId: string): void {
 }
 
 /**
- * Handles a disconnect during a poll. Any client may poll a claim, because reads require no session. However,
- * a disconnect abandons the claim only if the poll presented the claim's own session. Otherwise the claim is
- * canceled only if no client polls it for a while.
+ * Handles a disconnect during a poll. The claim is abandoned only if the poll presented the claim's own
+ * session. Reads require no session, so the poller could be any client. After any other poll, the claim is
+ * cancelled only if no client polls it for a while.
  */
 function leavePoll(exchange: Exchange, { id, session }: Claim): void {
   if (pollingSession(exchange) === session.id) exchange.node.abandon(id);

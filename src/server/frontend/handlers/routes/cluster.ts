@@ -90,8 +90,8 @@ function joinerView({ member, peer, http }: NodeStatus["joiners"][number]): Join
 
 /**
  * Starts a leadership transfer and responds with its target. `GET /v1/cluster` shows the new leader once the
- * transfer completes. Runs after a confirmed read, so that a deposed leader does not reject a request that
- * the new leader would accept.
+ * transfer completes. Runs after a confirmed read. Otherwise a deposed leader might reject a request that the
+ * new leader would accept.
  */
 export function transferLeadership(exchange: Exchange): void {
   const { to } = exchange.request.body as TransferLeadershipBody;
@@ -136,8 +136,8 @@ export function unreadyReasons(options: HttpServerOptions, isClosing: boolean): 
 }
 
 /**
- * Explains why no leader is known: either quorum has been lost, or this node's address has changed and its
- * peers do not know the new one.
+ * Explains why no leader is known. Either quorum has been lost, or this node's peers do not know its new
+ * address.
  */
 function describeLeaderless({ name, members, configuration }: NodeStatus): string {
   const unreachableNames = members.filter(({ state }) => state === "down").map((member) => member.name);

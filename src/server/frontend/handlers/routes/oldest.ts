@@ -1,6 +1,6 @@
 /**
- * GET /v1/oldest: lists the locks and semaphores with the oldest holds and the oldest waiters, and those that
- * are in lock-delay because their holder was lost.
+ * GET /v1/oldest: lists the locks and semaphores with the oldest holds and the oldest waiters. Also lists the
+ * resources in lock-delay after the loss of a holder.
  */
 import { createRoleFilter } from "../../../../api/access.ts";
 import type { LockView, OldestView, SemaphoreView } from "../../../../api/types.ts";
@@ -87,8 +87,8 @@ function oldestOf(view: View, wanted: ClaimSelector): OldestView {
 }
 
 /**
- * Maps each claim to the resource that it is waiting for or, if it is not waiting for any, to its first
- * resource. Each resource appears once, at the position of its oldest claim.
+ * Maps each claim to the resource that it is waiting for, falling back to the claim's first resource. Each
+ * resource appears once, at the position of its oldest claim.
  */
 function resourcesOf(claims: readonly Claim[], { isWanted }: ClaimSelector): readonly Resource[] {
   const resources = claims.map((claim) => {

@@ -1,8 +1,8 @@
 /**
  * Signs sequencers on behalf of their holder, and checks them on behalf of the protected resource. Both
  * operations use a quorum-confirmed read. A resource must reject a sequencer with any status other than
- * `current`. A client must not derive its lease validity from these responses, because the hold may have
- * ended by the time the response arrives.
+ * `current`. A client must not derive its lease validity from these responses. The hold may end before the
+ * response arrives.
  */
 import { type Caller, hasRole } from "../../../../api/access.ts";
 import type { CheckBody, SessionBody } from "../../../../api/schemas.ts";
@@ -29,8 +29,8 @@ export function checkSequencers(exchange: Exchange): void {
 }
 
 /**
- * Signs a claim's sequencers. Only the claim's own session may request a signature, because other clients can
- * read sequencers and must not be able to pass them off as their own.
+ * Signs a claim's sequencers. Only the claim's own session may request a signature. Other clients can read
+ * the sequencers, and must not be able to use them to impersonate the holder.
  */
 export function signClaim(exchange: Exchange): void {
   const requestedId = claimIdParam(exchange);

@@ -54,8 +54,7 @@ export function getSessionClaims(exchange: Exchange): void {
 }
 
 /**
- * Finds a session by ID, never by ref, because refs are public and a poll is assumed to come from the
- * session's own client.
+ * Finds a session by ID, never by its public ref. A poll is assumed to come from the session's own client.
  */
 function ownSession({ state }: View, sessionId: string): Session | undefined {
   return state.sessions.get(sessionId) ?? state.tombstones.get(sessionId);

@@ -1,7 +1,7 @@
 /**
- * POST /v1/tokens/{name}:end-sessions kills all sessions opened with a token, including those opened with
- * earlier tokens that had the same name. Each session is killed by a separate log entry, so that no entry is
- * slow to apply. The request is safe to retry.
+ * POST /v1/tokens/{name}:end-sessions kills all sessions opened with a token, or with earlier tokens of the
+ * same name. Each session is killed by a separate log entry, so that no entry is slow to apply. The request
+ * is safe to retry.
  */
 import { firstToken } from "../../../../api/access.ts";
 import type { KillSessionBody } from "../../../../api/schemas.ts";

@@ -25,8 +25,8 @@ export class ByPrefix<T> {
   }
 
   /**
-   * Removes and returns the items whose prefix matches any of the names. The names are sorted first, so that
-   * each prefix needs only one binary search, regardless of how many names there are or how long they are.
+   * Removes and returns the items whose prefix matches any of the names. The names are sorted first. Each
+   * prefix then needs only one binary search, regardless of the number or length of the names.
    */
   take(names: Iterable<string>): readonly T[] {
     if (this.#size === 0) return [];

@@ -1,7 +1,7 @@
 /**
- * Finds the changes that match a watch request and that its caller may read. A claim can have many names and
- * a node retains many changes, so the work per scan is bounded, and each scan resumes where the previous one
- * stopped.
+ * Finds the changes that match a watch request and are readable by its caller. Each scan does a bounded
+ * amount of work and resumes where the previous scan stopped. The bound is needed because a claim can have
+ * many names and a node retains many changes.
  */
 import { type Caller, createRoleFilter } from "../../../../api/access.ts";
 import type { ChangesQuery } from "../../../../api/schemas.ts";

@@ -1,7 +1,7 @@
 /**
- * Tracks a node's pending watch requests. There can be many, and each response triggers another request, so
- * responses are rate-limited: changes are delivered immediately when there are few watchers, and with a delay
- * when there are many. Lock operations take priority.
+ * Tracks a node's pending watch requests. Responses are rate-limited, because there can be many watchers and
+ * each response triggers another request. With few watchers, changes are delivered immediately. With many,
+ * delivery is delayed. Lock operations take priority.
  */
 
 import type { Changes } from "../../../node/change-feed.ts";
@@ -68,8 +68,8 @@ export class Watchers {
   #isListening = false;
   #isPausing = false;
   /**
-   * Returns a summary of the leader and members. When the summary changes, idle watchers get a response, so
-   * that they can switch to another node.
+   * Returns a summary of the leader and members. A change in the summary triggers a response to idle
+   * watchers, which lets them switch to another node.
    */
   readonly #summarizeCluster: () => string;
   #clusterSummary: string | undefined;
