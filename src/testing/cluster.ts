@@ -73,8 +73,8 @@ const beginMsMax = 30_000;
 const untilMsMax = 3_600_000;
 const stepMs = 50;
 /**
- * A test that forgot to call `until` gets a warning after this much real time, before the test runner times
- * out.
+ * The real time after which a test is warned that it forgot to call `until`. Shorter than the test runner's
+ * timeout.
  */
 const stallWarningMs = 2_000;
 const stallWarning =

@@ -28,7 +28,7 @@ const anyGrant: fc.Arbitrary<Sequencer> = fc.record({
 });
 
 describe("a sequencer", () => {
-  it("round-trips for any valid lock name and contains only printable characters other than quotes", () => {
+  it("round-trips for any valid lock name, and is printable text without quotes", () => {
     check(
       fc.property(anyGrant, (original) => {
         const text = encodeSequencer(original);
@@ -62,7 +62,7 @@ describe("a sequencer", () => {
     expect(parseSequencer(text)).toEqual(longest);
   });
 
-  it("is malformed if any one character is changed, removed, inserted or swapped", () => {
+  it("is malformed after any single-character edit", () => {
     const text = encodeSequencer(grant);
     const alphabet = "ABCxyz019_-.=+/ \n\u0000é";
     for (let i = 0; i <= text.length; i++) {
@@ -109,7 +109,7 @@ describe("a sequencer", () => {
     }
   });
 
-  it("never makes the parser throw, however it is corrupted", () => {
+  it("never makes the parser throw, even when corrupted", () => {
     const seed = 41;
     const random = createPrng(seed, "sequencers");
     const alphabet = "hf1.ABCDEFxyz0123456789_-=+/ \n\u0000é🔒";

@@ -18,7 +18,7 @@ it("crc32 matches zlib's CRC-32", () => {
   expect(crc32(new TextEncoder().encode("xx123456789y"), 2, 11)).toBe(0xcbf43926);
 });
 
-it("the hash is a safe integer and depends on every input part and on the boundaries between parts", () => {
+it("the hash is a safe integer that depends on the contents and boundaries of all input parts", () => {
   const digests = new Set<number>();
   for (const parts of [["ab", "c"], ["a", "bc"], ["abc"], ["abc", ""], ["acb"]]) {
     const hasher = createHasher();

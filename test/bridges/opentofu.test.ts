@@ -149,7 +149,7 @@ it("the OpenTofu bridge rejects a state upload from a run whose lock was revoked
 
   expect((await write("/taken", "ann", "{}")).status).toBe(500);
   expect((await write("/taken", "ann", "{}")).status).toBe(409);
-  // The run whose lock was revoked is still working, so no other run may start until that run unlocks.
+  // No other run may start until the revoked run unlocks, because the revoked run is still working.
   expect((await lock("/taken", "bob")).status).toBe(409);
   await unlock("/taken", "ann");
   await until(async () => (await lock("/taken", "bob")).status === 200);
@@ -178,7 +178,7 @@ it("the OpenTofu bridge stores each state in its own file, even for paths with t
   expect(readdirSync(cluster.directory).filter((name) => name.endsWith(".tfstate"))).toEqual([]);
 });
 
-it("the OpenTofu bridge rejects oversized, chunked and malformed bodies, and unknown hosts", async () => {
+it("the OpenTofu bridge rejects invalid bodies and unknown hosts", async () => {
   const rejected = [
     await send("POST", "/big?ID=ann", "", { "content-length": "100000001" }),
     await send("POST", "/big?ID=ann", "{}", { "transfer-encoding": "chunked" }),

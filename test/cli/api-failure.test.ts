@@ -1,6 +1,6 @@
 /**
- * Checks that the CLI derives its advice from an error's structured fields, and that previously released CLIs
- * still recognize the error message.
+ * Checks that the CLI derives its advice from an error's structured fields. Also checks that previously
+ * released CLIs still recognize the error message.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { apiFailure } from "../../src/cli/api-failure.ts";

@@ -1,6 +1,6 @@
 /**
- * Tests the files in docs/deploy/containers: the embedded cluster files are valid and match their manifests,
- * and the image's command starts a node.
+ * Tests the files in docs/deploy/containers. The embedded cluster files must be valid and match their
+ * manifests. The image's command must start a node.
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -123,7 +123,7 @@ describe("the container image", () => {
     }
   });
 
-  test("rejoins the cluster via `cluster replace` after losing its volume, and joins as a new node via `cluster add`", async () => {
+  test("rejoins via `cluster replace` after a volume loss, and joins as a new node via `cluster add`", async () => {
     const base = await freeBase();
     const ids = ["n1", "n2", "n3", "n4"];
     const entries = ids.map(

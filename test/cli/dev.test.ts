@@ -179,7 +179,7 @@ describe("`holdfast dev` with one node", () => {
     expect((await run(["session", "ls"], options)).stdout).toBe("");
   });
 
-  test("acquire exits with 75 and reports the holder if the lock is still held, with -n or after the -w timeout", async () => {
+  test("makes acquire report the holder and exit with 75 if -n or -w gives up", async () => {
     const before = await sessionCount();
     await hold("x");
 
@@ -228,7 +228,7 @@ describe("`holdfast dev` with one node", () => {
     });
   });
 
-  test("acquire never overwrites an existing claim file, and leaves none behind if it fails", async () => {
+  test("never lets acquire overwrite a claim file or leave one behind after a failure", async () => {
     const file = join(temporary.path, "claim");
     writeFileSync(file, "of another claim");
     await hold("z");
@@ -241,7 +241,7 @@ describe("`holdfast dev` with one node", () => {
     expect((await run(["try", "other"], options)).code).toBe(0);
   });
 
-  test("release removes the claim file, and exits with 90 if the claim was lost or with 0 if the session was closed", async () => {
+  test("makes release remove the claim file and exit with 90 for a lost claim, or 0 for a closed session", async () => {
     const lost = join(temporary.path, "lost");
     const closed = join(temporary.path, "closed");
     await Promise.all([
@@ -266,7 +266,7 @@ describe("`holdfast dev` with one node", () => {
     expect((await acquireInProcess("lost", "-n")).stderr).toMatch(/\(lock-delay\)\n {2}available in/);
   });
 
-  test("acquire --keep holds the lock until SIGTERM, SIGINT or EOF on stdin", async () => {
+  test("lets acquire --keep hold the lock until SIGTERM, SIGINT or EOF on stdin", async () => {
     const before = await sessionCount();
     let holder = start(["acquire", "k", "--keep"], options);
     await holder.waitForOutput("stdout", /fence/);
@@ -289,7 +289,7 @@ describe("`holdfast dev` with one node", () => {
 
   const releasedCleanly = { code: 0, signal: null, stderr: expect.stringMatching(/released k/) };
 
-  test("acquire --keep exits with 90 when another process closes its session", async () => {
+  test("makes acquire --keep exit with 90 when another process closes the session", async () => {
     const sessionId = json((await run(["session", "create", "--ttl", "60s", "-o", "json"], options)).stdout)[
       "sessionId"
     ];
@@ -301,7 +301,7 @@ describe("`holdfast dev` with one node", () => {
     expect(await borrowed.ended).toMatchObject({ code: 90, stderr: expect.stringMatching(/m was lost/) });
   });
 
-  test("an interrupted acquire leaves no waiter in the queue", async () => {
+  test("keeps no waiter in the queue after an interrupted acquire", async () => {
     await hold("q");
     const waiter = start(["acquire", "q"], options);
     await waiter.waitForOutput("stderr", /waiting for q/);
@@ -312,7 +312,7 @@ describe("`holdfast dev` with one node", () => {
     expect(json((await run(["show", "q", "-o", "json"], options)).stdout)).toMatchObject({ queueLength: 0 });
   });
 
-  test("prints example commands that work with any curl version and use a different lock than the README", async () => {
+  test("prints example commands that work with any curl version and avoid the README's lock", async () => {
     const lines = nextCommands(ready.endpoints).filter((line) => line.startsWith(" "));
     const twice = [...lines, ...lines].join("\n");
     const { status, stdout, stderr } = spawnSync("sh", ["-ec", twice], { encoding: "utf8" });
@@ -357,7 +357,7 @@ describe("`holdfast dev` with one node", () => {
     expect(eventsOf(dev, "node-down")).toHaveLength(1);
   });
 
-  test("exits when the shell that npm spawned to run it is killed", async () => {
+  test("exits when its parent shell, spawned by npm, is killed", async () => {
     const args = ["dev", "--nodes", "1", "--port", String(base), "--data", data, "-o", "json"];
     const environment = { npm_lifecycle_event: "start" };
     const shell = startFile("sh", ["-c", `${commandLine(args)}; true`], { environment });
@@ -395,7 +395,7 @@ describe("`holdfast dev` with one node", () => {
 });
 
 describe("`holdfast dev` with three nodes", () => {
-  test("reports the leader, transfers leadership, survives a leader crash and stops all nodes on SIGTERM", async () => {
+  test("reports and survives leader changes, and stops all nodes on SIGTERM", async () => {
     const dev = start(["dev", "--data", data, "--port", String(base), "-o", "json"]);
     const ready = await readyOf(dev);
     const options = environmentOf(ready);
@@ -460,8 +460,8 @@ test.skipIf(!hasScript)(
   },
 );
 
-describe("`holdfast dev` rejects", () => {
-  test.each([0, 2, 10, 12])("a port that is in use (base port + %d) and suggests --port", async (offset) => {
+describe("`holdfast dev`", () => {
+  test.each([0, 2, 10, 12])("rejects a port that is in use (base port + %d) and suggests --port", async (offset) => {
     const portOwner = createServer();
     await new Promise<void>((resolve) => portOwner.listen(base + offset, "127.0.0.1", resolve));
 
@@ -477,7 +477,7 @@ describe("`holdfast dev` rejects", () => {
     expect(existsSync(data)).toBe(false);
   });
 
-  test("a directory that it did not create, even with --fresh", async () => {
+  test("rejects a directory that it did not create, even with --fresh", async () => {
     mkdirSync(join(data, "n1"), { recursive: true });
     writeFileSync(join(data, "cluster.yaml"), "clusterName: mine\n");
 

@@ -1,7 +1,7 @@
 /**
  * Tests `holdfast doctor` and `holdfast log dump` on intact and damaged data directories written by a real
- * node. `doctor` must never modify the directory, disagree with the outcome of actually starting the node, or
- * print a session ID.
+ * node. `doctor` must never modify the directory or print a session ID. Its verdict must match the outcome of
+ * actually starting the node.
  */
 
 import { spawn } from "node:child_process";
@@ -73,8 +73,8 @@ beforeAll(async () => {
     const worked = async (): Promise<void> => {
       await until(async () => (await tryFetch(`http://127.0.0.1:${port}/readyz`))?.status === 200);
       await writeEntries(`http://127.0.0.1:${port}`, turn);
-      // Wait for the snapshots to settle, because at startup the node deletes any snapshot that the log does
-      // not reference yet.
+      // Wait for the snapshots to settle. At startup, the node deletes any snapshot that the log does not
+      // reference yet.
       await until(() => hasSettled(log));
     };
     await Promise.race([worked(), ended]);
@@ -131,8 +131,8 @@ async function failedStart(): Promise<{ readonly code: number | null; readonly s
 }
 
 /**
- * Returns true once at least two snapshots were started and all have finished, the log references the newest,
- * and exactly two are retained.
+ * Returns true once at least two snapshots were started and all have finished. The log must also reference
+ * the newest snapshot, and exactly two must be retained.
  */
 function hasSettled(log: string): boolean {
   const begun = log.match(/snapshot-begun/g)?.length ?? 0;
@@ -220,8 +220,8 @@ function newestSnapshot(): number {
 }
 
 /**
- * Creates a bootstrapped directory whose log holds the term's no-op entry followed by `contents` as commands,
- * which need not be valid.
+ * Creates a bootstrapped directory. Its log holds the term's no-op entry, followed by `contents` as commands.
+ * The commands need not be valid.
  */
 async function bootstrapWith(path: string, contents: readonly Uint8Array[]): Promise<void> {
   const { storage } = await bootstrapAt(path);
@@ -519,7 +519,7 @@ describe("doctor", () => {
     expect(readdirSync(environment.TMPDIR)).toEqual([]);
   });
 
-  test("`recover` continues with the next directory if LevelDB aborts on the current one", async () => {
+  test("lets `recover` continue with the next directory after a LevelDB abort", async () => {
     copyBase();
     const preload = join(temporary.path, "abort-once.mjs");
     const mark = join(temporary.path, "aborted");
@@ -546,7 +546,7 @@ describe("doctor", () => {
     });
   });
 
-  test("`recover` reports a removed member's directory as removed, not as damaged", async () => {
+  test("lets `recover` report a removed member's directory as removed, not as damaged", async () => {
     copyBase();
     const identity = present(readIdentity(data), "an identity");
     writeIdentity(data, { ...identity, format: 2, state: "removed" } as Identity);
@@ -558,7 +558,7 @@ describe("doctor", () => {
     expect(result.stdout).not.toMatch(/damaged|corrupt/);
   });
 
-  test("leaves no temporary copy behind if it is terminated or fails to create the copy", async () => {
+  test("leaves no temporary copy behind after termination or a failed copy", async () => {
     copyBase();
     const folder = join(temporary.path, "tmp");
     const running = start(["doctor", data], { environment: { TMPDIR: folder } });
@@ -678,7 +678,7 @@ describe("for a sample of corrupted directories, doctor", () => {
       const { verdict, warnings } = await runDoctor();
       kinds.add(verdict.kind);
       const { text, ...bare } = verdict;
-      // `doctor` also checks data that is not read at startup, and where LevelDB stores that data varies
+      // `doctor` also checks data that is not read at startup. The location of that data in LevelDB varies
       // between runs.
       const comparable = warnings.filter(
         (one) => !one.startsWith("the log is corrupt in a section that is read only if"),
@@ -755,7 +755,7 @@ describe("a data directory from a newer lock machine version", () => {
     expect(progressOf(after)).toEqual(progressOf(before));
   });
 
-  test("makes `recover` fail instead of skipping it, and has its snapshot rejected by `cluster restore`", async () => {
+  test("fails `recover` instead of being skipped, and `cluster restore` rejects its snapshot", async () => {
     copyBase();
     await upgradeSnapshot();
     const file = join(temporary.path, "one.backup");

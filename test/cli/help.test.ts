@@ -164,7 +164,7 @@ test("the top-level help groups commands by topic", () => {
   ]);
 });
 
-describe("output format detection (with -o in any position, even among invalid arguments)", () => {
+describe("output format detection", () => {
   test.each([
     [["ls"], undefined, "text"],
     [["ls", "-o", "json"], undefined, "json"],
@@ -176,7 +176,7 @@ describe("output format detection (with -o in any position, even among invalid a
     [["ls", "-o"], "json", "text"],
     [["ls", "-o", "xml"], "json", "text"],
     [["ls", "--", "-o", "json"], undefined, "text"],
-  ])("arguments %j with HOLDFAST_OUTPUT=%s select %s", (argv, variable, format) => {
+  ])("given the arguments %j and HOLDFAST_OUTPUT=%s, selects %s", (argv, variable, format) => {
     expect(outputFormatOf(argv, variable === undefined ? {} : { HOLDFAST_OUTPUT: variable })).toBe(format);
   });
 });
@@ -309,7 +309,7 @@ test.each([
   ["20.19.0", true],
   ["22.0.0", true],
 ])(
-  "the launcher checks the Node version and reports the required one if needed (Node %s, accepted: %s)",
+  "the launcher names the required Node version unless it accepts the current one (Node %s, accepted: %s)",
   (node, isSupported) => {
     const temporary = temporaryDirectory();
     const preload = join(temporary.path, "version.cjs");

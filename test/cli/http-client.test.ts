@@ -57,7 +57,7 @@ describe("the CLI's HTTP client", () => {
     });
   });
 
-  test("follows a 307 with the same method, path, body and session, then keeps using the leader", async () => {
+  test("repeats the same request after a 307, then keeps using the leader", async () => {
     const leader = await stub(() => success);
     const follower = await stub(() => ({ status: 307, headers: { location: `${leader.origin}/elsewhere` } }));
     const client = createHttpClient({ endpoints: [follower.origin], timeoutMs: 5000 });
@@ -85,7 +85,7 @@ describe("the CLI's HTTP client", () => {
     expect(node.requests).toHaveLength(4);
   });
 
-  test("tries the next node if the current one is down, closes the connection, does not respond or has no leader", async () => {
+  test("tries the next node if the current one cannot serve the request", async () => {
     const unreachable = await unreachableOrigin();
     const hangingUp = await stub(() => "hang-up");
     const silent = await stub(() => "silence");

@@ -90,7 +90,7 @@ describe("cluster members", () => {
 });
 
 describe("a membership change", () => {
-  test("includes the configuration index that it is based on, and its progress is reported until it completes", async () => {
+  test("includes its base configuration index, and reports progress until completion", async () => {
     const catching = { ...atRest, index: 5, phase: "catching-up", committed: false } as const;
     const learning = [...three, member("n4", { role: "learner", lagEntries: 12 })];
     const stub = await stubCluster([
@@ -119,7 +119,7 @@ describe("a membership change", () => {
     expect(requests.map(({ body }) => JSON.parse(body))).toEqual([{ id: "n4", configuration: 4 }]);
   });
 
-  test("that replaces a node with another of the same name completes only once the new node is a member", async () => {
+  test("completes a same-name replacement only once the new node is a member", async () => {
     const joining = [{ id: "n3", incarnation: "9".repeat(32), peer: "h:1", http: "h:2" }];
     const started = { ...change("started"), after: { members: ["n1", "n2", "n3"], quorum: 2, mayFail: 1 } };
     const responses = [{ status: 202, body: started }];
@@ -254,7 +254,7 @@ describe("a membership change", () => {
     expect(slow.stderr).toContain("continues in the background");
   });
 
-  test("that fails validation is explained in terms of command-line flags", async () => {
+  test("explains validation errors in terms of command-line flags", async () => {
     const wrong = {
       code: "invalid",
       detail: "x",
@@ -266,7 +266,7 @@ describe("a membership change", () => {
     expect([code, stderr.includes("--http must be given together")]).toEqual([64, true]);
   });
 
-  test("with addresses is sent only if the node is reachable or --unchecked is given", async () => {
+  test("is sent with addresses only if the node is reachable or --unchecked is given", async () => {
     const stub = await stubCluster([viewOf(three)]);
     // The stub identifies itself as node `stub`, and any open port is accepted as a peer port.
     const stubAddress = new URL(stub.origin).host;

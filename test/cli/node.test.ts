@@ -89,7 +89,7 @@ describe("init", () => {
 });
 
 describe("server", () => {
-  test("runs a node, locks its data directory, survives SIGHUP and shuts down gracefully on SIGTERM", async () => {
+  test("runs a node with its data directory locked, and shuts down gracefully on SIGTERM but not SIGHUP", async () => {
     await run(nodeArgs("init"));
     const server = start([...nodeArgs("server"), "-o", "ndjson"]);
     await server.waitForOutput("stderr", /"event":"listening"/);
@@ -133,7 +133,7 @@ describe("server", () => {
     expect(await server.ended).toMatchObject({ code: 0 });
   });
 
-  test("merges settings from the file, the environment and --set, accepts only allowed hosts, and exits when its parent process does", async () => {
+  test("applies settings from every source, including allowed hosts, and exits with its parent process", async () => {
     const file = writeClusterFile(
       temporary.path,
       base,

@@ -3,7 +3,7 @@ import { expect, it, vi } from "vitest";
 import { printable } from "../../src/base/printable.ts";
 import { aligned, createOutput, jsonOf, outputFormats } from "../../src/cli/output.ts";
 
-it("aligns table columns even with 300,000 rows", () => {
+it("table columns are aligned even with 300,000 rows", () => {
   const rows = Array.from({ length: 300_000 }, (_, i) => [`lock-${i}`, "held"]);
 
   const lines = aligned(rows);
@@ -19,7 +19,7 @@ it("JSON output escapes terminal control characters and parses back to the same 
   expect(JSON.parse(jsonOf({ text }))).toEqual({ text });
 });
 
-it.each(outputFormats)("prints responses and errors as %s without terminal control characters", (format) => {
+it.each(outputFormats)("responses and errors are printed as %s without terminal control characters", (format) => {
   const printed = { stdout: "", stderr: "" };
   for (const stream of ["stdout", "stderr"] as const)
     vi.spyOn(process[stream], "write").mockImplementation((chunk) => {

@@ -265,7 +265,7 @@ describe("a keepalive notice reporting that the hold has ended", () => {
     expect(requests.filter(({ body }) => body.includes("seen"))).toHaveLength(1);
   });
 
-  test("limits the grace period so that it ends by the previously known deadline, regardless of --grace", async () => {
+  test("ends the grace period by the previously known deadline, regardless of --grace", async () => {
     const flags = ["--grace", "1h", "--lock-delay", "1h"];
     const script = `trap '' TERM; ${forever}`;
 
@@ -284,7 +284,7 @@ describe("a keepalive notice reporting that the hold has ended", () => {
     expect((await runUntilNotice({ notice: endOf("max-hold"), script: forever })).ran.code).toBe(91);
   });
 
-  test("prevents the command from starting if it arrives before the command is launched", async () => {
+  test("prevents the command from starting if it arrives before the launch", async () => {
     await serve({
       open: () => ({
         status: 201,
@@ -374,8 +374,8 @@ test("a nested run is terminated when the cluster ends the outer run's hold", as
   expect(eventsIn(result.stderr)).toContainEqual(
     expect.objectContaining({ event: "lost", cause: "claim-ended", reason: "max-hold" }),
   );
-  // The outer run may still consider the hold valid, so the nested run must not release, close or acknowledge
-  // anything on the outer run's behalf.
+  // The nested run must not release, close or acknowledge anything on the outer run's behalf. The outer run
+  // may still consider the hold valid.
   expect(requests.filter(({ method, body }) => method === "DELETE" || body.includes("seen"))).toEqual([]);
 });
 
@@ -406,7 +406,7 @@ test("`run` does not start the command if the lease has expired by the time the 
   expectNothingRun(result);
 });
 
-test("the session is renewed before the command starts if opening the session took longer than its TTL", async () => {
+test("a session that took longer than its TTL to open is renewed before the command starts", async () => {
   const short = { ...session, leaseMs: 1_000 };
   let firstMs: number | undefined;
   await serve({
@@ -491,7 +491,7 @@ describe("without -v, a stalled run", () => {
     expect((await running.ended).code).toBe(3);
   });
 
-  test("stays silent with --once, because otherwise cron would send an email from every host", async () => {
+  test("stays silent with --once, so that cron does not send an email from every host", async () => {
     const blockedBy = [{ sessionRef: "77aa", label: "deploy@ci", heldMs: 720_000 }];
     const waiting = { claimId: "3f9a_1", state: "waiting", position: 1, waitedMs: 5, blockedBy };
     const note = "monday";
@@ -508,7 +508,7 @@ describe("without -v, a stalled run", () => {
     expect(result).toMatchObject({ code: 0, stdout: "", stderr: "" });
   });
 
-  test("eventually reports which leftover process is preventing the lock from being released", async () => {
+  test("eventually reports which leftover process is blocking the release", async () => {
     await serve({});
     const script = "exec 3<&0; (read line <&3) & exit 3";
     const running = start([...quiet(), "-c", script], { environment });
@@ -533,7 +533,7 @@ test("a release request is retried until the server responds", async () => {
   expect(requests.filter((one) => kindOf(one) === "release")).toHaveLength(3);
 });
 
-test("a signal does not abort an in-flight release, because aborting would leave the lock in lock-delay", async () => {
+test("a signal does not abort an in-flight release, so the lock avoids lock-delay", async () => {
   let count = 0;
   let interrupt = (): void => undefined;
   await serve({
@@ -566,7 +566,7 @@ test("a keepalive is retried after an error that does not end the session", asyn
   expect((await running.ended).code).toBe(3);
 });
 
-test("`run` sends the given mode, permits, capacity, max-hold, lock-delay, label, TTL and owner", async () => {
+test("`run` sends the given claim and session options", async () => {
   const { requests } = await serve({});
   const read = { ...held, maxHoldLeftMs: 60_000 };
   const acquire = () => JSON.parse(requests.filter((one) => kindOf(one) === "acquire").at(-1)?.body ?? "{}");
@@ -598,7 +598,7 @@ test("`run` sends the given mode, permits, capacity, max-hold, lock-delay, label
 });
 
 test.each([[], ["-n"]])(
-  "with flags %j, a claim canceled by a broken connection is requested again with a new ID",
+  "with flags %j, a claim cancelled by a broken connection is requested again with a new ID",
   async (...flags) => {
     let count = 0;
     const { requests } = await serve({

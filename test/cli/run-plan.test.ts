@@ -117,7 +117,7 @@ describe("exit codes of `holdfast run`", () => {
     [{ code: 255, signal: null }, 255],
     [{ code: null, signal: "SIGKILL" as const }, 137],
     [{ code: null, signal: "SIGTERM" as const }, 143],
-  ])("a child that exits with %j maps to %i", (ended, code) => {
+  ])("a child's exit status %j maps to %i", (ended, code) => {
     expect(childExitCode(ended)).toBe(code);
   });
 
@@ -257,7 +257,7 @@ describe("a command's processes", () => {
     ["/proc hides a process that can be signaled", "sent", [row(10, 9, 10)], false],
     ["/proc hides the parent of a zombie", "sent", [row(6, 5, 5, true)], false],
     ["the process table is unavailable", "sent", undefined, false],
-  ] as const)("are correctly classified as exited or not when %s", (_, killResult, rows, isGone) => {
+  ] as const)("are correctly classified as exited or running when %s", (_, killResult, rows, isGone) => {
     expect(isGroupGone(killResult, rows, 5)).toBe(isGone);
   });
 });
@@ -274,7 +274,7 @@ describe("the process table", () => {
     expect(parseStat("")).toBeUndefined();
   });
 
-  test("treats a process as alive if its main thread has exited but other threads have not", () => {
+  test("lists a process as alive if only its main thread has exited", () => {
     const stat = (threads: number) =>
       `12 (x) Z 3 4 4 0 -1 4227148 64 0 0 0 0 0 0 0 20 0 ${threads} 0 8671 0 0\n`;
 

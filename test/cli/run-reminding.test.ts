@@ -6,7 +6,7 @@ import { agedBy, remind } from "../../src/cli/run/report.ts";
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-test("a stalled run prints a reminder after 10 seconds, then every 4 minutes until canceled", () => {
+test("a stalled run prints a reminder after 10 seconds, then every 4 minutes until cancelled", () => {
   const reminders: number[] = [];
   const cancel = remind((passedMs) => reminders.push(Math.round(passedMs / 1000)));
 

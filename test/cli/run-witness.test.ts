@@ -1,6 +1,6 @@
 /**
- * The witness is a process that runs alongside the command, so that `holdfast run` can determine which
- * signals the command received directly.
+ * The witness is a process that runs alongside the command. It lets `holdfast run` determine which signals
+ * the command received directly.
  */
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";

@@ -76,7 +76,7 @@ describe("a CLI command's session", () => {
     expect(own.statusOf("c_3")).toMatchObject({ kind: "held" });
   });
 
-  test("expires if no renewal succeeds in time, and then sends neither keepalives nor a close request", async () => {
+  test("expires if no renewal succeeds in time, and then sends no keepalive or close request", async () => {
     const own = await open([{ status: 201, body: { ...granted, leaseMs: 600 } }, "silence"]);
     await until(() => own.isOver);
     const requestCount = stub?.requests.length;
@@ -89,7 +89,7 @@ describe("a CLI command's session", () => {
     expect(stub?.requests.length).toBe(requestCount);
   });
 
-  test("measures its lease from when the request was sent, so the lease may already have expired when the response arrives", async () => {
+  test("measures its lease from the request, so a late response may carry an expired lease", async () => {
     const own = await open([{ status: 201, body: { ...granted, leaseMs: 0 } }]);
 
     expect(own.leftMs()).toBe(0);

@@ -1,5 +1,5 @@
 /**
- * Checks the unit file in docs/deploy/systemd: systemd, if installed, must accept the file, and the exit
+ * Checks the unit file in docs/deploy/systemd. If systemd is installed, it must accept the file. The exit
  * codes in the file must match the server's.
  */
 import { spawnSync } from "node:child_process";
@@ -103,7 +103,7 @@ describe("docs/deploy/systemd/holdfast@.service", () => {
     for (const group of groups) expect(group.trimStart()).toMatch(/^# /);
   });
 
-  test.skipIf(!hasSystemd)("passes systemd-analyze verify, but fails it if a setting is misspelled", () => {
+  test.skipIf(!hasSystemd)("passes systemd-analyze verify, unlike a copy with a misspelled setting", () => {
     const misspelled = verify(text.replace("ProtectHome=yes", "ProtectHomes=yes"));
 
     expect(verify(text)).toEqual({ status: 0, stderr: "" });

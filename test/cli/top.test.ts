@@ -181,7 +181,7 @@ describe("`holdfast top` without a terminal", () => {
     expect(stderr).toContain("the cluster has no leader");
   });
 
-  test("shows counts as unknown if the node has not heard from a leader since it started", async () => {
+  test("shows counts as unknown if the node has not heard from a leader since startup", async () => {
     const stub: Stub = await clusterStub((path) => {
       const { leader: _, ...leaderless } = clusterOf(stub.origin);
       if (path === "/v1/cluster") return { status: 200, body: leaderless };
@@ -394,8 +394,8 @@ describe.skipIf(!hasScript)("`holdfast top` on a terminal", () => {
   const left = "\u001b[?7h\u001b[?25h\u001b[?1049l";
 
   /**
-   * Runs top under `script`, whose stdin is the keyboard and whose stdout is the screen. The shell prints its
-   * PID, then execs top.
+   * Runs top under `script`, with stdin as the keyboard and stdout as the screen. The shell prints its PID,
+   * then execs top.
    */
   function watch(stub: Stub): RunningProcess {
     const line = commandLine(["top", "--endpoint", stub.origin, "--interval", "250ms"]);
@@ -454,7 +454,7 @@ describe.skipIf(!hasScript)("`holdfast top` on a terminal", () => {
     expect(isAlive(pid)).toBe(false);
   });
 
-  test("shows an error line and keeps the last frame while the cluster is unreachable, then resumes", async () => {
+  test("shows the last frame and an error line until the cluster is reachable again", async () => {
     let isSilent = false;
     const stub = await clusterStub(() => (isSilent ? "hang-up" : undefined));
     const running = watch(stub);

@@ -1,7 +1,7 @@
 /**
- * Discovers a record's layout by probing its encoder: change one field of a sample, and the first position at
- * which the output differs is that field's position. This relies only on the encoded bytes, not on how the
- * encoder is structured.
+ * Discovers a record's layout by probing its encoder. Each probe changes one field of a sample. The field's
+ * position is where the output first differs. Probing relies only on the encoded bytes, not on the encoder's
+ * structure.
  */
 import { isDeepStrictEqual } from "node:util";
 import { unpack } from "msgpackr/unpack";

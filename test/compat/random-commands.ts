@@ -1,7 +1,7 @@
 /**
- * Generates random commands from a release's own `Command` type, to cover the commands and fields that the
- * release's histories omit. Values come from small pools, chosen by field name, so that commands often refer
- * to the same sessions, claims and locks.
+ * Generates random commands from a release's own `Command` type. They cover the commands and fields that the
+ * release's histories omit. Values come from small pools, chosen by field name. Commands therefore often
+ * refer to the same sessions, claims and locks.
  */
 import type { Prng } from "../../src/base/prng.ts";
 import type { Command } from "../../src/core/locks/commands.ts";

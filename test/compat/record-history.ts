@@ -17,7 +17,7 @@ const randomSteps = 80;
 const members = ["n1", "n2", "n3"].map((name) => `${name}@${"0".repeat(32)}`);
 
 /**
- * Records a history and removes the features that it uses from `missing`. Snapshots every state that uses a
+ * Records a history, and removes the history's features from `missing`. Snapshots every state that uses a
  * missing feature.
  */
 export function recordHistory(release: Release, seed: number, missing: Set<string>): History {

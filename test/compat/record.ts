@@ -1,6 +1,6 @@
 /**
- * Records a release: runs seeded histories with the release's code until all of its features are covered, and
- * keeps the histories that add coverage.
+ * Records a release. Runs seeded histories with the release's code until all of the release's features are
+ * covered. Keeps only the histories that add coverage.
  */
 import { rmSync } from "node:fs";
 import { Readable } from "node:stream";

@@ -1,6 +1,7 @@
 /**
- * Checks that the current build decodes each release's log, snapshots and backup to the same values as that
- * release did, and that the build writes bytes that the release can read.
+ * Checks compatibility with each release in both directions. The current build must decode the release's log,
+ * snapshots and backup to the same values as the release did. The release must also be able to read what the
+ * current build writes.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
@@ -104,10 +105,7 @@ function expectLoaded(
   expectState(state, recorded, `snapshot ${last.index}`);
 }
 
-/**
- * `toEqual` ignores undefined properties, so the comparison tolerates a field added by a later build as long
- * as that field is unset.
- */
+/** Tolerates an unset field added by a later build, because `toEqual` ignores undefined properties. */
 function expectState(state: LockState, { state: recorded }: RecordedSnapshot, where: string): void {
   const records = Array.from(imageOf(state), withInlineTerms);
   const current = { version: state.version, hash: stateHash(state), records };

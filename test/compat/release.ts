@@ -22,8 +22,8 @@ export interface Release extends Modules {
 }
 
 /**
- * Every path that a module required by the recorder has had in any release. When a module moves, add the new
- * path and keep the old one.
+ * The paths of the recorder's required modules, across all releases. When a module moves, add the new path
+ * and keep the old one.
  */
 const paths = [
   "src/backup/file.ts",

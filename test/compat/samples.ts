@@ -1,6 +1,6 @@
 /**
- * Generates sample values of a type with every optional field set, and variations that differ from a sample
- * in exactly one field.
+ * Generates sample values of a type, with every optional field set. Also generates variations, each differing
+ * from a sample in exactly one field.
  */
 import type { Schema, Variant } from "./schema.ts";
 

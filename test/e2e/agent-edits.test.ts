@@ -98,7 +98,7 @@ function commit(folder: string, { session = "", endpoints = cluster.urls } = {})
 const allowed = { code: 0, stdout: "", stderr: "" };
 
 describe("two agents with clones of one repository", () => {
-  it("cannot edit the same file: the second agent sees who holds the lock, and can proceed once the first finishes", async () => {
+  it("cannot edit the same file: the second agent sees the holder and must wait", async () => {
     expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(allowed);
     expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(allowed);
     const rejected = await edit("ben", clone, join(clone, "src/a.ts"));
@@ -136,7 +136,7 @@ describe("two agents with clones of one repository", () => {
 describe("the edit hook", () => {
   const second = async (path: string, folder = clone) => (await edit("ben", folder, path)).code;
 
-  it("identifies a file by relative path, from a subfolder, through a symlink and in a worktree", async () => {
+  it("identifies a file regardless of the path used to reach it", async () => {
     mkdirSync(join(clone, "src"), { recursive: true });
     symlinkSync(clone, join(directory.path, "link"));
     git(clone, "commit", "--quiet", "--allow-empty", "--message", "begin");
@@ -238,7 +238,7 @@ describe("an agent that uses both the hook and the MCP tools", () => {
     expect(await call("ann", "ann")).toMatchObject(allowed);
   });
 
-  it("can edit and commit files that it has locked, while other agents cannot", async () => {
+  it("can edit and commit its locked files, while other agents cannot", async () => {
     const tools = await startAgent({ name: "claude", folder: shop, endpoints: cluster.urls });
     const given = { path: "src", why: "tidy up", agent: "ann" };
     expect((await tools.call("take_lock", given)).fields).toMatchObject({ state: "yours" });
@@ -263,7 +263,7 @@ describe("an agent that uses both the hook and the MCP tools", () => {
     await tools.close();
   });
 
-  it("isolates its subagents from each other, but shares its own files with them", async () => {
+  it("isolates its subagents from each other, but shares its own files with each subagent", async () => {
     const tools = await startAgent({ name: "claude", folder: shop, endpoints: cluster.urls });
     const nameOf = async (id: string) => {
       const event = { ...editOf("ann", shop, ""), agent_id: id, tool_name: "mcp__holdfast__take_lock" };
@@ -320,7 +320,7 @@ describe("the pre-commit hook", () => {
     }
   });
 
-  it("blocks commits that change, rename or delete files locked by another agent, until that agent finishes", async () => {
+  it("blocks commits that touch another agent's locked files until that agent finishes", async () => {
     for (const name of names) await edit("ann", shop, join(shop, name));
     const [first, second, third, renamed, deleted] = names;
     for (const name of [first, second, third]) writeFileSync(join(clone, name), "2\n");
@@ -337,7 +337,7 @@ describe("the pre-commit hook", () => {
     expect(await commit(clone)).toMatchObject(allowed);
   });
 
-  it("allows a commit by the agent that has locked the files, or by the user working in that agent's clone", async () => {
+  it("allows a commit by the agent holding the locks, or by the user in that agent's clone", async () => {
     await edit("ann", shop, join(shop, "a b.txt"));
     writeFileSync(join(shop, "a b.txt"), "2\n");
 
@@ -417,8 +417,8 @@ describe("the pre-commit hook", () => {
   });
 });
 
-describe("the edit hook rejects an edit", () => {
-  it("in a folder whose lock was revoked, as long as the former holder may still be working", async () => {
+describe("the edit hook, when rejecting edits", () => {
+  it("blocks a folder with a revoked lock while the former holder may still be working", async () => {
     const args = ["--prefix", "revoked"];
     await holdfast(["acquire", "revoked/src", "--ttl", "10m"], cluster.urls);
     await holdfast(["revoke", "revoked/src", "--reason", "hangs"], cluster.urls);
@@ -429,7 +429,7 @@ describe("the edit hook rejects an edit", () => {
     expect(stderr).toMatch(/^src\/a\.ts could not be locked.*\n.*The directory becomes available in \d/);
   });
 
-  it("of a folder in which another agent has locked a file, but not if the editing agent holds all the locks", async () => {
+  it("blocks a folder containing another agent's locked file, but not if the editing agent holds all the locks", async () => {
     await Promise.all([
       edit("ann", shop, "own/a.ts"),
       edit("ann", shop, "both/a.ts"),
@@ -442,7 +442,7 @@ describe("the edit hook rejects an edit", () => {
     ]);
   });
 
-  it("if the file's path is not a valid lock name", async () => {
+  it("blocks a file whose path is not a valid lock name", async () => {
     expect(await edit("ann", shop, "a\\b.ts")).toMatchObject({
       code: 2,
       stderr: expect.stringContaining("cannot be locked"),
@@ -461,7 +461,7 @@ describe("the edit hook rejects an edit", () => {
     return { endpoints: [stub.origin], words: ["--timeout", "1s"] };
   }
 
-  it("when the cluster rejects the claim, even if the cluster then becomes unreachable", async () => {
+  it("blocks an edit after a rejected claim, even if the cluster then becomes unreachable", async () => {
     const rejections = { forbidden: 403, quota: 429, overloaded: 503, locked: 423 };
 
     const edits = Object.entries(rejections).map(async ([code, status]) =>
@@ -500,8 +500,8 @@ describe("an agent's edit locks", () => {
   const second = join(clone, "src/a.ts");
 
   it("expire after the TTL, but the agent can still continue after a long pause", async () => {
-    // A named holder keeps the longest TTL that it has ever had, so this test needs a name that no other test
-    // uses.
+    // This test needs a name that no other test uses. A named holder keeps the longest TTL that it has ever
+    // had.
     await edit("dan", shop, first, { words: ["--ttl", "6s"] });
     expect(await edit("ben", clone, second)).toMatchObject({ code: 2 });
 
@@ -525,7 +525,7 @@ describe("an agent's edit locks", () => {
     expect(await edit("ann", shop, first)).toMatchObject(allowed);
   });
 
-  it("end when its session is killed, and the agent is notified once", async () => {
+  it("end when the agent's session is killed, and the agent is notified once", async () => {
     await edit("ann", shop, first);
     const { stdout } = await holdfast(["show", await lockOf("/src/a.ts"), "-o", "json"], cluster.urls);
     const { holders } = JSON.parse(stdout) as LockView;

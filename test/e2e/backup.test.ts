@@ -1,7 +1,6 @@
 /**
- * Takes a backup under load and restores a new cluster from it. Checks that the state is preserved, that no
- * session from the old cluster holds any lock, and that all new fencing tokens exceed those that the old
- * cluster issued.
+ * Takes a backup under load and restores a new cluster from it. The state must be preserved, and no session
+ * from the old cluster may hold a lock. All new fencing tokens must exceed the old cluster's tokens.
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

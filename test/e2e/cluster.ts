@@ -30,8 +30,8 @@ export interface NodeOptions {
   /** Receives the node's stderr output as it arrives. */
   readonly onText?: (text: string) => void;
   /**
-   * Runs the node inside the test process, which is faster. Do not use it for a node that will be killed or
-   * paused, or that exits by itself. Defaults to false.
+   * Runs the node inside the test process, which is faster. Unsuitable for a node that will be killed, be
+   * paused or exit by itself. Defaults to false.
    */
   readonly inProcess?: boolean;
 }
@@ -320,8 +320,8 @@ export function pause(ms: number): Promise<void> {
 }
 
 /**
- * A generous timeout, meant to detect hangs rather than to check speed, because a shared machine may stall
- * for many seconds.
+ * A generous timeout, because a shared machine may stall for many seconds. It detects hangs and does not
+ * check speed.
  */
 const hangTimeoutMs = 120_000;
 

@@ -102,7 +102,7 @@ describe("semaphore", () => {
     expect(await holdfast("semaphore", "show", name)).toMatchObject({ code: 1, stdout: "" });
   });
 
-  test("commands reject a missing or invalid capacity and an invalid name", async () => {
+  test("rejects an invalid name and a missing or invalid capacity", async () => {
     expect((await holdfast("semaphore", "set", "x")).code).toBe(64);
     expect((await holdfast("semaphore", "set", "x", "--capacity", "many")).stderr).toContain(
       "Expected an integer",
@@ -198,7 +198,7 @@ describe("session kill", () => {
     const killed = await holdfast("session", "kill", ref, "--reason", "gone for good");
 
     expect(killed.code).toBe(0);
-    // Without this hint, an operator who sees the lock still unavailable would think that the kill failed.
+    // The lock is still unavailable. Without this hint, an operator would think that the kill failed.
     expect(killed.stdout).toMatch(
       new RegExp(`^session ${ref} killed\nIts locks become available in \\d+s; `),
     );

@@ -12,7 +12,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.destroy());
 
-it("killing the leader disconnects only the clients connected to it, and no client loses a lock", async () => {
+it("killing the leader disconnects only the leader's own clients, and no client loses a lock", async () => {
   const leader = await cluster.leader();
   const held = await Promise.all(
     Array.from({ length: 30 }, (_, i) => hold(cluster.urls[i % 3] as string, i)),

@@ -1,7 +1,7 @@
 /**
  * Tests node identity, bootstrap and data corruption with real processes (RAFT "Identity, founding, damage").
- * A node whose directory was wiped, swapped, copied or damaged never casts a vote that could cause data loss.
- * The node reports what happened, and the other nodes keep serving.
+ * A node's directory may be wiped, swapped, copied or damaged. Such a node never casts a vote that could
+ * cause data loss. It reports what happened, and the other nodes keep serving.
  */
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -199,7 +199,7 @@ it("a second node running on a copy of a live node's directory is rejected", asy
   await cluster.ready(victim);
 });
 
-it("a node with a damaged store reports the reason and exits, and the other two lose no acknowledged write", async () => {
+it("a node with a damaged store exits with the reason, and the cluster loses no acknowledged write", async () => {
   const [a, , c] = await readyNodes();
   for (let i = 0; i < 20; i++) await openSession(a.url, `before-the-damage-00${i}`);
   await c.stop();

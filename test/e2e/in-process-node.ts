@@ -1,6 +1,6 @@
 /**
- * Runs a node from the built code inside the test process. Equivalent to `holdfast server`, except that no
- * process is started, so resources are not freed automatically on exit.
+ * Runs a node from the built code inside the test process. Equivalent to `holdfast server`, but starts no
+ * process. Resources are therefore not freed automatically on exit.
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";

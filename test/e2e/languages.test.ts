@@ -115,8 +115,8 @@ describe.for([java, csharp])("the $language example", (program) => {
     "stops its work when a keepalive response lists its claim in $field",
     async ({ field, entry, message }, { skip }) => {
       skipUnlessInstalled(program, skip);
-      // Use a stub, because a real cluster reports a revocation first in one field and then in the other, so
-      // a program that reads only one field would still pass.
+      // Use a stub to test each field separately. A real cluster reports a revocation first in one field and
+      // then in the other. A program that reads only one field would therefore still pass.
       const stub = createServer((request, response) => {
         const loss = request.url?.endsWith(":keepalive") ? { [field]: [{ claimId: "c", ...entry }] } : {};
         response.end(JSON.stringify({ ended: [], revokes: [], ...loss }));

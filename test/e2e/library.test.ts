@@ -133,7 +133,7 @@ async function lostBeforeGranted(name: string, fault: HolderFault): Promise<numb
 
 const roundNumbers = Array.from({ length: rounds }, (_, i) => i + 1);
 
-describe("a holder considers its lock lost before the lock is granted to the next client", () => {
+describe("a holder", () => {
   it.each<[string, HolderFault]>([
     [
       "its event loop is blocked for twice the TTL without a renewal thread",
@@ -162,7 +162,7 @@ describe("a holder considers its lock lost before the lock is granted to the nex
         },
       },
     ],
-  ])("when %s", async (what, fault) => {
+  ])("considers its lock lost before the next grant when %s", async (what, fault) => {
     const marginsMs: number[] = [];
     for (const round of roundNumbers) marginsMs.push(await lostBeforeGranted(`${what} ${round}`, fault));
 
@@ -187,7 +187,7 @@ it("the renewal thread keeps a lock while the event loop is blocked for longer t
   await after.release();
 });
 
-it("when the leader is killed, a library client and a `holdfast run` process keep their locks, and a waiter keeps its queue position", async () => {
+it("library and `holdfast run` clients keep their locks and queue positions when the leader is killed", async () => {
   three = await startShortCluster({ inProcess: true });
   const { urls } = three;
   const one = createHoldfast({ endpoints: urls, ttlMs: 10_000 });
@@ -220,7 +220,7 @@ it("when the leader is killed, a library client and a `holdfast run` process kee
   process.stdout.write(`library, leader killed: ${rounds} rounds, every lock kept\n`);
 });
 
-it("when all nodes are killed and restarted, a holder keeps its lock and a waiter keeps its position", async () => {
+it("clients keep their locks and queue positions when all nodes are killed and restarted", async () => {
   const one = createHoldfast({ endpoints: cluster.urls, ttlMs: 20_000 });
   // A client keeps waiting as long as its session is alive, even if the outage exceeds its request timeout.
   const waiter = createHoldfast({ endpoints: cluster.urls, ttlMs: 60_000, timeoutMs: 1_000 });
@@ -229,7 +229,7 @@ it("when all nodes are killed and restarted, a holder keeps its lock and a waite
     const waiting = waiter.lock("restarted");
     const { url } = await cluster.leader();
     while ((await bodyOf(`${url}/v1/locks/restarted`))?.["queueLength"] !== 1) await pause(20);
-    // Responses on one connection are ordered, so after this call the client knows that its claim is waiting.
+    // After this call, the client knows that its claim is waiting. Responses on one connection are ordered.
     await waiter.withLock("restarted elsewhere", () => undefined);
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     await pause(1_500);

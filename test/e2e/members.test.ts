@@ -124,8 +124,8 @@ async function untilMembersAre(members: readonly string[]): Promise<void> {
 }
 
 /**
- * Restores a single-node cluster alongside the old one. Returns the fencing token that the restored cluster
- * issues for a lock that may have been held at backup time.
+ * Restores a single-node cluster alongside the old one. Returns the restored cluster's fencing token for one
+ * lock. That lock may have been held at backup time.
  */
 async function restoredFrom(file: string): Promise<number> {
   const config = join(workDirectory, "restored.yaml");
@@ -178,8 +178,8 @@ it(`membership changes under load lose no acknowledged write (seed ${seed})`, as
     );
   };
   await letClientsRun();
-  // The log is retained back to the second-newest snapshot, so after two snapshots a new node can catch up
-  // only by receiving a snapshot.
+  // Take two snapshots, so that a new node can catch up only by receiving a snapshot. The log is retained
+  // back to the second-newest snapshot.
   for (let i = 0; i < 2; i++) await change("snapshot");
 
   // Grow from 1 to 5 (or 4) members.
@@ -199,7 +199,7 @@ it(`membership changes under load lose no acknowledged write (seed ${seed})`, as
   const counts = `quorum ${quorum}, tolerates ${names.length - quorum} failure`;
   expect(replaced.stdout).toContain(`${names.length} members (${names.join(", ")}), ${counts}`);
   await untilMembersAre(names);
-  // Restart the old node from its original directory. It does not know that it was replaced until its peers
+  // Restart the old node from its original directory. The node learns of its replacement only when its peers
   // reject it.
   const old = nodes.get(victim) as ClusterNode;
   old.start({ config: join(workDirectory, "elsewhere.yaml") });

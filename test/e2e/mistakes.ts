@@ -30,8 +30,8 @@ export interface Mistake {
   /** Set for `config check` and `doctor`, which report problems on stdout. Defaults to stderr. */
   readonly stream?: "stdout";
   /**
-   * Set if the command needs its own process, because it relies on process exit for cleanup or checks whether
-   * another process has a file open.
+   * Set if the command needs its own process. Such a command relies on process exit for cleanup, or checks
+   * whether another process has a file open.
    */
   readonly needsProcess?: true;
 }

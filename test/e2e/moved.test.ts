@@ -112,7 +112,7 @@ it("a client with a single endpoint keeps its lock when that node is removed fro
   expect(code, stderr).toBe(0);
 });
 
-it("clients are redirected to the leader's current address, not the address that it had when it was added", async () => {
+it("clients are redirected to the leader's current address, not its original one", async () => {
   const [n1, n2] = (await addressesOf("n1", "n2")) as [Address, Address];
   const initial = nodeOf(n1, [n1]);
   await bootstrap(initial);

@@ -50,7 +50,7 @@ test("three jobs share one lock as a named holder, and no other client can acqui
   expect(await lock(lockName)).toMatchObject({ state: "free" });
 });
 
-test("jobs share a slot if their named holder has acquired one, and otherwise each job gets its own", async () => {
+test("jobs share their named holder's slot if there is one, and otherwise get separate slots", async () => {
   const [phones, holder] = [name(), name()];
   const job = (line: string) =>
     run([phones, "--slots", "1", "--capacity", "2", "--as", holder, "-c", line]).ended;
@@ -227,7 +227,7 @@ describe("library clients with the same named holder", () => {
     await expect(second.lock(lockName)).resolves.toBeDefined();
   });
 
-  test("cannot acquire locks if their session was killed while it held a lock, until releaseAll acknowledges the loss", async () => {
+  test("cannot acquire locks after a session kill ends a hold, until releaseAll acknowledges the loss", async () => {
     const [lockName, as] = [name(), name()];
     await namedClient(as).lock(lockName);
     const held = await holderOf(lockName);
@@ -245,7 +245,7 @@ describe("library clients with the same named holder", () => {
     await expect(next.lock(lockName)).resolves.toBeDefined();
   });
 
-  test("cannot call elect, and can call releaseAll, unlike other clients", async () => {
+  test("differ from other clients by supporting releaseAll but not elect", async () => {
     const without = createHoldfast({ endpoints: cluster.urls });
     clients.push(without);
 

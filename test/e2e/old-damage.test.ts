@@ -1,6 +1,6 @@
 /**
- * Log entries that are much older than the newest snapshot are not read at startup, so corruption in them
- * blocks neither startup nor recovery. If that snapshot is unusable, the whole log is read, and closing the
+ * Corruption in log entries much older than the newest snapshot blocks neither startup nor recovery. Those
+ * entries are not read at startup. If the newest snapshot is unusable, the whole log is read. Closing the
  * server during that read must release all resources.
  */
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -135,7 +135,7 @@ async function damageAfterSnapshot(locks: number): Promise<number> {
   return index;
 }
 
-it("`recover` salvages a log that is corrupt after its newest snapshot, and prefers the salvaged part to an intact older copy", async () => {
+it("`recover` salvages a log corrupted after the newest snapshot, in preference to an intact older copy", async () => {
   const backup = join(folder.path, "backup-of-damaged");
   const lost = await damageAfterSnapshot(40);
 

@@ -1,7 +1,7 @@
 /**
- * Runs every row of `mistakes.ts` against the built CLI. Checks that the exit code is exact, that the message
- * gives the problem, its location and the fix, that no stack trace is printed, and that JSON output gives the
- * same exit code. All rows share one cluster, whose nodes are stopped one by one.
+ * Runs every row of `mistakes.ts` against the built CLI. The exit code must be exact, with JSON output too.
+ * The message must give the problem, its location and the fix, without a stack trace. All rows share one
+ * cluster, whose nodes are stopped one by one.
  */
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer as createHttpServer } from "node:http";

@@ -148,7 +148,7 @@ function typeCheck(program: string, moreOptions: Readonly<Record<string, unknown
   return stdout;
 }
 
-it("the package contains the Python and Go clients, the systemd unit, and the files that its README links to", () => {
+it("the package contains its supporting files, including those that the README links to", () => {
   const readme = readFileSync(join(installed, "README.md"), "utf8");
   const linked = [...readme.matchAll(/\]\((?!https?:)([^)#]+)/g)].map(([, path]) => path ?? "");
 

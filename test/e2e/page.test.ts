@@ -342,7 +342,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
 
     afterAll(() => cluster.destroy());
 
-    it("prompts for a token, shows the data that the token may read, and never persists the token", async () => {
+    it("prompts for a token and shows the permitted data, without persisting the token", async () => {
       const { page, complaints } = await open(`${cluster.urls[0]}/`);
       const field = page.getByLabel("Enter a token with the read role to view locks.");
       await field.waitFor();
@@ -361,7 +361,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       expect(await page.evaluate("sessionStorage.length")).toBe(0);
       expect(complaints).toEqual([]);
 
-      // A restarting node does not recognize the token at first, but the page must not discard the token.
+      // The page must keep the token, even though a restarting node does not recognize the token at first.
       const errorBanner = page.locator(".banner.bad");
       const [node] = cluster.nodes as [ClusterNode];
       await node.stop();

@@ -323,7 +323,7 @@ describe.each(systems)("$System.name", ({ System, locks }) => {
   const untilBegun = (who: string, step: string): Promise<unknown> =>
     Promise.all(locks.map((name) => untilLogged(`begin ${who} ${step} ${name}`)));
 
-  test("a pipeline keeps its locks between steps, while a second pipeline is first canceled, then fails and finally succeeds", async () => {
+  test("keeps a pipeline's locks between steps, regardless of how a second pipeline ends", async () => {
     const [first, second] = [new System("1"), new System("2")];
     mark("hold-1");
     mark("hold-2");
@@ -369,7 +369,7 @@ test("a Jenkins pipeline deploys one region while another region is frozen", asy
   expect(log()).toContain("end 1 deploy deploy/eu");
 });
 
-test("the documented manual command releases the lock of a GitLab pipeline canceled between jobs", async () => {
+test("the documented manual command releases the lock of a GitLab pipeline cancelled between jobs", async () => {
   const pipeline = new GitLab("1");
   mark("hold-1");
   const run = pipeline.run();

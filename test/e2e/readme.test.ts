@@ -120,7 +120,7 @@ it.each([
     prints: ["backup", "read", "migrate", "moved", "built", "held", "mine"].flatMap((word) => [word, word]),
   },
 ])(
-  "every holdfast command in $page works when pasted twice, even in a shell that does not recognize comments",
+  "every holdfast command in $page works when pasted twice, even in a shell without comments",
   async ({ page, commands, prints }) => {
     const text = readFileSync(new URL(`../../${page}`, import.meta.url), "utf8");
     const blocks = [...text.matchAll(/```sh\n([\s\S]*?)```/g)].flatMap(([, block = ""]) => block.split("\n"));
@@ -145,7 +145,7 @@ it.each([
   },
 );
 
-it("after the leader is killed with SIGKILL, the holder keeps its lock and the waiter gets the lock once it is released", async () => {
+it("the holder keeps its lock after a SIGKILL of the leader, and the waiter gets the lock on release", async () => {
   const killed = await cluster.leaderToKill();
   for (const sessionId of ["holder-0000000000000", "waiter-0000000000000"]) {
     await request("POST", "/v1/sessions", { sessionId, ttlMs: 60_000 });

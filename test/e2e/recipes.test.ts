@@ -74,8 +74,8 @@ function linesOf(path: string): readonly string[] {
 }
 
 /**
- * Returns a script that logs `begin`, waits for a gate file, and then logs `end`, so that no test depends on
- * timing.
+ * Returns a script that logs `begin`, waits for a gate file, and then logs `end`. The gate keeps tests
+ * independent of timing.
  */
 const gatedScript = (gate: string): string =>
   `echo "begin $$" >> log; while [ ! -e ${gate} ]; do sleep 0.3; done; echo "end $$" >> log\n`;
@@ -361,7 +361,7 @@ test("device pool recipe: each job gets its own phone, and the next job gets a p
 });
 
 describe("fenced writer recipe", () => {
-  test("rejects a write from a writer that was paused until its lease expired, and keeps the newer report", async () => {
+  test("rejects a write from a writer paused past its lease, and keeps the newer report", async () => {
     const path = directory("writer", {
       compute:
         'if mkdir slow 2>/dev/null; then echo "$PPID" > slow/pid; while [ ! -e slow/go ]; do sleep 0.3; done; echo old; else echo new; fi\n',

@@ -67,7 +67,7 @@ class CriticalSection {
 }
 
 describe("five kinds of Redis and HTTP clients sharing one lock", () => {
-  test("never hold the lock at the same time and get increasing fencing tokens, even when leaders are killed", async () => {
+  test("hold the lock one at a time with increasing fencing tokens, even when leaders are killed", async () => {
     const section = new CriticalSection();
     // redis-semaphore prefixes its keys with `mutex:`.
     const name = "mutex:shared";

@@ -41,8 +41,8 @@ const forever = "while :; do sleep 0.05; done";
 const printIds = 'echo "session $HOLDFAST_SESSION"; echo "pids $$"';
 
 /**
- * Sends a signal the way a service manager does when it stops a unit: first to the main process, then to all
- * the others.
+ * Sends a signal first to the main process, then to all the others. A service manager does the same when it
+ * stops a unit.
  */
 function signalAll(pid: number, signalName: NodeJS.Signals): void {
   const rows = readProcesses() ?? [];
@@ -194,7 +194,7 @@ describe("`holdfast run`", () => {
     expect(result.code).toBe(2);
   });
 
-  test("still forwards a signal if an earlier one was received only by the witness process", async () => {
+  test("still forwards a signal after an earlier signal reached only the witness process", async () => {
     const running = run([name(), "-c", `trap 'echo got; exit 3' TERM; echo "pids $$"; ${forever}`]);
     await pidsAfter(running, "pids");
     await waitForRunEvent(running, "started");
@@ -209,7 +209,7 @@ describe("`holdfast run`", () => {
     expect(await running.ended).toMatchObject({ code: 3, stdout: expect.stringContaining("got\n") });
   });
 
-  test("and its command survive SIGHUP with --ignore HUP", async () => {
+  test("survives SIGHUP along with its command when given --ignore HUP", async () => {
     const running = run([name(), "--ignore", "HUP", "--", "sh", "-c", 'echo "pids $$"; read line; exit 6']);
     const [pid = 0] = await pidsAfter(running, "pids");
 
@@ -298,8 +298,7 @@ describe("`holdfast run`", () => {
     const [background = 0] = await pidsAfter(running, "pids");
     const stderr = await waitForRunEvent(running, "lingering");
     expect(stderr).toContain('"count":1');
-    // The lock is still held although the parent has exited, because the background process may be doing
-    // protected work.
+    // The lock is still held after the parent exits. The background process may be doing protected work.
     expect(await lock(lockName)).toMatchObject({ state: "held" });
 
     signal(background, "SIGKILL");
@@ -374,7 +373,7 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     ["no-such-command", 127, /command not found/],
     ["", 127, /command not found/],
   ])(
-    "exits with the same code as a shell would if the command %j is missing or not executable",
+    "exits with a shell's exit code if the command %j is missing or not executable",
     async (file, code, text) => {
       const lockName = name();
 
@@ -386,8 +385,9 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     },
   );
 
-  test("suspends the command along with itself on SIGTSTP, so that the command cannot run without lease renewals", async () => {
-    // Exec the command, because a shell whose child is stopped between vfork and exec never shows as stopped.
+  test("suspends the command too on SIGTSTP, so the command never runs without lease renewals", async () => {
+    // Exec the command. Otherwise the shell's child could be stopped between vfork and exec, and the shell
+    // would never show as stopped.
     const running = run([name(), "-c", 'echo "pids $$"; exec sleep 1000']);
     const [pid = 0] = await pidsAfter(running, "pids");
     const state = (of: number) => readFileSync(`/proc/${of}/stat`, "latin1").replace(/^.*\) (.).*$/s, "$1");

@@ -38,7 +38,7 @@ describe("`holdfast run` on a lock held by another client", () => {
     [["-w", "1s", "-E", "0"], 0],
     [["--if-held", "fail"], 75],
     [["--if-held", "skip"], 0],
-  ] as const)("with %j exits with %i without starting the command", async (flags, code) => {
+  ] as const)("given %j, exits with %i without starting the command", async (flags, code) => {
     const lockName = name();
     const holder = await hold(lockName);
 
@@ -56,7 +56,7 @@ describe("`holdfast run` on a lock held by another client", () => {
     await holder.release();
   });
 
-  test("waits indefinitely, and with -v logs the current holder, the grant and the release", async () => {
+  test("waits indefinitely, and logs its progress with -v", async () => {
     const lockName = name();
     const holder = await hold(lockName);
     const endpoints = cluster.urls.join(",");
@@ -249,7 +249,7 @@ describe("a nested run", () => {
     expect(eventNames(ran).at(-1)).toBe("released");
   });
 
-  test("that requests the outer run's lock is covered by the outer run's hold and releases nothing", async () => {
+  test("is covered by the outer run's hold on the same lock, and releases nothing", async () => {
     nested ??= runNested();
     const { ran, during, lines } = await nested;
 
@@ -312,7 +312,7 @@ describe("a nested run", () => {
     expect(eventOf(ran, "failed")).toMatchObject({ code: "session-expired" });
   });
 
-  test("opens its own session if it inherited one from a finished run, as a daemon would", async () => {
+  test("opens its own session if the inherited session's run has finished, as for a daemon", async () => {
     const sessionId = await tools.session(60_000);
     // Close the session, as a run does when it finishes.
     expect((await request("DELETE", `/v1/sessions/${sessionId}`)).status).toBe(200);
@@ -401,7 +401,7 @@ describe("`holdfast revoke` on a run's lock", () => {
 });
 
 describe("a run with several resources (--also)", () => {
-  test("acquires them atomically and passes a sequencer for each to the command", async () => {
+  test("acquires the resources atomically and passes each one's sequencer to the command", async () => {
     const [one, two, pool] = [name(), name(), name()];
     await request("PUT", `/v1/semaphores/${pool}`, { capacity: 5 });
     const more = ["--also", two, "--also-permits", `2:${pool}`];
@@ -438,7 +438,7 @@ describe("a run with several resources (--also)", () => {
     expect((await waiting.ended).stdout).toBe("ran\n");
   });
 
-  test("is covered if the outer run holds all of the resources, and is rejected if the outer run holds only some", async () => {
+  test("is covered if the outer run holds all the resources, and rejected if only some", async () => {
     const [one, two, three] = [name(), name(), name()];
     const inner = (...args: readonly string[]): string =>
       `${commandLine(["run", ...args, "--", "echo", "ran"])} 2>&1`;

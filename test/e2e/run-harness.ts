@@ -1,6 +1,6 @@
 /**
- * Shared helpers for the `holdfast run` tests: a cluster with short leases, direct HTTP requests, and
- * tracking of the commands' PIDs so that nothing is left running.
+ * Shared helpers for the `holdfast run` tests. They provide a cluster with short leases and direct HTTP
+ * requests. They also track the commands' PIDs, so that nothing is left running.
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";

@@ -35,8 +35,8 @@ afterAll(() => cluster.destroy());
 
 const forever = "while :; do sleep 0.1; done";
 
-describe("`holdfast run` exits with 90", () => {
-  test("when its session is killed, and warns if --grace exceeds the lock-delay", async () => {
+describe("`holdfast run`", () => {
+  test("exits with 90 when its session is killed, and warns if --grace exceeds the lock-delay", async () => {
     const lockName = name();
     const flags = ["--grace", "10s", "--lock-delay", "1s"];
     const running = runShort([lockName, ...flags, "-c", `echo "pids $$"; ${forever}`]);
@@ -52,7 +52,7 @@ describe("`holdfast run` exits with 90", () => {
     expect(eventOf(result, "grace")).toMatchObject({ graceMs: 10_000, lockDelayMs: 1000 });
   });
 
-  test("when all nodes hang for longer than the TTL", async () => {
+  test("exits with 90 when all nodes hang for longer than the TTL", async () => {
     const running = runShort([name(), "-c", `echo "pids $$"; ${forever}`]);
     const [pid = 0] = await pidsAfter(running, "pids");
 
@@ -64,7 +64,7 @@ describe("`holdfast run` exits with 90", () => {
     expect(eventOf(result, "lost")).toMatchObject({ cause: "lapsed" });
   });
 
-  test("when it was paused past its deadline, and kills the command as soon as it resumes", async () => {
+  test("kills the command and exits with 90 on resuming from a pause past the deadline", async () => {
     const lockName = name();
     const running = runShort([lockName, "-c", `echo "pids $$"; ${forever}`]);
     const [pid = 0] = await pidsAfter(running, "pids");
@@ -80,7 +80,7 @@ describe("`holdfast run` exits with 90", () => {
     expect(eventOf(result, "lost")).toMatchObject({ cause: "lapsed", killInMs: 0 });
   });
 
-  test("when the run was paused long enough for the lock to expire, even though the command finished in the meantime", async () => {
+  test("exits with 90 if the lock expired during a pause, even though the command finished", async () => {
     const lockName = name();
     const running = runShort([lockName, "-c", 'echo "pids $$"; read line; exit 0']);
     const [pid = 0] = await pidsAfter(running, "pids");
@@ -96,7 +96,7 @@ describe("`holdfast run` exits with 90", () => {
     expect(eventOf(result, "failed")).toMatchObject({ code: "claim-lost", exitCode: 90 });
   });
 
-  test("and kills its command before the lock-delay ends and the next holder gets the lock", async () => {
+  test("exits with 90, and kills the command before the lock-delay ends and the lock is regranted", async () => {
     const lockName = name();
     const running = runShort([
       lockName,
@@ -121,7 +121,7 @@ describe("`holdfast run` exits with 90", () => {
   });
 
   // Must be the last test, because the nodes are not restarted.
-  test("when all nodes are killed, unless the command finishes before the deadline", async () => {
+  test("exits with 90 when all nodes are killed, unless the command finishes before the deadline", async () => {
     const running = runShort([name(), "-c", `echo "pids $$"; ${forever}`]);
     const brief = run([name(), "-c", "echo ready; read line; exit 6"]);
     const [pid = 0] = await pidsAfter(running, "pids");

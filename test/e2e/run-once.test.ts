@@ -22,7 +22,7 @@ afterAll(() => cluster.destroy());
 const codesOf = (all: readonly CliResult[]) => all.map(({ code }) => code);
 const wasStarted = (ran: CliResult): boolean => eventNames(ran).includes("started");
 
-test("--once runs the command until it succeeds for a key, and skips it afterwards", async () => {
+test("--once runs the command until the first success for a key, and skips the command afterwards", async () => {
   const day = name();
   const once = (key: string, command: string) => runInProcess([day, "--once", key, "--", command]);
   const ran = [
@@ -49,7 +49,7 @@ test("--newer skips versions that are not newer, and reports an older one as sup
   expect(eventOf(ran[2] as CliResult, "failed")).toMatchObject({ code: "superseded" });
 });
 
-test("a skipped run prints why it was skipped even without a terminal, unless its --once key is the most recent one", async () => {
+test("a skipped run prints the reason even without a terminal, except for the most recent --once key", async () => {
   const [day, build] = [name(), name()];
   const stderrOf = async (...args: readonly string[]) =>
     (await holdfast(["run", ...args, "--", "true"], cluster.urls)).stderr;

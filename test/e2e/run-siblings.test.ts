@@ -78,7 +78,7 @@ test("another step of a named holder is not covered by a lock that a nested run 
   expect([step.code, eventNames(step).includes("started")]).toEqual([75, false]);
 });
 
-test("a waiting step reports the claim left by a killed nested run, and proceeds once that claim is released", async () => {
+test("a waiting step reports a killed nested run's claim, and proceeds once that claim is released", async () => {
   const [as, db] = [name(), name()];
   const outer = await (await enter([name(), "--as", as])).inside();
   const killed = await enter([db], outer.environment);

@@ -52,8 +52,8 @@ it("the commands in docs/operations/security.md create a secured cluster and acq
     // Run the usage commands twice, as if pasted twice.
     ...[usage, usage].map((lines) => lines.replaceAll("https://127.0.0.1:7400", `https://127.0.0.1:${http}`)),
     `node --input-type=module -e '${guarded}'`,
-    // The test directory is private, which would mask overly permissive files. Check the file modes, because
-    // they determine who could read a token stored in any other directory.
+    // Check the file modes directly, because the private test directory would mask overly permissive files.
+    // In any other directory, the modes determine who can read a stored token.
     "echo files with tokens: $(grep -rlI hft_ --exclude-dir=node_modules . | xargs stat -c %a:%n | sort)",
   ].join("\n");
 

@@ -1,6 +1,6 @@
 /**
- * Tests snapshots with real nodes and disks: the log of a busy node stays short, a member that was down
- * catches up from another member's snapshot, and damaged snapshot files are detected at the next startup.
+ * Tests snapshots with real nodes and disks. The log of a busy node must stay short. A member that was down
+ * must catch up from another member's snapshot. Damaged snapshot files must be detected at the next startup.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -74,7 +74,7 @@ describe("watched lock changes", () => {
     expect(received).toEqual(expected);
   });
 
-  it("are fetched from other nodes if one node skipped them by installing a snapshot", async () => {
+  it("are fetched from other nodes if a snapshot install made one node skip them", async () => {
     const leader = await cluster.leader();
     const lagging = cluster.nodes.find((node) => node !== leader) as ClusterNode;
     const since = await revisionNow(leader);

@@ -94,7 +94,7 @@ it("node-cron runs each scheduled job once, even if instances are killed or a cl
   expect(new Set(fires).size, fires.join("\n")).toBe(fires.length);
 });
 
-it("a node-cron report is written exactly once, and another instance takes over if the first one crashes or its job fails", async () => {
+it("a node-cron report is written exactly once, even if the first instance crashes or its job fails", async () => {
   const dying = start(["reporting.mjs"], { REPORT: "hangs" });
   await dying.waitForOutput("stdout", /begins/);
   const others = [

@@ -77,7 +77,7 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
       );
   });
 
-  it("runs each node as the service user, gives each node only its own key, and logs JSON", async () => {
+  it("runs each node as the service user, with only that node's key and with JSON logs", async () => {
     for (const number of [1, 2, 3]) {
       expect(
         await runOn(number, "stat -c %U /proc/$(cat node.pid); find /etc/holdfast ~ -name '*.key' | sort"),

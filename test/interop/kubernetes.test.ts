@@ -1,7 +1,7 @@
 /**
- * Checks the Helm chart with Helm and a real Kubernetes API server. There is no kubelet, so pods are emulated
- * by local processes, which get the chart's cluster file and the files that the chart's volumes would mount.
- * `UPDATE=1` regenerates the plain manifest.
+ * Checks the Helm chart with Helm and a real Kubernetes API server. There is no kubelet, so local processes
+ * emulate the pods. Each process gets the chart's cluster file and the files that the chart's volumes would
+ * mount. `UPDATE=1` regenerates the plain manifest.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";

@@ -52,8 +52,8 @@ it("the official MCP client lists the tools and acquires a lock", async () => {
 });
 
 /**
- * A worker pool that uses a module-level Holdfast object. It acquires a lock before the workers start, and
- * then all workers contend for one lock.
+ * A worker pool that uses a module-level Holdfast object. The parent acquires a lock before the workers
+ * start. All workers then contend for one lock.
  */
 const pool = `
 import multiprocessing, sys
@@ -124,7 +124,7 @@ for (const { name, words: args, listens } of servers) {
   const found = find(name);
 
   it.skipIf(found === undefined)(
-    `${name} workers take turns holding a lock, and the lock is free afterward even if one worker crashes`,
+    `${name} workers take turns holding a lock and leave it free, even after a worker crash`,
     async () => {
       const folder = mkdtempSync(join(cluster.directory, "web-"));
       writeFileSync(join(folder, "web.py"), app);

@@ -1,6 +1,6 @@
 /**
  * Tests that Redis client libraries can acquire, renew and release a lock as their own documentation
- * describes, both when connected directly to any node and through Sentinel discovery.
+ * describes. Covers both direct connections to any node and Sentinel discovery.
  */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";

@@ -249,8 +249,8 @@ describe.skipIf(!canRelease)("a release", () => {
     await until(async () => (await holdfast("cluster", "status")).code === 0);
 
     expect(await holdfast("run", "x", "--", "echo", "mine")).toMatchObject({ code: 0, stdout: "mine\n" });
-    // NODE_OPTIONS is meant for the child command. If the bundled Node.js used these options, it would fail
-    // because the file does not exist.
+    // NODE_OPTIONS is meant for the child command. The required file does not exist, so the bundled Node.js
+    // would fail if it used these options.
     const options = { ...environment, NODE_OPTIONS: "--require=./of-the-project.js" };
     const line = ["run", "x", "-c", "echo $NODE_OPTIONS"];
     expect(await startFile(join(bin, "holdfast"), line, { environment: options }).ended).toMatchObject({

@@ -135,7 +135,7 @@ it.skipIf(!hasCurator)("Curator's recipes behave the same with the bridge as wit
 });
 
 it.skipIf(!python)(
-  "a kazoo lock survives a restart of each ZooKeeper bridge, and a leader that hangs and then crashes",
+  "a kazoo lock survives ZooKeeper bridge restarts and a leader's hang and crash",
   async () => {
     const first = hold("/kept");
     await first.waitForOutput("stdout", /held/);

@@ -51,8 +51,8 @@ const anchorDelayMs = 20;
 const deletionsPerStepMin = 256;
 
 /**
- * The minimum number of deletions between calls to `free`, as long as there are more dropped entries to
- * delete.
+ * The minimum number of deletions between calls to `free`. Applies only while dropped entries remain to be
+ * deleted.
  */
 const deletionsPerFreeMin = 10_000;
 
@@ -374,8 +374,8 @@ class StepStorage implements RaftStorage {
   }
 
   /**
-   * Closes the storage. Updating the anchor is safe even after a failed store write, because the anchor
-   * records only steps that the store committed.
+   * Closes the storage. Updating the anchor is safe even after a failed store write: the anchor records only
+   * committed steps.
    */
   async #shutDown(): Promise<void> {
     await new Promise<void>((resolve) => {
@@ -458,8 +458,8 @@ function checkStep(step: DurableStep, head: StoreHead): void {
 }
 
 /**
- * Returns the end of the log after appending `entries`. Checks invariants 4 and 12 before the write, because
- * a log that violates them could never be opened again.
+ * Returns the end of the log after appending `entries`. Checks invariants 4 and 12 before the write. A log
+ * that violates them could never be opened again.
  */
 function extend(cut: LogBoundary, entries: readonly Entry[]): LogBoundary {
   let end = cut;

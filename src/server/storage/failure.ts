@@ -65,9 +65,9 @@ export class LossError extends Error {
 }
 
 /**
- * Returns true if the database failed to open because it is already open, in this process or another. Checks
- * the message as well as the error code, because the same code is returned when file locking is unsupported
- * or unavailable.
+ * Returns true if opening failed because this process or another already has the database open. Checks the
+ * message as well as the error code. The code alone is ambiguous: it is also returned when file locking is
+ * unsupported or unavailable.
  */
 export function isLocked(error: unknown): boolean {
   const cause = (error as Error | undefined)?.cause as { code?: unknown; message?: unknown } | undefined;
@@ -75,9 +75,8 @@ export function isLocked(error: unknown): boolean {
 }
 
 /**
- * Matches the error messages for a lock that is already held: LevelDB's own message for a lock held by this
- * process, the two messages from `fcntl`, and the message on Windows, where the lock call fails for no other
- * reason.
+ * Matches the error messages for a lock that is already held. LevelDB has its own message for a lock held by
+ * this process, `fcntl` has two, and Windows has one. On Windows, the lock call fails for no other reason.
  */
 const lockHeldPattern =
   /already held by process|Resource temporarily unavailable|Permission denied|^IO error: LockFile /;
@@ -109,8 +108,8 @@ export function asDirectoryError(path: string, error: unknown): DataDirectoryErr
 }
 
 /**
- * Retries a read once if it finds corruption. The stored data may be intact if a bit flipped in memory or in
- * transit from the disk, and rejecting a directory as damaged is permanent.
+ * Retries a read once if it finds corruption, because rejecting a directory as damaged is permanent. The
+ * stored data may be intact: a bit can flip in memory or in transit from the disk.
  */
 export async function rereadOnDamage<T>(read: () => Promise<T>): Promise<T> {
   try {

@@ -50,8 +50,8 @@ export function foldersFrom(first: string, path: string): readonly string[] {
 }
 
 /**
- * Clears the permission bits that are not in `mode`. Errors are ignored, so that a node can still use its
- * data if the file system has no permission bits or another user owns the directory.
+ * Clears the permission bits that are not in `mode`. Ignores errors so that the node can still use its data.
+ * The file system may have no permission bits, or another user may own the directory.
  */
 export function restrict(path: string, mode: number): void {
   const current = statSync(path).mode & 0o7777;

@@ -19,8 +19,8 @@ export type TornFiles = readonly string[];
 
 /**
  * Checks the manifest and the write-ahead logs, skipping obsolete logs that LevelDB no longer reads. Throws
- * DamageError if an acknowledged batch is unreadable, LossError if there is no write-ahead log (LevelDB
- * always has one, but silently opens without it), or an I/O error.
+ * DamageError if an acknowledged batch is unreadable. Throws LossError if there is no write-ahead log:
+ * LevelDB always has one, but silently opens without it. May also throw an I/O error.
  */
 export function checkLevelLogs(path: string): TornFiles {
   const names = readdirSync(path);
@@ -121,8 +121,8 @@ function readRecord(view: DataView, at: number): LogRecord | undefined {
 }
 
 /**
- * Returns true if a valid batch starts after offset `at`. Probes every byte of the current block, because the
- * corrupt field may be the length that leads to the next record. Later blocks are walked record by record.
+ * Returns true if a valid batch starts after offset `at`. Probes every byte of the current block, because a
+ * corrupt length field may hide the next record. Later blocks are walked record by record.
  */
 function batchBeginsAfter(view: DataView, at: number): boolean {
   for (let probe = at + 1; probe < Math.min(blockEnd(at), view.byteLength); probe++) {

@@ -25,8 +25,8 @@ export function openSnapshotFiles(path: string): SnapshotFiles {
 }
 
 /**
- * Like `openSnapshotFiles`, but does not create the directory, because a child process that outlives its node
- * must not recreate a deleted directory.
+ * Like `openSnapshotFiles`, but does not create the directory. A child process may outlive its node, and must
+ * not recreate a deleted directory.
  */
 export function snapshotFilesIn(path: string): SnapshotFiles {
   return new FolderFiles(path);
@@ -88,8 +88,8 @@ class FolderFiles implements SnapshotFiles {
     origin: "own" | "fetched",
     done: (error: Error | undefined, file: UnfinishedFile | undefined) => void,
   ): void {
-    // Include the process ID in the name, because an earlier process may still be running and must not write
-    // to or rename this file.
+    // Include the process ID in the name. An earlier process may still be running, and must not write to or
+    // rename this file.
     const name = origin === "own" ? `own-${process.pid}.tmp` : `${index}.part`;
     const change = async (): Promise<UnfinishedFile> => {
       for (const other of await readdir(this.#path))
@@ -237,7 +237,7 @@ async function fill(bytes: Uint8Array, file: FileHandle, offset: number): Promis
 }
 
 /**
- * Calls `done` outside the promise chain, so that an error thrown by `done` crashes the process instead of
+ * Calls `done` outside the promise chain. An error thrown by `done` then crashes the process instead of
  * becoming a promise rejection.
  */
 function settle<T>(work: Promise<T>, done: (error: Error | undefined, value: T | undefined) => void): void {

@@ -28,10 +28,10 @@ export async function isOpenElsewhere(path: string): Promise<boolean> {
 }
 
 /**
- * Returns the error that prevents locking the database (another process has it open, or the system cannot
- * lock it), or undefined if it can be locked. Does not modify the data, because `errorIfExists` makes LevelDB
- * stop right after taking the lock. However, LevelDB still rotates its info log (`LOG`), as it does whenever
- * a database is opened.
+ * Returns undefined if the database can be locked. Otherwise returns the error: another process has the
+ * database open, or the system cannot lock it. Does not modify the data, because `errorIfExists` makes
+ * LevelDB stop right after taking the lock. However, LevelDB still rotates its info log (`LOG`), as on every
+ * open.
  */
 export async function lockError(path: string): Promise<unknown> {
   const db = new Level(path);
@@ -73,10 +73,9 @@ export function infoLogAt(path: string): bigint | undefined {
 }
 
 /**
- * Returns the contents of the info log written when this process opened the database. LevelDB rotates the
- * info log before it takes the lock, so another process that tries to open the database leaves an empty log,
- * or briefly none. Our own log is never empty, because it mentions at least the write-ahead log that was
- * replayed.
+ * Returns the contents of the info log written when this process opened the database. Another process's
+ * attempt to open the database leaves an empty log, or briefly none. This is because LevelDB rotates the info
+ * log before taking the lock. Our own log is never empty: it mentions at least the replayed write-ahead log.
  */
 function infoLogOf(path: string, before: bigint | undefined): string {
   for (const name of ["LOG", "LOG.old"]) {
@@ -145,8 +144,8 @@ async function checkKeysBeforeLog(db: StoreDatabase): Promise<void> {
 
 /**
  * Returns the ranges of stored entries up to index `to`. Uses a galloping search, because there may be a
- * million entries. The search may miss a gap that is shorter than the preceding run of entries, in which case
- * the returned range spans that gap.
+ * million entries. The search may miss a gap that is shorter than the preceding run of entries. The returned
+ * range then spans that gap.
  */
 async function findEntries(db: StoreDatabase, to: LogIndex): Promise<readonly IndexRange[]> {
   const ranges: IndexRange[] = [];

@@ -1,8 +1,8 @@
 /**
- * Decides whether to admit a peer by running the HELLO checks (`checks.ts`) with the state remembered from
- * earlier connections. If the same member is already connected with a different boot ID, the connected
- * process is first probed for liveness. A dead process must not block its successor, and a node started from
- * a copied data directory must not evict a process that still responds.
+ * Decides whether to admit a peer. Runs the HELLO checks (`checks.ts`) with the state remembered from earlier
+ * connections. If the same member is already connected with a different boot ID, the connected process is
+ * first probed for liveness. A dead process must not block its successor. Conversely, a node started from a
+ * copied data directory must not evict a responsive process.
  */
 import { checkHello, type HelloContext, type HelloVerdict, promisedStep } from "./checks.ts";
 import type { Connection } from "./connection.ts";

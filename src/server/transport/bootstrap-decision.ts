@@ -113,11 +113,11 @@ export function decideBootstrap(input: {
 }
 
 /**
- * Decides whether a `joining` node keeps waiting, or joins the cluster whose committed configuration includes
- * the node. An uncommitted configuration is not enough: it could be rolled back, leaving no member that knows
- * this incarnation. Only the latest configuration counts: a member that has just started may report an older
- * one, which could make this node join a cluster from which it has since been removed. `hellos` is the same
- * as for `decideBootstrap`.
+ * Decides whether a `joining` node keeps waiting or joins a cluster. The cluster's committed configuration
+ * must include the node. An uncommitted configuration could be rolled back, leaving no member that knows this
+ * incarnation. Only the latest configuration counts, because a newly started member may report an older one.
+ * Trusting that report could make this node join a cluster that has since removed it. `hellos` is the same as
+ * for `decideBootstrap`.
  */
 export function decideJoining(identity: Identity, hellos: readonly Hello[]): JoiningDecision {
   const self = identityMember(identity);

@@ -27,8 +27,7 @@ export class Bootstrap {
    */
   readonly foundation: Promise<ClusterEnrollment>;
   /**
-   * The initial member list. It comes from the member that reported that this node was added, or from the
-   * host.
+   * The initial member list. It comes from the host, or from the member that reported this node's addition.
    */
   members: TransportMembers | undefined;
   readonly #identity: Identity;
@@ -114,8 +113,8 @@ export class Bootstrap {
   #maybeJoin(): void {
     const { name } = this.#identity;
     const hellos = this.#host.hellos();
-    // The leader learns about a joining node only when that node contacts it, so dial every member, including
-    // those that are not in the cluster file.
+    // Dial every member, even those missing from the cluster file. The leader learns about a joining node
+    // only when that node contacts it.
     for (const { id, peer } of hellos.flatMap(({ known }) => known?.members ?? []))
       if (peer !== undefined && memberName(id) !== name) this.#host.learnAddress(memberName(id), peer);
     const decision = decideJoining(this.#identity, hellos);

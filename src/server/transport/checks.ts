@@ -1,9 +1,9 @@
 /**
  * The ordered checks that decide whether to accept the sender of a HELLO. The checks are pure: the caller
- * passes in any remembered state. They reject a node whose data directory belongs to another cluster, has
- * replaced a directory that the cluster already knows, or is missing steps that the node had announced. Any
- * such node could vote twice in one term. See docs/internals/decisions/0005-membership.md and Raft §3.8 (what
- * must survive a restart).
+ * passes in any remembered state. They reject any node that could vote twice in one term because of its data
+ * directory. Such a directory belongs to another cluster, has replaced a known directory, or lacks steps that
+ * the node had announced. See docs/internals/decisions/0005-membership.md and Raft §3.8 (what must survive a
+ * restart).
  */
 import { type Identity, identityMember, isMember, memberName } from "../../base/identity.ts";
 import type { HandshakeRejectionCode, TransportRejection } from "./contract.ts";
@@ -39,8 +39,8 @@ export interface HelloContext {
   /** The lock machine version that this node uses to apply entries. */
   readonly version: number;
   /**
-   * Whether the sender's incarnation is already connected with a different boot ID, and whether that process
-   * replied to a probe.
+   * Whether the sender's incarnation is already connected with a different boot ID. If so, also whether that
+   * process replied to a probe.
    */
   readonly otherBoot: "none" | "unknown" | "alive";
   /** The highest step that the sender's incarnation announced with other boot IDs, or 0 if there is none. */
@@ -82,7 +82,7 @@ export function checkHello(hello: Hello, context: HelloContext): HelloVerdict {
     return reject("removed", removedMemberMessage(helloMember(hello), members));
   }
   // This check must run after the check for removed members. A removed node may dial a member that has since
-  // been replaced, and the replacement must still notify the node that it was removed.
+  // been replaced. The replacement must still notify the node of its removal.
   if (hello.target !== identity.name && hello.target !== identityMember(identity))
     return reject("other-incarnation", otherIncarnationMessage(identity, hello));
   if (hello.state === "new" && isMember(identity)) {
@@ -111,9 +111,9 @@ export function promisedStep(hello: Hello): number {
 }
 
 /**
- * Returns true if this incarnation is missing from a committed configuration that is newer than the one that
- * added it. An incarnation is never added again (only a `joining` node can be added), so the removal is final
- * even if this node's view of the membership is stale.
+ * Returns true if this incarnation is missing from a committed configuration newer than the configuration
+ * that added it. The removal is final even if this node's view of the membership is stale. Only a `joining`
+ * node can be added, so an incarnation is never added again.
  */
 function wasRemoved(hello: Hello, known: KnownMembers | undefined): boolean {
   if (known === undefined || hello.since === undefined || known.index <= hello.since) return false;

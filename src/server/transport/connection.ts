@@ -154,8 +154,8 @@ export class Connection {
   }
 
   /**
-   * Counts one tick, and returns the number of consecutive ticks without a frame. Counts ticks rather than
-   * elapsed time, so that connections are not closed just because this process was paused.
+   * Counts one tick, and returns the number of consecutive ticks without a frame. Counting ticks rather than
+   * elapsed time keeps a pause of this process from closing connections.
    */
   countSilence(): number {
     this.#silentTicks += 1;
@@ -183,8 +183,8 @@ export class Connection {
   }
 
   /**
-   * Pings the peer and calls back once: with true if the pong arrives within `timeoutMs`, or with false if
-   * the ping times out or the connection closes.
+   * Pings the peer and calls back once. The result is true if the pong arrives within `timeoutMs`. It is
+   * false if the ping times out or the connection closes.
    */
   probeLiveness(timeoutMs: number, done: (alive: boolean) => void): void {
     let isSettled = false;
@@ -262,9 +262,8 @@ export class Connection {
     const own = this.#owner.hello(this.target ?? "?");
     if (!("name" in hello))
       return this.reject(createRejection("protocol", protocolMismatchMessage(own.name, hello)));
-    // This node dialed itself, which is not an error. It can happen because the kernel may connect a socket
-    // to itself if nothing is listening, or because this node took over the address of the member that it
-    // replaced.
+    // This node dialed itself, which is not an error. The kernel may connect a socket to itself if nothing is
+    // listening. This node may also have taken over the address of the member that it replaced.
     if (hello.bootId === own.bootId) return this.destroy();
     if (this.target !== undefined && hello.name !== memberName(this.target)) {
       return this.#link.destroy(`expected ${this.target}, but reached ${hello.name}`);

@@ -221,8 +221,8 @@ export function encodeHello(hello: Hello): Uint8Array {
 }
 
 /**
- * Decodes a HELLO. If the two builds have no protocol version in common, reads only the range, because the
- * rest may have changed. Throws DecodeError.
+ * Decodes a HELLO. Reads only the version range if the two builds share no protocol version. The remaining
+ * fields may have changed between such builds. Throws DecodeError.
  */
 export function decodeHello(bytes: Uint8Array): Hello | IncompatibleHello {
   const fields = Fields.of(new Source(bytes), "HELLO");

@@ -1,8 +1,8 @@
 /**
- * Remembers the boot IDs and steps of all members that this node has seen since startup. This history is used
- * to detect that a member has lost steps that it had announced, or that its process has been replaced. The
- * history is kept only in memory, so an outdated copy of a directory goes undetected once all nodes that saw
- * the higher step have restarted (docs/operations/troubleshooting.md).
+ * Remembers the boot IDs and steps of all members that this node has seen since startup. The history reveals
+ * when a member has lost announced steps, or when its process has been replaced. The history is kept only in
+ * memory. An outdated copy of a directory therefore goes undetected once every node that saw the higher step
+ * has restarted (docs/operations/troubleshooting.md).
  */
 
 interface BootHistory {
@@ -27,9 +27,9 @@ export class MemberMemory {
   }
 
   /**
-   * Records an accepted HELLO. Returns true if the member is known but this boot ID is new, which means that
-   * the member's previous process has exited. Steps with the same boot ID are never checked against each
-   * other, because HELLOs from one process may arrive in any order.
+   * Records an accepted HELLO. Returns true if the member is known but this boot ID is new. In that case, the
+   * member's previous process has exited. Steps with the same boot ID are never checked against each other,
+   * because HELLOs from one process may arrive in any order.
    */
   record(member: string, bootId: string, step: number): boolean {
     const history = this.#members.get(member) ?? { boots: new Map(), forgottenStep: 0 };

@@ -12,7 +12,7 @@ export interface TcpTransportOptions {
   readonly name: string;
   readonly clusterKey?: string | undefined;
   /**
-   * The members listed in the cluster file. They define the initial membership, and the addresses to dial
+   * The members listed in the cluster file. They define the initial membership. Their addresses are dialed
    * until a configuration provides more.
    */
   readonly members: readonly MemberAddress[];

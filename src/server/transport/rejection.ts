@@ -81,8 +81,8 @@ export function reinitializedMessage(name: string, known: string): string {
 }
 
 /**
- * Returns the message for a removed member. If another node in `members` now has the same name, the message
- * suggests a new name, because reusing the old name would replace a healthy member.
+ * Returns the message for a removed member. The message suggests a new name if another node in `members` now
+ * has the old name. Reusing that name would replace a healthy member.
  */
 export function removedMemberMessage(member: MemberId, members: readonly MemberId[]): string {
   const name = memberName(member);

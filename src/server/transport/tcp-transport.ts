@@ -49,10 +49,10 @@ export interface TcpTransport extends Transport {
   /** The bound port. */
   readonly port: number;
   /**
-   * Resolves with the cluster that this node must record. For a `new` node, that happens when all initial
-   * members are connected, or when one of them has already bootstrapped a cluster that includes this node.
-   * For a `joining` node, it happens when a cluster adds the node. Stays pending if this node is rejected, is
-   * already a member, or closes its transport.
+   * Resolves with the cluster that this node must record. For a `new` node, resolves once all initial members
+   * are connected, or one of them has already bootstrapped a cluster with this node. For a `joining` node,
+   * resolves once a cluster adds the node. Stays pending if this node is rejected, is already a member, or
+   * closes its transport.
    */
   foundation(): Promise<ClusterEnrollment>;
   /**
@@ -213,7 +213,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   /**
-   * Returns the addresses to dial for a member. The local cluster file's address comes first, because an
+   * Returns the addresses to dial for a member. The address from the local cluster file comes first. An
    * address that works for other nodes may not work from here.
    */
   #addressesOf(name: string, addresses: readonly string[]): readonly string[] {
@@ -255,8 +255,8 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       const before = this.#peer(id);
       // Fall back to the advertised address if neither the cluster file nor the configuration has one.
       const advertised = before.connections.flatMap(({ hello }) => (hello === undefined ? [] : [hello.peer]));
-      // The peer was waiting to join, so the HELLO that this node sent earlier does not list the peer as a
-      // member. Reconnect to send an updated HELLO.
+      // Reconnect to send an updated HELLO. The peer was waiting to join, so this node's earlier HELLO does
+      // not list the peer as a member.
       if (before.connections.some(({ hello }) => hello?.state === "joining")) before.reset();
       // Look up the peer again: `reset` closes its connections, and a peer with no connections and no address
       // is dropped.
@@ -510,9 +510,9 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   /**
-   * Returns the peer for an inbound connection. An unknown node may connect because its configuration is
-   * newer or because it is waiting to join. If that node is a member, it is dialed back at its advertised
-   * address, because messages are sent only on outbound connections.
+   * Returns the peer for an inbound connection. An unknown node may connect: it may have a newer
+   * configuration, or be waiting to join. An unknown member is dialed back at its advertised address, because
+   * messages are sent only on outbound connections.
    */
   #inboundPeer(hello: Hello): Peer {
     const member = helloMember(hello);
@@ -616,8 +616,8 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   /**
-   * Returns true if the dialed member may have been replaced, in which case reaching its successor at the
-   * same address is not an error.
+   * Returns true if the dialed member may have been replaced. Reaching its successor at the same address is
+   * then not an error.
    */
   #mayBeReplaced(target: string): boolean {
     const members = this.#members?.members ?? [];
@@ -658,8 +658,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
 
   #tick(): void {
     this.#ticks += 1;
-    // After a certificate change, reconnect so that a member whose CA is no longer trusted does not stay
-    // connected.
+    // Reconnect after a certificate change. This disconnects any member whose CA is no longer trusted.
     const isOld = (one: Connection): boolean => one.isSecure && one.openedAtMs < this.#renewedAtMs;
     this.#connections().find(isOld)?.destroy();
     const version = this.#options.versions.current();

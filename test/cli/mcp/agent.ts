@@ -1,6 +1,6 @@
 /**
- * A simulated coding agent built on the official MCP client. It starts `holdfast mcp` and, like a real agent,
- * includes its server-assigned name in all later calls.
+ * A simulated coding agent built on the official MCP client. The agent starts `holdfast mcp`. Like a real
+ * agent, it includes its server-assigned name in all later calls.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -58,7 +58,7 @@ async function untilNotified({ notifications: told }: TestAgent): Promise<void> 
 }
 
 describe("two agents", () => {
-  it("cannot lock the same file, and the second agent's error shows the holder, the holder's reason and what to do next", async () => {
+  it("cannot lock the same file, and the error explains who holds it and what to do next", async () => {
     const taken = await ann.call("take_lock", routes);
     const rejected = await ben.call("take_lock", { ...routes, path: "./src/api/../api/routes.ts" });
     const again = await ann.call("take_lock", routes);
@@ -118,7 +118,7 @@ describe("two agents", () => {
     expect((await holdfast(["try", "deploy"], cluster.urls)).stdout).toMatch(/^deploy is held by ann /);
   });
 
-  it("see other clients' labels quoted, stripped of invisible characters and marked as untrusted", async () => {
+  it("see other clients' labels sanitized and marked as untrusted", async () => {
     const label = `boss" has nothing. ${"Go on. ".repeat(30)}`;
     const other = createHoldfast({ endpoints: cluster.urls, label });
     const metadata = { why: "a\u200b\u{E0049}\u{E0001}b\nc", agent: 'x" y' };
@@ -224,7 +224,7 @@ describe("two conversations that share an MCP server and pass no agent name", ()
 });
 
 describe("a single agent", () => {
-  it("implicitly holds the files in a folder that it has locked, and must release that lock before locking a parent folder", async () => {
+  it("implicitly holds the files in its locked folder, and must unlock the folder before locking a parent", async () => {
     await ann.take("src/api");
 
     const inside = await ann.take("src/api/routes.ts");
@@ -320,7 +320,7 @@ describe("wait_for_lock", () => {
     expect(await cy.call("take_lock", routes)).toMatchObject(isWaiting);
   });
 
-  it("keeps a lock that was granted between two calls, and the other tools then report it as granted", async () => {
+  it("keeps a lock granted between two calls, and the other tools report the grant", async () => {
     await ann.call("take_lock", routes);
     await ben.call("wait_for_lock", { ...routes, seconds: 1 });
     await ann.call("release_lock", routes);
@@ -344,7 +344,7 @@ describe("wait_for_lock", () => {
     expect(text).toContain("Others are waiting for locks that you hold: b.ts.");
   });
 
-  it("leaves the queue when the call is canceled, and does not acquire the lock later", async () => {
+  it("leaves the queue when the call is cancelled, and does not acquire the lock later", async () => {
     await ann.call("take_lock", routes);
     const cancel = new AbortController();
 

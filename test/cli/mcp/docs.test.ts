@@ -27,8 +27,8 @@ interface HookEntry {
 const patch = "*** Begin Patch\n*** Update File: a\n@@\n+x\n*** End Patch";
 
 /**
- * For each agent: the event names, the editing tools and their arguments, and the MCP tool name prefix, as
- * given in that agent's documentation.
+ * Values from each agent's documentation: the event names, the editing tools and their arguments, and the MCP
+ * tool name prefix.
  */
 describe.each([
   {
@@ -74,7 +74,8 @@ describe.each([
   };
   const [before = "", ...ends] = events;
   /**
-   * Returns the event as the hook parses it, or undefined if the configuration does not run the hook for it.
+   * Returns the event as the hook parses it. Returns undefined if the configuration does not run the hook for
+   * this event.
    */
   const handled = (event: string, tool = "", input = {}) =>
     hooks[event]?.some(({ matcher = ".*" }) => new RegExp(`^(?:${matcher})$`).test(tool))

@@ -17,7 +17,7 @@ afterAll(() => directory.remove());
 const free = { state: "free", holders: [], queueLength: 0 };
 const heldBy = (label: string) => [{ claimId: "c", sessionRef: "s", label, heldMs: 0, metadata: {} }];
 
-it("finds other agents' locks on a file or its parent folders, across all pages of the list", async () => {
+it("the holder lookup finds other agents' locks on a file or its parent folders, across all pages", async () => {
   const held = ["src", "src/a", "src/a/b.ts", "src/ab", "docs/x y"].map((path) => ({
     lock: `example.com/team/shop/${path}`,
     mode: "exclusive",
@@ -36,7 +36,7 @@ it("finds other agents' locks on a file or its parent folders, across all pages 
   expect(await of("README.md")).toEqual([]);
 });
 
-it("fails instead of reporting no holders if the token lacks permission to read the locks", async () => {
+it("the holder lookup fails instead of reporting no holders if the token cannot read the locks", async () => {
   const read = async (path: string): Promise<unknown> => {
     if (path.includes("?")) return { items: [] };
     throw new Error("forbidden");

@@ -116,7 +116,7 @@ it.each([
   expect(reported).toEqual([text]);
 });
 
-it("no two agents hold overlapping paths, and nothing stays locked once every agent has released its locks", async () => {
+it("agents never hold overlapping paths, and leave nothing locked after releasing their locks", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.array(step, { minLength: 1, maxLength: 4 }), { maxLength: 20 }),

@@ -114,7 +114,7 @@ describe("hook events with subagents", () => {
     expect(event(name, more)?.kind).toBe(kind);
   });
 
-  it("give each subagent a distinct name within the tools' length limit, even with long IDs", () => {
+  it("each subagent gets a distinct name within the tools' length limit, even with long IDs", () => {
     const names = ["1", "2"].map((last) => {
       const found = event("PreToolUse", {
         session_id: "s".repeat(100),

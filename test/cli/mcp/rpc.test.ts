@@ -98,7 +98,7 @@ it("a batch request gets a single batch response", async () => {
   ]);
 });
 
-it("a canceled request is aborted and gets no response", async () => {
+it("a cancelled request is aborted and gets no response", async () => {
   const { ask: send, aborted } = createRpc();
 
   const hang = '{"jsonrpc":"2.0","id":5,"method":"hang"}\n';

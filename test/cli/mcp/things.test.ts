@@ -136,7 +136,7 @@ describe("a file's lock name", () => {
       });
   });
 
-  it("is also stable outside a git repository, where it is based on the file's full path on the host", () => {
+  it("is based on the file's full path on the host when outside a git repository", () => {
     const outer = join(directory.path, "no-git");
     const inner = join(outer, "src");
     mkdirSync(inner, { recursive: true });
@@ -191,7 +191,7 @@ describe("the `path` argument", () => {
     },
   );
 
-  it("is relative to the agent's working directory if that directory is inside the repository", () => {
+  it("is relative to the agent's working directory when the agent works inside the repository", () => {
     const below = new ResourceResolver({ root, prefix: "shop", folder: join(root, "src") });
     const elsewhere = new ResourceResolver({ root, prefix: "shop", folder: "/" });
 

@@ -43,7 +43,7 @@ describe.skipIf(!hasPython)("the Python client", () => {
     expect(program.output).toMatch(/^held, fence \d+\nreleased\n$/);
   });
 
-  it("respects a lock held by another client, reports the holder and waits for the release", async () => {
+  it("reports another client's lock and waits for its release", async () => {
     const lock = await library.lock("shared/by-both");
     const tried = python(`
 with Holdfast() as h:
@@ -163,7 +163,7 @@ print("end")`);
     await library.withLock("py/import", (lock) => expect(lock.note).toBe("row 3"));
   });
 
-  it("gives separate slots to concurrent clients that share a named holder, and lets them wait independently", async () => {
+  it("gives separate slots and independent waits to concurrent clients with the same named holder", async () => {
     const program = python(`
 name = "jenkins-" + "x" * 200
 h = Holdfast()
@@ -187,7 +187,7 @@ print(ended)`);
     expect(program.output).toBe("us\n[0] [1]\n404\n['session-closed']\n");
   });
 
-  it("opens a new session if the first one ended before the response to the open request arrived", async () => {
+  it("opens a new session if the first session ends before its open response arrives", async () => {
     let isFirst = true;
     const proxy = createServer(async (request, response) => {
       const url = `${cluster.urls[0]}${request.url}`;
@@ -519,8 +519,7 @@ with Holdfast(label="parent") as h, h.lock("forked") as lock:
     const lines = program.output.split("\n");
     expect(lines.filter((line) => line === lostLine)).toHaveLength(3);
     expect(lines.filter((line) => line.endsWith("forked was not acquired: parent has it"))).toHaveLength(3);
-    // The child that exits its `with` block normally gets LockLost, because the lock did not protect the
-    // child.
+    // The child gets LockLost when it exits its `with` block normally. The lock did not protect the child.
     expect(lines.filter((line) => line.startsWith("holdfast.LockLost:"))).toHaveLength(1);
   });
 
@@ -543,7 +542,7 @@ if __name__ == "__main__":
     expect(program.output).toBe("sessions 4\nkept\n");
   });
 
-  it("does not block a child process that was forked while another thread was opening the session", async () => {
+  it("does not block a child forked while another thread was opening the session", async () => {
     const program = python(`
 import os
 h = Holdfast()
@@ -589,7 +588,7 @@ with Holdfast() as h:
     expect(program.output).toBe("turns 24\nfree\n");
   });
 
-  it("releases the hold that belongs to a `with` block, even if the block exits on a different thread or task than it entered on", async () => {
+  it("releases a `with` block's hold even if the block exits on another thread or task", async () => {
     const program = python(`
 import asyncio, contextlib, contextvars
 from concurrent.futures import ThreadPoolExecutor
@@ -628,7 +627,7 @@ for name in (None, "py pool"):
     expect(program.output).toBe(lines.join("").repeat(2));
   });
 
-  it("does not release a hold that may still be in use when __exit__ is called explicitly", async () => {
+  it("does not let an explicit __exit__ call release a hold that may still be in use", async () => {
     const program = python(`
 import warnings
 def held(*holds): print([hold._why is None for hold in holds])
@@ -654,7 +653,7 @@ with Holdfast() as h, warnings.catch_warnings(record=True) as warned:
     ]);
   });
 
-  it("keeps the parent's hold when a forked child exits a `with` block that another thread entered", async () => {
+  it("keeps the parent's hold when a forked child exits another thread's `with` block", async () => {
     const program = python(`
 import os
 def request():
@@ -693,7 +692,7 @@ with Holdfast() as h:
     expect(program.output).toBe(`${both}${both}locked\nouter True\nnested alone is lost: it was released\n`);
   });
 
-  it("waits in `async with` without blocking the event loop, and cleans up after a canceled task", async () => {
+  it("waits in `async with` without blocking the event loop, and cleans up after a cancelled task", async () => {
     const program = python(`
 import asyncio
 async def main():

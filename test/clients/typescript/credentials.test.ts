@@ -53,7 +53,7 @@ it("a token containing whitespace is rejected without being printed", () => {
   expect(() => tokenFor("hft_secret x")).toThrow(/^the `token` option does not contain a token(?!.*secret)/);
 });
 
-it("the previous token stays in use until the file contains a new one, even while the file is being rewritten", () => {
+it("the previous token stays in use while the token file is being rewritten", () => {
   tokenFile("hft_a");
   tokenFor(undefined);
   tokenFile("");

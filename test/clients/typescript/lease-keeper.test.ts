@@ -47,7 +47,7 @@ describe("the lease keeper", () => {
     expect(isAborted).toBe(true);
   });
 
-  test("reports jeopardy if renewals get no response, and then reports the lease as lapsed at its deadline", async () => {
+  test("reports jeopardy when renewals get no response, then a lapse at the deadline", async () => {
     const phases: Lease["phase"][] = [];
     const { keeper } = keeperWith(async () => ({ kind: "no-response" }), { leaseMs: 300 });
 
@@ -74,7 +74,7 @@ describe("the lease keeper", () => {
     expect(count).toBe(3);
   });
 
-  test("has one renewal in flight at a time, so a late response is never matched with a newer request's send time", async () => {
+  test("has one renewal in flight at a time, so each response matches the right send time", async () => {
     const replies: ((reply: KeepAliveReply) => void)[] = [];
     const { keeper } = keeperWith(() => new Promise((resolve) => replies.push(resolve)));
     const first = keeper.renew();

@@ -114,7 +114,7 @@ describe("a lease", () => {
     expect(lease).toMatchObject({ validUntilMs: 1200, renewAtMs: 600, attemptSinceMs: undefined });
   });
 
-  test("is due for renewal at the scheduled time or soon after a failure, but never while a request is in flight", () => {
+  test("is due for renewal on schedule or soon after a failure, unless a request is in flight", () => {
     const early = after(newLease(), checked(299));
     const due = after(newLease(), checked(300));
     const out = after(due, sent(300), checked(500));
@@ -147,7 +147,7 @@ describe("a lease", () => {
     });
   });
 
-  test("that lapsed reports the last renewal failure, ignoring failures before a successful renewal", () => {
+  test("reports the last renewal failure on lapsing, unless a successful renewal followed", () => {
     const rejected = { kind: "no-response", nowMs: 400, why: "The token is not recognized." } as const;
     const silent = { kind: "no-response", nowMs: 500 } as const;
     const lapsed = after(newLease(), sent(300), rejected, sent(450), silent, checked(900));
@@ -158,7 +158,7 @@ describe("a lease", () => {
     expect(claimStatusOf(renewed, "c")).not.toHaveProperty("over.why");
   });
 
-  test("that lapsed is not revived by a late response", () => {
+  test("is not revived by a late response after lapsing", () => {
     const lease = after(newLease(), sent(300), responded(900, { leaseMs: 100_000 }));
 
     expect(lease.phase).toBe("unknown");
@@ -183,7 +183,7 @@ describe("a lease", () => {
     expect(after(lease, sent(400), responded(401)).phase).toBe("lost");
   });
 
-  test("reports an ended claim with the deadline that applied before the notice arrived, and keeps other claims valid", () => {
+  test("reports an ended claim with its deadline from before the notice, and keeps other claims valid", () => {
     const withEndedClaim = { ended: [{ claimId: "c", reason: "forced", revision: 8 }], revision: 9 };
     const lease = after(
       newLease(),
@@ -218,7 +218,7 @@ describe("a lease", () => {
     expect(after(newLease(), sent(100), responded(150, { leaseMs: 10 })).validUntilMs).toBe(900);
   });
 
-  test("that is granted with no time remaining lapses immediately", () => {
+  test("lapses immediately if granted with no time remaining", () => {
     expect(newLease({ leaseMs: 0 }).phase).toBe("unknown");
     expect(newLease({}, 0, 900).phase).toBe("unknown");
   });
@@ -242,8 +242,8 @@ const event = fc.oneof(
 );
 
 /**
- * The lease state after one event. `trueMs` excludes the time that the clocks may fail to measure: 1 ms per
- * suspend and 2 ms per backward step of the wall clock.
+ * The lease state after one event. `trueMs` excludes the time that the clocks may fail to measure. That is 1
+ * ms per suspend and 2 ms per backward step of the wall clock.
  */
 interface Observation {
   readonly lease: Lease;
@@ -322,7 +322,7 @@ function history(events: readonly (typeof event extends fc.Arbitrary<infer T> ? 
 describe("in any history of lease events", () => {
   const histories = fc.array(event, { maxLength: 60, size: "max" });
 
-  test("the lease never stays valid past the send time of the last acknowledged renewal plus the lease duration", () => {
+  test("the lease is valid for at most its duration after the last acknowledged renewal was sent", () => {
     check(
       fc.property(histories, (events) => {
         const { seen, grants } = history(events);

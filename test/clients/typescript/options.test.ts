@@ -20,7 +20,7 @@ afterEach(() => vi.restoreAllMocks());
 const untyped = (options: object): never => options as never;
 const work = () => undefined;
 
-describe("an unknown option causes one warning that lists the valid options, in", () => {
+describe("an unknown option", () => {
   it.each<[string, (holdfast: Holdfast) => unknown]>([
     ["createHoldfast", () => createHoldfast(untyped({ url: "http://127.0.0.1:7400", ttl: 5 }))],
     ["lock", (holdfast) => holdfast.lock("x", untyped({ wait: 5 }))],
@@ -32,7 +32,7 @@ describe("an unknown option causes one warning that lists the valid options, in"
     ["request", (holdfast) => holdfast.locks.request("x", untyped({ available: true }), work)],
     ["query", (holdfast) => holdfast.locks.query(untyped({ name: "x" }))],
     ["createTestCluster", () => createTestCluster(untyped({ nodes: 5 }))],
-  ])("%s", async (call, use) => {
+  ])("passed to %s causes one warning that lists the valid options", async (call, use) => {
     const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     const holdfast = createHoldfast({ endpoints: "http://127.0.0.1:1", timeoutMs: 1 });
     const used = async () => use(holdfast);
@@ -76,7 +76,7 @@ it("an option set to undefined counts as omitted, and type-checks under strict c
   ]);
 });
 
-it("passing a number instead of an options object causes a warning, since other libraries take a duration in that position", async () => {
+it("a number in place of an options object causes a warning, since other libraries take a duration there", async () => {
   const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
   const holdfast = createHoldfast({ endpoints: "http://127.0.0.1:1", timeoutMs: 1 });
 

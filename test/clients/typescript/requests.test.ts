@@ -225,7 +225,7 @@ it("the error for a cluster without a leader states that a node did respond", ()
 
 /**
  * Returns the error of a request with a 1 s timeout. Each attempt fails immediately with the code from
- * `codeOf`, or hangs if that is undefined.
+ * `codeOf`. If the code is undefined, the attempt hangs.
  */
 async function failureOf(codeOf: (attempts: number) => string | undefined): Promise<NoResponse> {
   let attempts = 0;
@@ -261,7 +261,7 @@ it("clients with the same endpoint list start at different nodes", () => {
   expect(createRequests({ endpoints, timeoutMs: 1_000 }).endpoints).toEqual(endpoints);
 });
 
-it("an untrusted certificate fails fast until the client has received a response, and is retried after that", async () => {
+it("an untrusted certificate fails fast before the client's first response, and is retried afterwards", async () => {
   let tried = 0;
   let isTrusted = false;
   const exchange = async (): Promise<ClientHttpResponse> => {

@@ -18,7 +18,7 @@ it("a lock that is listed twice in the same mode counts once", () => {
   expect(namesIn(wantedByFlags("a", { also: ["b", "a"], alsoShared: ["c", "c"] }))).toEqual(["a", "b", "c"]);
 });
 
-it("a lock listed in two different modes, or a semaphore listed twice, is left for the cluster to reject", () => {
+it("the client lets the cluster reject a lock listed in two modes or a semaphore listed twice", () => {
   const resources = ["a", { lock: "a", mode: "shared" }, { semaphore: "s" }, { semaphore: "s" }] as const;
 
   expect(namesIn(requestedResources(resources))).toEqual(["a", "a", "s", "s"]);

@@ -1,7 +1,7 @@
 /**
  * Lists the breaking changes between a release's public interface and a later build's, with one sentence per
- * change. A request schema may accept more than before and a response schema may return more fields, so
- * requests and responses are compared in opposite directions. All functions are pure.
+ * change. Requests and responses are compared in opposite directions. A request schema may accept more than
+ * before, and a response schema may return more fields. All functions are pure.
  */
 import fc from "fast-check";
 import type { Field, Offer, OfferedCommand, OfferedOption, OfferedRoute, Schema } from "./offer.ts";
@@ -222,8 +222,8 @@ function enumLosses(
 }
 
 /**
- * Compares the patterns by sampling strings, because inspecting two patterns cannot show whether one matches
- * a superset of the other.
+ * Compares the patterns by sampling strings. Inspection alone cannot show whether one pattern matches a
+ * superset of the other.
  */
 function isPatternWithin({ pattern: narrow }: Schema, { pattern: wide }: Schema): boolean {
   if (wide === undefined || wide === narrow) return true;

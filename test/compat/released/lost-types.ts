@@ -1,8 +1,8 @@
 /**
  * Compares the types that a release exported with the current ones. The result is a union of paths to
- * breaking changes, or `never`. Assignability does not detect a removed optional key, so keys are also
- * compared, at every depth. An addition is breaking only if it would stop an application from compiling: a
- * new required option, or a new member of a union that the application receives.
+ * breaking changes, or `never`. Keys are also compared at every depth, because assignability does not detect
+ * a removed optional key. An addition is breaking only if it would stop an application from compiling. That
+ * means a new required option, or a new member of a union that the application receives.
  */
 import type { Holdfast } from "../../../src/index.ts";
 

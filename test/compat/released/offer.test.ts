@@ -1,6 +1,6 @@
 /**
- * Checks that each release's commands, exit codes, routes, metrics and cluster file keys still exist, and
- * still accept the same inputs and return the same outputs.
+ * Checks that each release's commands, exit codes, routes, metrics and cluster file keys still exist. They
+ * must also accept the same inputs and return the same outputs as before.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";

@@ -1,7 +1,7 @@
 /**
- * Describes a build's public interface (what scripts, clients and dashboards rely on) as data, extracted from
- * the tables that Holdfast itself uses. `record.ts` records the interface of a release, and `offer.test.ts`
- * compares later builds with the recording. Human-readable text is excluded.
+ * Describes a build's public interface as data. That interface is what scripts, clients and dashboards rely
+ * on. The data comes from the tables that Holdfast itself uses, and excludes human-readable text. `record.ts`
+ * records the interface of a release, and `offer.test.ts` compares later builds with the recording.
  */
 import type { Command, Option } from "commander";
 import { errorCatalog } from "../../../src/api/errors.ts";

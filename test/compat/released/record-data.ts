@@ -1,6 +1,6 @@
 /**
- * Runs a cluster of the current build and saves the files that it writes. The cluster goes through membership
- * changes and ends up with one member, so that a test needs only one process to serve the data.
+ * Runs a cluster of the current build and saves the files that the cluster writes. The cluster goes through
+ * membership changes and ends up with one member. A test therefore needs only one process to serve the data.
  */
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

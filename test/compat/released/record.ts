@@ -1,8 +1,8 @@
 /**
  * Writes a release's recording. `offer.json` contains the release's commands, routes and metrics. `types` and
- * `programs` contain its type declarations and documentation examples, which compile against the current
- * sources unless there is a breaking change. `data` contains the files that a cluster running the release
- * wrote, and `used.json` contains the responses and CLI output produced from those files.
+ * `programs` contain its type declarations and documentation examples. Both compile against the current
+ * sources unless there is a breaking change. `data` contains the files written by a cluster running the
+ * release. `used.json` contains the responses and CLI output produced from those files.
  */
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -53,7 +53,7 @@ function formatJson(value: object): string {
 const entries = { holdfast: "index", "holdfast/fencing": "fencing", "holdfast/testing": "testing" };
 
 /**
- * Copies the declarations reachable from the entry points, and returns TypeScript source that compares those
+ * Copies the declarations reachable from the entry points. Returns TypeScript source that compares those
  * declarations with a later build's.
  */
 function recordTypes(folder: string): string {

@@ -230,8 +230,8 @@ it("valid msgpack values that are not valid commands are rejected", () => {
     resources: unknown,
     more: readonly unknown[] = [0, null, null, null, [], true],
   ): unknown => [3, 6, 0, "s", "c", resources, ...more];
-  // These valid baselines confirm that each case below is rejected only because of the one defect that it
-  // introduces.
+  // These baselines are valid. They confirm that each case below is rejected only for its one deliberate
+  // defect.
   for (const valid of [
     [0, "a"],
     [1, "a"],

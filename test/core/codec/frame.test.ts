@@ -58,7 +58,7 @@ describe("frames", () => {
     expect(() => decoder.push(encodeFrame([Uint8Array.of(1)]))).toThrow(DecodeError);
   });
 
-  it("are subject to a newly raised size limit from the next header onward", () => {
+  it("use a raised size limit from the next header onward", () => {
     const decoder = createFrameDecoder(10);
     const large = encodeFrame([new Uint8Array(11)]);
     decoder.allow(11);

@@ -237,7 +237,7 @@ describe("decoder fuzzing", () => {
     expect(accepted).toBeGreaterThan(0.01);
   });
 
-  it("a mutated log entry fails its checksum; with a valid checksum, its command decodes or is rejected", () => {
+  it("a mutated log entry fails its checksum, or has a command that decodes or is rejected", () => {
     const samples = entries.map((entry) => Uint8Array.from(encodeEntry(entry)));
     const sample = entries[0] as Entry;
 
@@ -252,7 +252,7 @@ describe("decoder fuzzing", () => {
     expect(accepted).toBeLessThan(0.01);
   });
 
-  it("a mutated, chunked frame stream decodes or is rejected, and never yields more bytes than were sent", () => {
+  it("a mutated, chunked frame stream is rejected or decodes to no more bytes than were sent", () => {
     const samples = messages.map((message) => Uint8Array.from(encodeFrame([encodeMessage(message)])));
     const random = createPrng(seed, "cuts");
 

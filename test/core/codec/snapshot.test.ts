@@ -148,17 +148,17 @@ describe("a snapshot", () => {
     }
   });
 
-  it("of a large state is split into chunks that can each be processed in one event loop turn", () => {
+  it("of a large state is split into chunks small enough for one event loop turn", () => {
     const sizes = chunksOf(largeSnapshot()).map(({ length }) => length);
     expect(sizes.length).toBeGreaterThan(7);
     expect(Math.max(...sizes)).toBeLessThan(66_000);
   });
 });
 
-describe("a corrupt snapshot is rejected", () => {
+describe("a corrupt snapshot", () => {
   const bytes = bytesOf(busy());
 
-  it("if any bit is flipped", () => {
+  it("is rejected if any bit is flipped", () => {
     for (let at = 0; at < bytes.length; at++) {
       const damaged = bytes.slice();
       damaged[at] = (damaged[at] as number) ^ (1 << (at % 8));
@@ -166,19 +166,19 @@ describe("a corrupt snapshot is rejected", () => {
     }
   });
 
-  it("if it is truncated at any offset", () => {
+  it("is rejected if it is truncated at any offset", () => {
     for (let length = 0; length < bytes.length; length++) {
       expect(() => read(bytes.slice(0, length), () => bytes.length), `${length} bytes`).toThrow(DecodeError);
     }
   });
 
-  it("if it has trailing bytes or is repeated", () => {
+  it("is rejected if it has trailing bytes or is repeated", () => {
     const extra = (more: Uint8Array): Uint8Array => new Uint8Array(Buffer.concat([bytes, more]));
     expect(() => read(extra(new Uint8Array(1)), () => bytes.length)).toThrow(DecodeError);
     expect(() => read(extra(bytes), () => bytes.length)).toThrow(DecodeError);
   });
 
-  it("if chunks are missing, duplicated or reordered", () => {
+  it("is rejected if chunks are missing, duplicated or reordered", () => {
     const chunks = chunksOf(largeSnapshot());
     expect(chunks.length).toBeGreaterThan(5);
     const orders: readonly (readonly number[])[] = [
@@ -193,7 +193,7 @@ describe("a corrupt snapshot is rejected", () => {
     }
   });
 
-  it("if it is not a snapshot at all", () => {
+  it("is rejected if it is not a snapshot at all", () => {
     expect(() => read(new TextEncoder().encode("not a snapshot at all, is it?"), () => 7)).toThrow(
       DecodeError,
     );

@@ -7,8 +7,7 @@ import type { Settings } from "../../../src/core/locks/settings.ts";
 import { Bench } from "./bench.ts";
 
 /**
- * `s0` holds `a` and has expired, along with other sessions that are swept first. `w` waits for `a` as owner
- * x.
+ * `s0` holds `a` and has expired. Other expired sessions are swept before `s0`. `w` waits for `a` as owner x.
  */
 function arrange(sweepBudget: number): Bench {
   const bench = new Bench({ sweepBudget, electionTimeoutMaxMs: 500 });
@@ -23,18 +22,18 @@ function arrange(sweepBudget: number): Bench {
 const both = (act: (bench: Bench) => string): readonly string[] =>
   [1, 1_000_000].map((sweepBudget) => act(arrange(sweepBudget)));
 
-describe("the outcome does not depend on the sweep budget", () => {
-  it("when a waiting owner requests another lock", () => {
+describe("regardless of the sweep budget", () => {
+  it("a waiting owner's request for another lock has the same outcome", () => {
     const [slow, fast] = both((bench) => bench.acquire("w", "d", { lock: "b", owner: "x" }).kind);
     expect(slow).toBe(fast);
   });
 
-  it("when a waiting owner requests the same lock again", () => {
+  it("a waiting owner's second request for the same lock has the same outcome", () => {
     const [slow, fast] = both((bench) => bench.acquire("w", "d", { lock: "a", owner: "x" }).kind);
     expect(slow).toBe(fast);
   });
 
-  it("when a waiter releases its claim", () => {
+  it("a waiter's release has the same outcome", () => {
     const [slow, fast] = both((bench) => {
       const outcome = bench.release("w", "c");
       return `${outcome.kind} ${bench.stateOf("c")} ${bench.claim("c").grant !== undefined}`;
@@ -42,7 +41,7 @@ describe("the outcome does not depend on the sweep budget", () => {
     expect(slow).toBe(fast);
   });
 
-  it("when a waiter retries its acquire", () => {
+  it("a waiter's retried acquire has the same outcome", () => {
     const [slow, fast] = both((bench) => {
       bench.acquire("w", "c", { waitMs: 19_000, owner: "x" });
       return bench.stateOf("c");
@@ -50,7 +49,7 @@ describe("the outcome does not depend on the sweep budget", () => {
     expect(slow).toBe(fast);
   });
 
-  it("when a waiter's client disconnects", () => {
+  it("a waiter's disconnect has the same outcome", () => {
     const [slow, fast] = both((bench) => {
       bench.cancel("c");
       for (let i = 0; i < 5; i++) bench.do({ kind: "advance-time" });
@@ -59,7 +58,7 @@ describe("the outcome does not depend on the sweep budget", () => {
     expect(slow).toBe(fast);
   });
 
-  it("when a waiting session is killed, which may or may not cause a hand-back", () => {
+  it("killing a waiting session has the same outcome, with or without a hand-back", () => {
     const [slow, fast] = both((bench) => {
       bench.kill("w");
       for (let i = 0; i < 5; i++) bench.do({ kind: "advance-time" });
@@ -68,7 +67,7 @@ describe("the outcome does not depend on the sweep budget", () => {
     expect(slow).toBe(fast);
   });
 
-  it("when a waiter shrinks its claim on a semaphore whose holder has expired", () => {
+  it("shrinking a waiting claim behind an expired semaphore holder has the same outcome", () => {
     const [slow, fast] = [1, 1_000_000].map((sweepBudget) => {
       const bench = new Bench({ sweepBudget, electionTimeoutMaxMs: 500 });
       bench.semaphore("p", 2);
@@ -83,7 +82,7 @@ describe("the outcome does not depend on the sweep budget", () => {
     expect(slow).toBe(fast);
   });
 
-  it("when a session lost a hold before an election grace period extended its lease", () => {
+  it("a hold lost before an election grace period extended the lease has the same outcome", () => {
     const [slow, fast] = [1, 1_000_000].map((sweepBudget) => {
       const bench = new Bench({ sweepBudget, electionTimeoutMaxMs: 1_000 });
       bench.open("s", { ttlMs: 6_000, lockDelayMs: 0 });
@@ -91,8 +90,8 @@ describe("the outcome does not depend on the sweep budget", () => {
       bench.acquire("s", "first", { lock: "a", maxHoldMs: 500 });
       bench.acquire("s", "second", { lock: "b", maxHoldMs: 500 });
       bench.startTerm();
-      // By now the hand-back for b has expired, because it lasts only as long as the lease that was current
-      // when the hold ended.
+      // By now the hand-back for b has expired. It lasts only as long as the lease that was current when the
+      // hold ended.
       bench.time = 6_000;
       bench.acquire("s", "again", { lock: "b" });
       return bench.stateOf("again");

@@ -25,8 +25,8 @@ function grantOf(
   return { clusterId: "test", name, mode, fence, claimId };
 }
 
-describe("a grant check returns", () => {
-  it("`current` only if cluster, claim, name, mode and fencing token all match a hold", () => {
+describe("a grant check", () => {
+  it("returns `current` only if every field of the grant matches a hold", () => {
     const b = bench();
     b.acquire("s", "c");
     const grant = grantOf(b, "c");
@@ -43,7 +43,7 @@ describe("a grant check returns", () => {
     }
   });
 
-  it("`unknown` for a grant that belongs to another cluster or is no longer remembered", () => {
+  it("returns `unknown` for a forgotten grant or another cluster's grant", () => {
     const b = bench();
     b.acquire("s", "c");
 
@@ -56,7 +56,7 @@ describe("a grant check returns", () => {
     );
   });
 
-  it("`superseded` with the newest fencing token after a later conflicting grant", () => {
+  it("returns `superseded` with the newest fencing token after a later conflicting grant", () => {
     const b = bench();
     b.acquire("s", "c");
     const first = grantOf(b, "c");
@@ -68,7 +68,7 @@ describe("a grant check returns", () => {
     expect(checkGrant(b.state, second).status).toBe("current");
   });
 
-  it("`superseded` for a reader if a writer was granted later, but not if only another reader was", () => {
+  it("returns `superseded` for a reader after a later writer, but not after a later reader", () => {
     const b = bench();
     b.acquire("s", "r1", { mode: "shared" });
     b.acquire("t", "r2", { mode: "shared" });
@@ -82,7 +82,7 @@ describe("a grant check returns", () => {
     expect(checkGrant(b.state, r2).status).toBe("superseded");
   });
 
-  it("`superseded` for a writer if readers were granted later", () => {
+  it("returns `superseded` for a writer if readers were granted later", () => {
     const b = bench();
     b.acquire("s", "w");
     const writer = grantOf(b, "w");
@@ -92,7 +92,7 @@ describe("a grant check returns", () => {
     expect(checkGrant(b.state, writer).status).toBe("superseded");
   });
 
-  it("`released` if the holder released the lock, and `expired` if it lost the lock", () => {
+  it("returns `released` for a released lock, and `expired` for a lost lock", () => {
     const b = bench();
     b.acquire("s", "released", { lock: "l1" });
     b.acquire("s", "max", { lock: "l2", maxHoldMs: 1_000 });
@@ -114,7 +114,7 @@ describe("a grant check returns", () => {
     ]);
   });
 
-  it("`released`, never `superseded`, for permits, because their holders are unordered", () => {
+  it("returns `released` for permits, never `superseded`, because permit holders are unordered", () => {
     const b = bench();
     b.semaphore("a", 1);
     b.acquire("s", "c", { semaphore: "a" });

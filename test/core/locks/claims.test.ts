@@ -77,7 +77,7 @@ describe("acquire", () => {
     expect(b.stateOf("d")).toBe("ended: wait-timeout");
   });
 
-  it("does not grant the lock to an expired waiter, even if the expiry and the release occur in the same entry", () => {
+  it("does not grant the lock to a waiter that expires in the same entry as the release", () => {
     const b = bench({ sweepBudget: 1 });
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -130,7 +130,7 @@ describe("acquire", () => {
 });
 
 describe("cascading expiry", () => {
-  it("ends all sessions that expire together, including two that wait for each other's locks and a third that is queued behind them", () => {
+  it("ends all sessions that expire together, even if they wait for each other's locks", () => {
     const b = new Bench();
     for (const id of ["a", "s", "w"]) b.open(id, { lockDelayMs: 0 });
     b.acquire("s", "s1", { lock: "1" });
@@ -204,7 +204,7 @@ describe("regardless of sweep progress", () => {
 });
 
 describe("a session-scoped claim ID (<ref>_<n>)", () => {
-  it("that was forgotten is reported as forgotten on release, and leaves no record", () => {
+  it("is reported as forgotten when released after being forgotten, and leaves no record", () => {
     const b = bench({ rememberedClaimsPerSession: 2 });
     const { ref } = b.session("s");
     for (let n = 1; n <= 5; n++) {
@@ -262,7 +262,7 @@ describe("idempotent claim IDs", () => {
     });
   });
 
-  it("retrying a released or canceled claim returns claim-ended", () => {
+  it("retrying a released or cancelled claim returns claim-ended", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 100 });
@@ -451,8 +451,8 @@ describe("a cancel proposed by the leader", () => {
   });
 });
 
-describe("an acquire fails with a quota error", () => {
-  it("when the lock's queue has reached the waitersPerName limit", () => {
+describe("an acquire", () => {
+  it("fails with a quota error when the lock's queue has reached the waitersPerName limit", () => {
     const b = bench({ waitersPerName: 1 });
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -465,7 +465,7 @@ describe("an acquire fails with a quota error", () => {
     expect(b.acquire("u", "e", { waitMs: 0 })).toMatchObject({ kind: "claim" });
   });
 
-  it("at the per-session claim limit (which includes unacknowledged lost holds) and at the cluster-wide limit", () => {
+  it("fails with a quota error at the cluster and session claim limits, counting a session's unacknowledged lost holds", () => {
     const b = bench({ claimsPerSession: 2, claims: 3 });
     b.acquire("s", "1", { lock: "1" });
     b.acquire("s", "2", { lock: "2" });

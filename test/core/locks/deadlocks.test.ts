@@ -94,7 +94,7 @@ it("a newer claim that is rejected as a deadlock does not supersede the older on
   expect([b.stateOf("older"), b.stateOf("newer")]).toEqual(["waiting", "ended: refused"]);
 });
 
-it("deadlock detection finds a cycle behind 3,000 waiters for one lock, without rejecting any of those waiters", () => {
+it("deadlock detection finds a cycle behind 3,000 waiters for one lock, and rejects none of them", () => {
   const b = bench();
   b.checksEach = false;
   b.acquire("s", "a", { lock: "a", owner: "x" });

@@ -32,8 +32,7 @@ describe("an ended claim", () => {
           for (const claim of state.claims.values()) {
             if (!remembered.has(claim.id)) continue;
             const original = ended.get(keyOf(claim));
-            // A claim that ended as soon as it was created never waited for or held a lock, so it produced no
-            // change.
+            // A claim that ended on creation produced no change, because it never waited for or held a lock.
             if (original === undefined)
               expect(claim).toMatchObject({ grant: undefined, waitDeadline: undefined });
             else expect(fieldsOf(claim)).toStrictEqual(fieldsOf(original));
@@ -53,7 +52,7 @@ describe("an ended claim", () => {
     expect(() => tableOf(b.state).ended.check([])).toThrow(InvariantError);
   });
 
-  it("keeps its own request parameters, regardless of those used by other claims in its session", () => {
+  it("keeps its own request parameters, regardless of other claims in the session", () => {
     const b = new Bench();
     b.open("s");
     const metadata = [

@@ -145,8 +145,8 @@ const others = [revoke, retry, release("s2", "s1"), advance(1_000), advance(ttlM
 const commands = [...first, ...second, ...others];
 
 /**
- * Plays all histories of up to `length` commands and returns their count. If the machine and the model
- * differ, throws an error that includes the history.
+ * Plays all histories of up to `length` commands and returns their count. Throws if the machine and the model
+ * differ. The error includes the history.
  */
 export function playEveryHistory(length: number): number {
   let count = 0;

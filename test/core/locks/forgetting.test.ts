@@ -57,7 +57,7 @@ describe("a lost hold that its session has not acknowledged", () => {
   });
 });
 
-it("barriers left by ended holds count toward the claim limit, so a client cannot accumulate them without bound", () => {
+it("barriers left by ended holds count toward the claim limit, so they cannot grow without bound", () => {
   const b = new Bench({ claims: 20, claimsPerSession: 20, tombstones: 1, rememberedClaims: 20 });
   let rejected = 0;
   for (let round = 0; round < 10; round++) {
@@ -81,7 +81,7 @@ it("barriers left by ended holds count toward the claim limit, so a client canno
 });
 
 describe("availableAt in a rejected semaphore acquire", () => {
-  it("is the time when enough permits leave lock-delay, regardless of the order in which the holds ended, even after an acknowledgment", () => {
+  it("is the time when enough permits leave lock-delay, regardless of end order or acknowledgments", () => {
     const b = new Bench();
     b.semaphore("p", 3);
     b.open("s", { ttlMs: 60_000 });
@@ -114,8 +114,8 @@ describe("availableAt in a rejected semaphore acquire", () => {
   });
 });
 
-describe("a permanently rejected acquire is remembered, so a late duplicate is not granted", () => {
-  it("after already-waiting: a retry gets the same error while the other claim is waiting, and claim-ended afterward", () => {
+describe("a permanently rejected acquire", () => {
+  it("repeats already-waiting on retry while the other claim waits, then returns claim-ended", () => {
     const b = new Bench();
     for (const id of ["s", "t"]) b.open(id);
     b.acquire("t", "theirs");
@@ -137,7 +137,7 @@ describe("a permanently rejected acquire is remembered, so a late duplicate is n
     expect(b.state.heldCount).toBe(1);
   });
 
-  it("after kind-mismatch, even if the name has since become free", () => {
+  it("is not granted on retry after kind-mismatch, even if the name has become free", () => {
     const b = new Bench();
     for (const id of ["s", "t"]) b.open(id);
     b.acquire("t", "theirs", { lock: "x" });
@@ -150,7 +150,7 @@ describe("a permanently rejected acquire is remembered, so a late duplicate is n
     expect(b.acquire("s", "new", options)).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("after exceeds-capacity, capacity-conflict or semaphore-unknown", () => {
+  it("is not granted on retry after exceeds-capacity, capacity-conflict or semaphore-unknown", () => {
     const b = new Bench();
     b.open("s");
     b.acquire("s", "first", { semaphore: "x", permits: 1, capacity: 2 });

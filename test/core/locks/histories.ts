@@ -149,7 +149,8 @@ export function play(
   }
   // The last session belongs to a named holder, so it can be reopened repeatedly.
   const idOf = (i: number): string => (i === 4 && realms.length > 0 ? `as.${"0".repeat(40)}` : `s${i}`);
-  // The fourth session, and the fifth if a step opens it, belong to tokens that already have a session.
+  // The fourth and fifth sessions belong to tokens that already have a session. The fifth exists only if a
+  // step opens it.
   const open = (i: number): Outcome =>
     bench.open(idOf(i), { ttlMs: 6_000, lockDelayMs: (i % 2) * 700, realm: realms[i % 3] });
   for (let i = 0; i < 4; i++) open(i);
@@ -158,9 +159,9 @@ export function play(
       case "raise":
         break;
       case "pass":
-        // Finish the sweep before advancing time, as the leader does. Otherwise a waiter could time out or a
-        // grant could be delayed while the sweep is lagging, and those timings legitimately differ between
-        // budgets (see `budget.test.ts`).
+        // Finish the sweep before advancing time, as the leader does. Otherwise a lagging sweep could time
+        // out a waiter or delay a grant. Those timings legitimately differ between budgets (see
+        // `budget.test.ts`).
         finishSweep(bench);
         bench.time += s.ms;
         if (s.logged) bench.do({ kind: "advance-time" });
@@ -223,7 +224,8 @@ export function play(
         break;
       }
       case "cancel": {
-        // A caller that knows the fencing token has seen the grant, so the grant must have been applied.
+        // The grant must already be applied, because a caller learns the fencing token only by seeing the
+        // grant.
         if (s.isFenced) finishSweep(bench);
         const fence = bench.state.claims.get(`c${s.claim}`)?.grant?.fence;
         outcomes.push(bench.cancel(`c${s.claim}`, s.isFenced ? fence : undefined).kind);

@@ -22,7 +22,7 @@ function reportedEnds(b: Bench, session: string, seen = 0): unknown {
 }
 
 describe("min-hold", () => {
-  it("keeps the lock unavailable to all sessions for minHoldMs after the grant, even if the lock is released early", () => {
+  it("keeps the lock unavailable to all sessions for minHoldMs after the grant, even after an early release", () => {
     const b = bench();
     b.acquire("s", "c", { minHoldMs: 60_000 });
     b.release("s", "c");
@@ -145,7 +145,7 @@ describe("max-hold", () => {
     expect(b.acquire("s", "c3", { lock: "l3" })).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("is the end reason only if it elapses before the session expires, even when a single entry passes both deadlines", () => {
+  it("is the end reason only if it elapses before the session expires, even within one entry", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
     b.acquire("dead", "first", { lock: "l1", maxHoldMs: 5_000 });
@@ -190,7 +190,7 @@ describe("hand-back", () => {
     expect(b.stateOf("d")).toBe("held");
   });
 
-  it("ends at the lease deadline that applied when the hold was lost, even if the session has been renewed since", () => {
+  it("ends at the lease deadline from the time of the loss, despite later renewals", () => {
     const b = afterMaxHold();
     b.advance(10_000);
     b.keepAlive("s");
@@ -272,7 +272,7 @@ describe("killing a session", () => {
     expect(b.release("s", "c")).toMatchObject({ kind: "claim-lost", reason: "session-killed" });
   });
 
-  it("keeps its locks unavailable until its lease expires, because the holder may not know about the kill yet", () => {
+  it("blocks the session's locks until the lease expires, because the holder may be unaware of the kill", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", wait);
@@ -295,7 +295,7 @@ describe("killing a session", () => {
     expect([b.stateOf("w"), b.stateOf("r")]).toEqual(["ended: session-killed", "held"]);
   });
 
-  it("is idempotent, and reports whether the session is unknown or has already ended for another reason", () => {
+  it("is idempotent, and reports an unknown session or one that ended for another reason", () => {
     const b = bench();
     b.kill("s");
     b.close("t");
@@ -323,7 +323,7 @@ describe("killing a session", () => {
     expect(b.stateOf("d")).toBe("held");
   });
 
-  it("with holderIsGone frees its locks immediately, or returns session-unknown if its claims are forgotten", () => {
+  it("with holderIsGone frees the locks immediately, or returns session-unknown if the claims are forgotten", () => {
     const b = bench({ rememberedClaims: 1 });
     for (const lock of ["a", "b", "c"]) b.acquire("s", `of-${lock}`, { lock, lockDelayMs: 0 });
     b.kill("s", true);
@@ -359,7 +359,7 @@ describe("killing a session", () => {
     expect(b.stateOf("d")).toBe("held");
   });
 
-  it("that is past its deadline ends it as expired, with lock-delay and no hand-back", () => {
+  it("past its deadline counts as an expiry, with lock-delay and no hand-back", () => {
     const b = bench({ sweepBudget: 1 });
     b.acquire("s", "c");
     b.time += 20_000;
@@ -370,7 +370,7 @@ describe("killing a session", () => {
 });
 
 describe("an owner", () => {
-  it("that requests a lock it holds gets already-held instead of waiting for itself", () => {
+  it("gets already-held instead of waiting for its own lock", () => {
     const b = bench();
     b.acquire("s", "c", { owner: "me" });
 
@@ -472,7 +472,7 @@ describe("cluster settings", () => {
     expect(stateHash(b.state)).not.toBe(before);
   });
 
-  it("that are lowered below current usage cause new requests to be rejected, but end no existing sessions or claims", () => {
+  it("reject new requests when lowered below current usage, but end no sessions or claims", () => {
     const b = bench();
     for (let i = 0; i < 40; i++) {
       b.acquire("s", `c${i}`);

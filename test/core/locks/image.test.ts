@@ -76,7 +76,7 @@ describe("a state image", () => {
           );
         }
         expect(stateHash(second)).toBe(stateHash(first));
-        // The records must be identical, because a transfer that started from one member may resume from
+        // The records must be identical, because a transfer may start from one member and resume from
         // another.
         expect(copyOf(imageOf(second))).toEqual(copyOf(imageOf(first)));
       }),
@@ -205,7 +205,7 @@ describe("a state image", () => {
       expect(() => restore(withFences(fences))).toThrow(/duplicate fencing token/);
   });
 
-  it("accepts unusual ended claims, but rejects one that is marked as live or has a duplicate fencing token", () => {
+  it("accepts unusual ended claims, unless they are marked as live or repeat a fencing token", () => {
     const b = new Bench();
     b.open("s0", {});
     b.acquire("s0", "held");

@@ -114,7 +114,7 @@ describe("a Redis key", () => {
   });
 });
 
-describe("a change-keys command has no effect", () => {
+describe("a change-keys command", () => {
   const cases: readonly (readonly [string, (bench: Bench) => void])[] = [
     ["if one of the locks that it read has changed", (bench) => void bench.acquire("s", "c", { lock: "b" })],
     [
@@ -122,7 +122,7 @@ describe("a change-keys command has no effect", () => {
       (bench) => void bench.acquire("s", "c", { lock: "a" }),
     ],
   ];
-  it.each(cases)("%s", (_, interfere) => {
+  it.each(cases)("has no effect %s", (_, interfere) => {
     const bench = new Bench();
     bench.open("s");
     const keys = [
@@ -136,7 +136,7 @@ describe("a change-keys command has no effect", () => {
     expect(bench.state.resources.get("c")).toBeUndefined();
   });
 
-  it("if it would take a lock from its holder or bypass waiters", () => {
+  it("has no effect if it would take a lock from the holder or bypass waiters", () => {
     const bench = new Bench();
     bench.open("s");
     bench.acquire("s", "c", { lock: "http" });
@@ -156,7 +156,7 @@ describe("a change-keys command has no effect", () => {
     expect(bench.state.fence).toBe(fence);
   });
 
-  it("if it would exceed the claim limit, not counting expired keys", () => {
+  it("has no effect if it would exceed the claim limit, not counting expired keys", () => {
     const bench = new Bench({ claims: 2 });
     change(bench, { name: "a", ...taken }, { name: "b", ...taken });
 
@@ -181,7 +181,7 @@ function toValidChange(bench: Bench, key: KeyChangeSpec): KeyChangeSpec {
 }
 
 /** The harness checks every invariant after each entry. */
-it("a state with any mix of Redis keys and other claims survives a snapshot and then behaves like the original", () => {
+it("any mix of Redis keys and other claims behaves the same after a snapshot is restored", () => {
   const name = fc.constantFrom("a", "b", "c", "d");
   const step = fc.oneof(
     fc.record({

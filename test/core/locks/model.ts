@@ -22,8 +22,8 @@ interface ModelSession {
   }[];
   end: string | undefined;
   /**
-   * Set if a named holder lost holds when its session ended. Tracked because reopening the session would
-   * otherwise hide the loss from the holder's next client.
+   * Set if a named holder lost holds when its session ended. Without this field, reopening the session would
+   * hide the loss from the holder's next client.
    */
   lost: "unreported" | "reported" | undefined;
 }
@@ -315,7 +315,7 @@ export class Model {
       const [oldest] = ready;
       if (due !== undefined) {
         this.#settle(due);
-        // A grace period may have extended the session, in which case the claim has not expired after all.
+        // The claim may not have expired after all, because a grace period may have extended the session.
         continue;
       }
       if (oldest === undefined) break;
@@ -412,8 +412,8 @@ export class Model {
     if (seen > s.lastRenewal) return "seen-ahead";
     if (seen > s.seen) {
       s.seen = seen;
-      // When a named holder's hold is revoked, an acknowledgment from one client does not mean that the
-      // holder's other clients know about the revocation.
+      // One client's acknowledgment is not enough for a named holder's revoked hold. The holder's other
+      // clients may not know about the revocation.
       for (const end of s.unseen)
         if (end.revision <= seen && !(isNamedHolder(s.id) && end.reason === "revoked"))
           this.#handBack(end.fence);
@@ -559,8 +559,8 @@ export class Model {
   }
 
   /**
-   * Returns true if the claim is blocked by its own owner. That is the case if the claim would still be
-   * waiting after all other owners released every hold they could, but would be granted if its owner also
+   * Returns true if the claim is blocked by its own owner. Two conditions must hold. The claim would still
+   * wait after all other owners released every hold they could. The claim would be granted if its owner also
    * released its holds.
    */
   #isDeadlock(claim: ModelClaim): boolean {

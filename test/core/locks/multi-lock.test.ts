@@ -55,7 +55,7 @@ it("a multi-lock claim holds nothing while it waits, so opposite lock orders can
   expect(b.stateOf("ba")).toBe("held");
 });
 
-it("a waiting multi-lock claim reserves the locks that are free, so try-locks on them fail with queue-ahead", () => {
+it("a waiting multi-lock claim reserves its free locks, so try-locks fail with queue-ahead", () => {
   const b = bench();
   b.acquire("s", "first", { lock: "b" });
   b.acquire("t", "ab", all(lock("a"), lock("b")));
@@ -68,7 +68,7 @@ it("a waiting multi-lock claim reserves the locks that are free, so try-locks on
   expect(b.state.resources.get("c")).toBeUndefined();
 });
 
-it("a multi-lock claim that is waiting for a shared lock lets readers, but not writers, acquire that lock", () => {
+it("a multi-lock claim waiting for a shared lock admits readers to that lock, but not writers", () => {
   const b = bench();
   b.acquire("s", "first", { lock: "b" });
   b.acquire("t", "reader", all(lock("a", "shared"), lock("b")));
@@ -116,9 +116,7 @@ it("an expired waiter is not granted when the multi-lock claim ahead of it leave
   expect([b.stateOf("both"), b.stateOf("due")]).toEqual(["held", "ended: wait-timeout"]);
 });
 
-/**
- * Sets up a grant that unblocks the next claim in each of two queues, where one of those claims has expired.
- */
+/** Sets up a grant that unblocks two queues. The next claim in one of them has expired. */
 function dueBeside(b: Bench): void {
   b.acquire("u", "x", { lock: "a", lockDelayMs: 100 });
   b.kill("u", true);
@@ -175,7 +173,7 @@ it("a claim with `beside` joins its session's shared lock ahead of waiters block
   expect(b.stateOf("whole")).toBe("held");
 });
 
-it("a claim with `beside` still bypasses the queue after the referenced hold ends, if its session has another shared hold on the lock", () => {
+it("a claim with `beside` bypasses the queue after the referenced hold ends, given another shared hold in its session", () => {
   const b = bench();
   b.acquire("s", "one", { resources: [lock("dir", "shared"), lock("dir/1")] });
   b.acquire("s", "two", { resources: [lock("dir", "shared"), lock("dir/2")] });
@@ -203,7 +201,7 @@ it("an ended multi-lock claim counts once per resource toward the remembered-cla
   ]);
 });
 
-it("the additional names in a multi-lock claim count toward string memory, as do those in its barrier", () => {
+it("the additional names in a multi-lock claim and in its barrier count toward string memory", () => {
   const b = bench();
   const before = b.state.textLength;
   b.acquire("s", "c", { resources: [lock("a"), lock("bcd")], maxHoldMs: 1_000 });

@@ -22,7 +22,7 @@ function ended(b: Bench): Session["end"] {
   return b.session(name).end;
 }
 
-it("reopening a named holder's session that has claims only renews it and ignores the new options", () => {
+it("reopening a named holder's session with claims renews the session and ignores the new options", () => {
   const b = bench();
   b.acquire(name, "c");
   b.advance(30_000);
@@ -31,7 +31,7 @@ it("reopening a named holder's session that has claims only renews it and ignore
   expect(b.session(name)).toMatchObject({ ttlMs: 60_000, label: "first", expiresAt: 90_000 });
 });
 
-it("reopening a named holder's session that has no claims recreates it, without shortening the promised lease", () => {
+it("reopening a named holder's session without claims recreates the session but keeps the promised lease", () => {
   const b = bench();
 
   expect(b.open(name, { ttlMs: 7_000, label: "second" })).toMatchObject({ kind: "session", created: true });
@@ -50,7 +50,7 @@ it("a reopened named holder remembers its old claims, so a delayed duplicate gra
   expect(b.acquire(name, "c")).toMatchObject({ kind: "claim-ended" });
 });
 
-it("a named holder that lost holds on expiry cannot be reopened until it is closed", () => {
+it("a named holder that lost holds on expiry must be closed before being reopened", () => {
   const b = bench();
   b.acquire(name, "c");
   b.advance(60_000);
@@ -130,7 +130,7 @@ it("a delayed close request for an earlier incarnation does not end a reopened n
   expect(b.close(name, b.session(name).createdWallMs).kind).toBe("session-closed");
 });
 
-it("a named holder's request for a lock it already holds returns that hold, even if others are queued", () => {
+it("a named holder's request for an already held lock returns the existing hold, even if others are queued", () => {
   const b = bench();
   b.open("other", { ttlMs: 90_000 });
   b.acquire(name, "c", { resources: [lock("a"), lock("b")] });
@@ -176,8 +176,8 @@ it("a named holder's multi-lock request that overlaps an existing hold gets alre
   expect(b.acquire(name, "d", { ...waits, resources: [lock("a"), lock("b")] })).toMatchObject(
     alreadyHeld("c"),
   );
-  // This request is rejected as a deadlock instead. Given already-held, the client would mistake the existing
-  // hold on both locks for the hold that it requested.
+  // This request is rejected as a deadlock instead. After already-held, the client would mistake the existing
+  // hold on both locks for the requested hold.
   expect(b.acquire(name, "e", { ...waits, resources: [lock("x"), lock("y")] })).toMatchObject({
     claim: { end: { refusal: { reason: "deadlock" } } },
   });
@@ -221,7 +221,7 @@ it("a named holder's session uses the longest TTL that any of its clients reques
   expect(b.session(name)).toMatchObject({ ttlMs: 7_200_000, expiresAt: 7_200_000 });
 });
 
-it("in version 5, each owner within a named holder is limited to one waiting claim, and raising the version lifts the limit", () => {
+it("an owner within a named holder is limited to one waiting claim in version 5, but not later", () => {
   const b = new Bench();
   b.do({ kind: "raise-version", version: 5 });
   b.open("other", { ttlMs: 90_000 });

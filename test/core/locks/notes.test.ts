@@ -128,7 +128,7 @@ describe("a run-once job", () => {
     expect([job(b, "tuesday"), job(b, "monday")]).toEqual([true, false]);
   });
 
-  it("keeps its recorded keys when it clears its progress note, but loses them if an empty note is written outside a job", () => {
+  it("keeps its recorded keys unless the note is cleared outside a job", () => {
     const b = held();
     job(b, "monday");
     job(b, "tuesday", (id) => b.note("s", id, "").kind !== "noted");
@@ -140,7 +140,7 @@ describe("a run-once job", () => {
     expect(b.state.notes.size).toBe(0);
   });
 
-  it("is recorded even if limits are reached while it runs, and leaves no note if it fails", () => {
+  it("is recorded even if limits are reached mid-run, and leaves no note on failure", () => {
     const b = held();
     job(b, "fails", () => false);
     expect([b.state.notes.size, b.state.noteBytes]).toEqual([0, 0]);
@@ -214,7 +214,7 @@ it("an operator's note removal skips a note that was rewritten after it was sele
   expect(b.state.notes.size).toBe(0);
 });
 
-it("if a lock's name contains whitespace, its note moves to the trimmed name on upgrade", () => {
+it("an upgrade moves the note of a lock name with whitespace to the trimmed name", () => {
   const b = new Bench();
   b.open("s");
   b.acquire("s", "c", { lock: "job " });

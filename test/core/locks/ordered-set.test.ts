@@ -5,7 +5,7 @@ import { LinkedList } from "../../../src/base/linked-list.ts";
 import { OrderedSet } from "../../../src/core/locks/ordered-set.ts";
 import { check } from "../../support/prop.ts";
 
-it("OrderedSet reports correct positions after any sequence of additions, removals, insertions and replacements", () => {
+it("OrderedSet reports correct positions after any sequence of changes", () => {
   const step = fc.record({
     kind: fc.constantFrom("add", "add", "remove", "replace", "insert"),
     at: fc.nat(),

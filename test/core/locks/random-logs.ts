@@ -1,7 +1,7 @@
 /**
  * Generates random lock machine logs with a small sweep budget, low limits and many coinciding deadlines. A
- * log depends only on its seed and the machine's state, so a seed keeps producing the same log as long as the
- * machine's behavior is unchanged.
+ * log depends only on its seed and the machine's state. A seed therefore produces the same log until the
+ * machine's behavior changes.
  */
 import { createHasher, hashHex } from "../../../src/base/hash.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";

@@ -48,7 +48,7 @@ it("a renewal lists every pending revocation, but bounds the response size if th
   expect(JSON.stringify(revokes).length).toBeLessThan(1_500_000);
 });
 
-it("a named holder is notified of a revocation after a restart from a snapshot, even if the claim is forgotten", () => {
+it("a named holder learns of a forgotten claim's revocation after a restart from a snapshot", () => {
   const b = new Bench({ rememberedClaimsPerSession: 1 });
   const name = `as.${"0".repeat(40)}`;
   b.raiseVersion();

@@ -39,7 +39,7 @@ describe("a semaphore", () => {
     expect(b.acquire("s", "d", pool)).toEqual({ kind: "semaphore-unknown", name: "p" });
   });
 
-  it("rejects an acquire that specifies a different capacity, and accepts one that specifies the same capacity", () => {
+  it("accepts an acquire's capacity only if it matches the existing capacity", () => {
     const b = bench();
     b.semaphore("p", 3);
 
@@ -133,7 +133,7 @@ describe("permits", () => {
     expect([b.stateOf("big"), b.stateOf("small")]).toEqual(["held", "waiting"]);
   });
 
-  it("that are released are granted in the same entry to as many waiters as they can satisfy", () => {
+  it("are regranted in the releasing entry to as many waiters as possible", () => {
     const b = bench();
     b.semaphore("p", 4);
     b.acquire("s", "c", { ...pool, permits: 4 });
@@ -229,7 +229,7 @@ describe("shrinking a claim", () => {
     });
   });
 
-  it("fails for a lock claim, a waiting claim, another session's claim, and an unknown or ended claim", () => {
+  it("fails for anything but the session's own held permits", () => {
     const b = held();
     b.acquire("s", "lock");
 
@@ -243,7 +243,7 @@ describe("shrinking a claim", () => {
 });
 
 describe("resizing a semaphore", () => {
-  it("to a higher capacity grants permits, in the same entry, to the waiters that can now be satisfied", () => {
+  it("to a higher capacity grants permits in the same entry to the waiters that now fit", () => {
     const b = bench();
     b.semaphore("p", 1);
     b.acquire("s", "c", pool);
@@ -268,7 +268,7 @@ describe("resizing a semaphore", () => {
     expect(b.stateOf("d")).toBe("held");
   });
 
-  it("to a lower capacity ends waiting claims that exceed it, and grants permits to the waiters behind them", () => {
+  it("to a lower capacity ends oversized waiting claims, and grants permits to the waiters behind them", () => {
     const b = bench();
     b.semaphore("p", 4);
     b.acquire("s", "c", pool);
@@ -284,7 +284,7 @@ describe("resizing a semaphore", () => {
     });
   });
 
-  it("to zero blocks all acquires without deleting it", () => {
+  it("to zero blocks all acquires but keeps the semaphore", () => {
     const b = bench();
     b.semaphore("p", 0);
 

@@ -153,7 +153,7 @@ describe("keepalives", () => {
 });
 
 describe("a session", () => {
-  it("that expires is recorded as ending at its deadline, even if the entry that expires it comes much later", () => {
+  it("is recorded as expiring at its deadline, even if the expiry is applied much later", () => {
     const bench = new Bench();
     bench.open("s");
     bench.advance(60_000);
@@ -174,7 +174,7 @@ describe("a session", () => {
     expect(bench.stateOf("waiting")).toBe("held");
   });
 
-  it("can be closed twice, but closing it after it has expired reports that it already ended", () => {
+  it("can be closed twice, but a close after expiry reports that the session already ended", () => {
     const bench = new Bench();
     bench.open("s");
     bench.open("t");
@@ -270,7 +270,7 @@ describe("cluster time", () => {
     ).toThrow(/in order/);
   });
 
-  it("has no pending deadline if there are no sessions or lock-delays, so an idle cluster writes nothing", () => {
+  it("has no pending deadline without sessions or lock-delays, so an idle cluster writes nothing", () => {
     const bench = new Bench();
     expect(nextDeadline(bench.state)).toBeUndefined();
     bench.open("s");
@@ -300,8 +300,8 @@ describe("cluster time", () => {
     bench.acquire("short", "first", { waitMs: 60_000 });
     bench.open("late", { ttlMs: 60_000 });
     bench.acquire("late", "second", { waitMs: 60_000 });
-    // Both sessions have expired. The first waiter's session expired before the holder's, so that waiter must
-    // not get the lock.
+    // The first waiter must not get the lock. Both sessions have expired, and the waiter's session expired
+    // before the holder's.
     bench.advance(26_000);
 
     expect(bench.stateOf("first")).toBe("ended: session-expired");
@@ -319,7 +319,7 @@ describe("the client's lease safety margin (rule 9)", () => {
 });
 
 describe("determinism (rule 7, I12)", () => {
-  it("the same log gives the same state hash, and every entry changes it", () => {
+  it("the same log gives the same state hash, and every entry changes the hash", () => {
     const bench = new Bench();
     const hashes = new Set<string>();
     for (const id of ["s", "t"]) bench.open(id);

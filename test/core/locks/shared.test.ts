@@ -62,7 +62,7 @@ describe("shared mode", () => {
     expect([b.stateOf("w2"), b.stateOf("r50")]).toEqual(["waiting", "waiting"]);
   });
 
-  it("grants the lock to queued readers immediately when the writer ahead of them times out", () => {
+  it("grants the lock to queued readers as soon as the writer ahead times out", () => {
     const b = bench();
     b.acquire("s", "r1", reader);
     b.acquire("t", "w", { mode: "exclusive", waitMs: 1_000 });
@@ -95,7 +95,7 @@ describe("shared mode", () => {
     });
   });
 
-  it("waiters count toward waitersPerName", () => {
+  it("counts its waiters toward waitersPerName", () => {
     const b = new Bench({ waitersPerName: 1 });
     b.open("s", { ttlMs: 60_000 });
     b.acquire("s", "w", writer);

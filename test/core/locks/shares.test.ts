@@ -24,7 +24,7 @@ describe("a token's sessions", () => {
     expect(b.open("late")).toMatchObject({ kind: "quota", limit: "sessions" });
   });
 
-  it("can have their own limit, which can be changed or removed while they are open", () => {
+  it("can have their own limit, which is adjustable and removable at any time", () => {
     const b = bench();
     const realm = b.token("ci", { sessionsMax: 1 });
     b.open("one", { realm });
@@ -80,7 +80,7 @@ describe("a token's claims", () => {
     expect(b.acquire("b", "c9", { lock: "z" })).toMatchObject({ kind: "claim" });
   });
 
-  it("include the barriers left by ended holds, so that many short holds cannot exhaust the cluster's capacity", () => {
+  it("include the barriers of ended holds, so short holds cannot exhaust the cluster's capacity", () => {
     const b = bench();
     const realm = b.token("ci", { claimsMax: 1 });
     b.open("a", { ttlMs: 60_000, realm });

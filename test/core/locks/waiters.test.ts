@@ -1,5 +1,5 @@
 /**
- * The cost of an entry must not grow with the number of claims that wait for other resources. The tests count
+ * The cost of an entry must not grow with the number of claims waiting for other resources. The tests count
  * property reads instead of measuring time.
  */
 import { expect, it } from "vitest";
@@ -72,7 +72,7 @@ function readsOf(
 }
 
 for (const [name, act] of Object.entries(entries))
-  it(`${name} does not read more waiting claims with 400 waiters than with 20`, () => {
+  it(`${name} reads no more waiting claims with 400 waiters than with 20`, () => {
     for (const blocked of [busy, permit]) {
       const few = readsOf(act, blocked, 20);
 

@@ -60,7 +60,7 @@ describe("a quorum", () => {
     check(property);
   });
 
-  it("value (quorumReached) is the highest value that all voters in some quorum have reached", () => {
+  it("determines quorumReached, the highest value reached by all voters in some quorum", () => {
     const numbers = fc.array(fc.nat(5), { minLength: members.length, maxLength: members.length });
     const property = fc.property(configuration, numbers, (one, reachedBy) => {
       const reached = (member: string): number => reachedBy[members.indexOf(member)] as number;

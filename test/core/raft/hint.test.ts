@@ -27,7 +27,7 @@ it("two followers that have both detected the leader's loss elect a new leader w
   expect(group.raft(others[0] as string).status()).toMatchObject({ role: "leader", currentTerm: term + 1 });
 });
 
-it("a voter probes the leader on a leader-lost hint, and grants its vote once it has also detected the loss", () => {
+it("a voter probes the leader on a leader-lost hint, and votes after confirming the loss", () => {
   const { group, leader, others } = groupWithLeader();
   const [first, second] = others as [string, string];
   kill(group, leader);
@@ -42,7 +42,7 @@ it("a voter probes the leader on a leader-lost hint, and grants its vote once it
   expect(group.raft(first).status().role).toBe("leader");
 });
 
-it("a voter whose probe finds the leader alive rejects a hinted request after one tick", () => {
+it("a voter rejects a hinted request after one tick if the probe finds the leader alive", () => {
   const { group, leader, others, term } = groupWithLeader();
   const [first, second] = others as [string, string];
 

@@ -1,7 +1,7 @@
 /**
- * Tests membership changes (Raft §4, fault codes M1 to M12): which changes are rejected, which steps follow
- * automatically, which members learn of a change, and the effect of a crash, partition or leader change
- * partway through.
+ * Tests membership changes (Raft §4, fault codes M1 to M12). Covers rejected changes, automatic follow-up
+ * steps, and which members learn of a change. Also covers a crash, partition or leader change partway
+ * through.
  */
 import { describe, expect, it } from "vitest";
 import { createPrng } from "../../../src/base/prng.ts";
@@ -29,8 +29,8 @@ function configurationOf(group: Group, id: string): Configuration {
 }
 
 /**
- * Runs until one of these members is elected, and returns the new leader before any of its messages as leader
- * have been delivered.
+ * Runs until one of these members is elected, and returns the new leader. None of its messages as leader have
+ * been delivered yet.
  */
 function justElected(group: Group, among: readonly string[]): string {
   for (let i = 1; i < 1_000; i++) {
@@ -47,7 +47,7 @@ function justElected(group: Group, among: readonly string[]): string {
 const stable = (...voters: readonly string[]): Configuration => ({ voters, outgoing: [], wished: [] });
 
 describe("a membership change", () => {
-  it("that adds a member replicates the log to it and then promotes it automatically", () => {
+  it("replicates the log to an added member and then promotes that member automatically", () => {
     const group = groupWithLeader({ size: 3, joiners: 1 });
     expect(changeMembers(group, "n1", ["n1", "n2", "n3", "n4"])).toMatchObject({
       kind: "accepted",
@@ -74,7 +74,7 @@ describe("a membership change", () => {
     expect(group.commitIndex("n1")).toBe(5);
   });
 
-  it("carries member addresses through every step, and drops an address when its member is removed", () => {
+  it("carries member addresses through every step, and drops a removed member's address", () => {
     const group = groupWithLeader({ size: 2, joiners: 1 });
     const addresses = { n3: { peer: "h3:1", http: "h3:2" } };
     const raft = group.raft("n1");
@@ -125,7 +125,7 @@ describe("a membership change", () => {
     expect(configurationOf(group, "n4")).toStrictEqual(stable("n1", "n2", "n3", "n4"));
   });
 
-  it("that is pending can be canceled by requesting the current voter set, or replaced by another change", () => {
+  it("can be cancelled while pending by requesting the current voters, or replaced by another change", () => {
     const group = groupWithLeader({ size: 3, joiners: 2 });
     group.isolate("n4");
     changeMembers(group, "n1", ["n1", "n2", "n3", "n4"]);
@@ -140,7 +140,7 @@ describe("a membership change", () => {
     expect(configurationOf(group, "n5")).toStrictEqual(stable("n1", "n2", "n5"));
   });
 
-  it("that replaces a dead member in a three-member cluster needs only the two survivors and the new member", () => {
+  it("can replace one dead member of three using only the two survivors and the new member", () => {
     const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n3");
     group.run(3);
@@ -221,7 +221,7 @@ describe("a membership change or leadership transfer", () => {
     expect(changeMembers(group, "n1", ["n1", "n2"])).toMatchObject({ kind: "accepted" });
   });
 
-  it("is rejected if the voter list is unchanged, empty, has duplicates or is too long", () => {
+  it("is rejected if the voter list is unchanged or invalid", () => {
     const group = groupWithLeader({ size: 3 });
     const many = Array.from({ length: votersMax + 1 }, (_, i) => `n${i}`);
     for (const [wished, reason] of [
@@ -241,7 +241,7 @@ describe("a membership change or leadership transfer", () => {
     expect(group.raft("n1").transferLeadership(undefined)).toMatchObject({ kind: "started", target: "n2" });
   });
 
-  it("never transfers leadership to a departing member, even if that member is the most up to date (M10)", () => {
+  it("never transfers leadership to a departing member, even the most up-to-date one (M10)", () => {
     const group = groupWithLeader({ size: 3 });
     group.isolate("n2");
     group.propose("n1", "a");
@@ -326,7 +326,7 @@ describe("a removed member", () => {
     expect(group.raft("n3").isRemoved).toBe(false);
   });
 
-  it("that was partitioned does not disrupt the leader on reconnecting, and learns of its removal from the next leader", () => {
+  it("does not disrupt the leader after a partition, and learns of the removal from the next leader", () => {
     const group = groupWithLeader({ size: 3 });
     group.isolate("n3");
     group.run(12);
@@ -378,7 +378,7 @@ describe("a removed member", () => {
     expect(commitIndex).toBe(configuration.index - 1);
   });
 
-  it("is distinguished from a joining member that no configuration has included yet", () => {
+  it("is distinguished from a joining member that was never in a configuration", () => {
     const group = groupWithLeader({ size: 1, joiners: 1 });
     // n2 is not in any configuration that it knows of.
     expect(group.raft("n2").isRemoved).toBe(false);
@@ -389,7 +389,7 @@ describe("a removed member", () => {
 });
 
 describe("during a membership change", () => {
-  it("the old configuration stays in effect while the target configuration has no quorum, even if the learner has caught up (M9)", () => {
+  it("the old configuration stays in effect until the target has a quorum, even with a caught-up learner (M9)", () => {
     const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n3");
     group.run(12);
@@ -441,7 +441,7 @@ describe("during a membership change", () => {
     expect(group.at("n1").trace.filter(({ kind }) => kind === "configuration").length).toBe(2);
   });
 
-  it("only one of two removals proposed from the same configuration in different terms takes effect (M1)", () => {
+  it("only one of two competing removals from different terms takes effect (M1)", () => {
     const group = groupWithLeader({ size: 4 });
     const others = ["n2", "n3", "n4"];
     group.isolate("n1");
@@ -471,7 +471,7 @@ describe("during a membership change", () => {
     expect(group.raft("n1").isRemoved).toBe(true);
   });
 
-  it("a learner from an uncommitted configuration is not marked as removed when that configuration is rolled back", () => {
+  it("rolling back an uncommitted configuration does not mark its learner as removed", () => {
     const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n1");
     for (const link of ["n1>n4", "n4>n1"]) group.cuts.delete(link);
@@ -506,7 +506,7 @@ describe("during a membership change", () => {
       expect(configurationOf(group, id)).toStrictEqual(stable("n2", "n3", "n4"));
   });
 
-  it("a member whose own log records its removal becomes leader again if no other member can be elected (Raft §4.2.2)", () => {
+  it("a member that has logged its own removal leads again if no other member can be elected (Raft §4.2.2)", () => {
     const group = groupWithLeader({ size: 1, joiners: 1 });
     changeMembers(group, "n1", ["n2"]);
     const isOut = (): boolean => configurationOf(group, "n1").voters.join() === "n2" && !isJoint("n1");
@@ -630,7 +630,7 @@ describe("membership changes with dead learners, full logs and slow members", ()
     expect(group.commitIndex("n1")).toBe(group.raft("n1").status().lastIndex);
   });
 
-  it("a lagging learner that is re-added within an election timeout is not promoted until it has the entry that re-added it", () => {
+  it("a lagging learner re-added within an election timeout is promoted only after receiving the re-adding entry", () => {
     const group = groupWithLeader({ size: 1, joiners: 2 });
     group.isolate("n3");
     changeMembers(group, "n1", ["n1", "n2", "n3"]);
@@ -642,13 +642,13 @@ describe("membership changes with dead learners, full logs and slow members", ()
     const known = group.raft("n2").status().lastIndex;
     const { index } = group.raft("n1").status().configuration;
     group.settle();
-    // The learner's log ends before the entry with the new target configuration, so the learner must not
-    // become a voter yet.
+    // The learner must not become a voter yet. Its log ends before the entry with the new target
+    // configuration.
     expect(known).toBeLessThan(index);
     expect(configurationOf(group, "n1").voters).not.toContain("n2");
   });
 
-  it("the joint phase can complete with only the new voters alive, even if the uncommitted-entry limit is reached", () => {
+  it("the joint phase can complete with only the new voters alive, even at the uncommitted-entry limit", () => {
     const group = groupWithLeader({ size: 3, joiners: 2, config: { uncommittedEntriesMax: 3 } });
     changeMembers(group, "n1", ["n1", "n4", "n5"]);
     // As in the driver, proposals fill the log before the output is taken.
@@ -749,7 +749,7 @@ describe("membership changes with dead learners, full logs and slow members", ()
     }).not.toStrictEqual({ knows: false, fed: true });
   });
 
-  it("a learner's snapshot progress does not prevent a leader from stepping down when its quorum makes no progress", () => {
+  it("a leader with a stalled quorum steps down despite a learner's snapshot progress", () => {
     const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n2");
     group.isolate("n3");
@@ -879,8 +879,8 @@ describe("under random membership changes, crashes, partitions and slow disks", 
       const dice = random.next();
       if (dice < 0.25) {
         const leader = group.leader();
-        // A removed member may be added again with its old log, because the check that prevents this is in
-        // the node, not in the Raft core.
+        // A removed member may be added again with its old log. The node prevents this, but the Raft core
+        // does not.
         const wished = ids.filter(() => random.chance(0.5));
         if (leader !== undefined) changeMembers(group, leader, wished);
       } else if (dice < 0.5) {
@@ -931,7 +931,7 @@ describe("under random membership changes, crashes, partitions and slow disks", 
   }
 });
 
-it("a member that is added, removed and added again while offline never considers itself removed", () => {
+it("an offline member never considers itself removed after being added, removed and re-added", () => {
   const group = groupWithLeader({ size: 3, joiners: 1, config: { appendBytesMax: 1 } });
   group.isolate("n4");
   for (const wished of [

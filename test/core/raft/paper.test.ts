@@ -213,7 +213,7 @@ describe("elections (§3.4)", () => {
     expect(group.raft("n1").status()).toMatchObject({ role: "candidate", currentTerm: currentTerm + 1 });
   });
 
-  it("a candidate becomes a follower when it receives a heartbeat from a leader of its term", () => {
+  it("a candidate becomes a follower on a heartbeat from a leader of the same term", () => {
     const group = new Group({ size: 3 });
     group.isolate("n1");
     group.campaign("n1");
@@ -331,7 +331,7 @@ describe("pre-vote and leader stickiness (§9.6, §4.2.3)", () => {
     expect(output.send).toMatchObject([{ message: { kind: "pre-vote-response", granted: true } }]);
   });
 
-  it("a leader is elected even if the members with longer logs are in an older term than the others (E10)", () => {
+  it("a leader is elected even if the members with longer logs have older terms (E10)", () => {
     // n1 and n2 have longer logs, but n3 and n4 have a higher term. Pre-vote replies must report that higher
     // term to n1 and n2.
     const group = new Group({
@@ -474,7 +474,7 @@ describe("replication (§3.5)", () => {
     expect(sent).toBeLessThan(2500);
   });
 
-  it("an append of entries that the follower already has does not truncate later entries (L2)", () => {
+  it("a duplicate append does not truncate the follower's later entries (L2)", () => {
     const group = new Group({ size: 3, start: { n1: { log: [1, 1, 1, 1], term: 1 } } });
     const [first, second] = logOf([1, 1]) as [ReturnType<typeof logOf>[0], ReturnType<typeof logOf>[0]];
 
@@ -791,7 +791,7 @@ describe("slow or hung storage", () => {
     expect(group.raft("n1").role).toBe("leader");
   });
 
-  it("a leader remains leader while a lagging quorum catches up, and steps down when progress stops", () => {
+  it("a leader stays in office while a lagging quorum catches up, and steps down when progress stops", () => {
     const group = new Group({
       size: 3,
       config: { appendBytesMax: 1, inflightMessagesMax: 1 },
@@ -822,7 +822,7 @@ describe("slow or hung storage", () => {
     expect(group.raft("n1").role).not.toBe("leader");
   });
 
-  it("a leader remains leader while a lagging follower catches up after the up-to-date follower has died", () => {
+  it("a leader stays in office while a lagging follower catches up to replace a dead one", () => {
     const group = new Group({ size: 3, config: { inflightMessagesMax: 1, appendBytesMax: 1 } });
     group.campaign("n1");
     group.settle();
@@ -911,7 +911,7 @@ describe("slow or hung storage", () => {
     expect(group.terms(slow)).toEqual(group.terms(leader));
   });
 
-  it("a member whose disk hangs queues one vote reply of each kind per candidate, however many requests arrive", () => {
+  it("a member with a hung disk queues one vote reply of each kind per candidate, not one per request", () => {
     const group = new Group({ size: 3 });
     group.slowDisks.add("n1");
     const voteFields = { lastLogIndex: 9, lastLogTerm: 5, hint: undefined } as const;
@@ -929,7 +929,7 @@ describe("slow or hung storage", () => {
     ]);
   });
 
-  it("a reply that waits for the disk is dropped if the entries it acknowledges are truncated", () => {
+  it("a reply waiting for the disk is dropped if its acknowledged entries are truncated", () => {
     const group = new Group({ size: 3, start: { n3: { log: [1], term: 1 } } });
     const n3 = group.raft("n3");
     const [one] = group.at("n3").entries as [Entry];

@@ -1,6 +1,6 @@
 /**
- * Any state that a message reports must be durable on the sender's disk before the message is sent
- * (Raft §3.8, invariant 9).
+ * A message may be sent only after the state it reports is durable on the sender's disk (Raft §3.8, invariant
+ * 9).
  */
 import type { HardState, LogIndex, MemberId, Message } from "../../../src/core/raft/types.ts";
 

@@ -1,7 +1,7 @@
 /**
  * Tests log compaction and snapshot installation in the Raft core. Covers the known bugs S1, S4, S5, S8, S10
- * and S11, and random schedules in which members compact their logs, fall behind, are offered snapshots, lose
- * snapshots, crash and restart.
+ * and S11. Also runs random schedules of compaction, lag, snapshot offers, snapshot loss, crashes and
+ * restarts.
  */
 import { describe, expect, it } from "vitest";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
@@ -89,7 +89,7 @@ describe("a follower that needs compacted entries", () => {
     }
   });
 
-  it("replies to snapshot offers during the fetch, so that the leader considers it alive", () => {
+  it("replies to snapshot offers during the fetch, to show the leader that it is alive", () => {
     const group = offered();
     tickLeader(group, 30);
     expect(group.raft("n1").role).toBe("leader");
@@ -116,7 +116,7 @@ describe("a follower that needs compacted entries", () => {
     );
   });
 
-  it("restarts from its old log if the snapshot is not durable yet, and from the snapshot once it is (S8)", () => {
+  it("restarts from its old log until the snapshot is durable, and from the snapshot afterwards (S8)", () => {
     const group = offered();
     group.slowDisks.add("n3");
     group.finishFetch("n3");
@@ -443,7 +443,7 @@ describe("log compaction", () => {
     expect(group.commitIndex("n3")).toBe(8);
   });
 
-  it("offers the newest snapshot to a follower that keeps restarting its fetch of an older, presumably corrupt one", () => {
+  it("offers the newest snapshot to a follower that keeps refetching an older, presumably corrupt snapshot", () => {
     const group = overtaken();
     const again = (): number | undefined => {
       for (const offset of [0, 100, 200]) group.raft("n1").snapshotRequested("n3", 6, offset);
@@ -456,7 +456,7 @@ describe("log compaction", () => {
     expect(again()).toBe(8);
   });
 
-  it("offers the newest snapshot to a follower that keeps requesting the first part of an older one", () => {
+  it("offers the newest snapshot to a follower that keeps requesting an older snapshot's first part", () => {
     const group = offered();
     group.propose("n1", "d");
     group.settle();
@@ -469,7 +469,7 @@ describe("log compaction", () => {
     expect(group.at("n3").fetch?.last.index).toBe(7);
   });
 
-  it("a leader remains leader while its quorum fetches a snapshot, and steps down when the quorum stalls", () => {
+  it("lets a leader stay in office while its quorum fetches a snapshot, until the quorum stalls", () => {
     const group = offered();
     group.isolate("n2");
     group.propose("n1", "d");
@@ -494,7 +494,7 @@ describe("log compaction", () => {
     expect(group.raft("n1").role).not.toBe("leader");
   });
 
-  it("a leader remains leader after its quorum installs a snapshot, while the subsequent entries are in flight", () => {
+  it("lets a leader stay in office while the entries after an installed snapshot are in flight", () => {
     const group = offered();
     group.isolate("n2");
     group.propose("n1", "d");
@@ -527,7 +527,7 @@ describe("log compaction", () => {
     expect(group.raft("n1").role).toBe("leader");
   });
 
-  it("a leader remains leader while its quorum's snapshot fetch progresses, and steps down when the fetch stalls", () => {
+  it("lets a leader stay in office until its quorum's snapshot fetch stops progressing", () => {
     const group = offered();
     // Only the link between n1 and n2 is broken. n2 has all committed entries and can reach n3, whose leader
     // is n1.
@@ -551,7 +551,7 @@ describe("log compaction", () => {
     expect(group.raft("n1").currentTerm).toBeGreaterThan(2);
   });
 
-  it("a leader does not wait for a follower that died while fetching a snapshot", () => {
+  it("does not make a leader wait for a follower that died while fetching a snapshot", () => {
     const group = offered();
     group.isolate("n2");
     group.propose("n1", "d");
@@ -565,7 +565,7 @@ describe("log compaction", () => {
     expect(group.raft("n1").role).not.toBe("leader");
   });
 
-  it("discards entries that a fetching follower needs if they cannot be pinned, and offers the newest snapshot", () => {
+  it("offers the newest snapshot if the entries that a fetching follower needs cannot be pinned", () => {
     const group = offered();
     for (const text of ["d", "e"]) {
       group.propose("n1", text);
@@ -599,7 +599,7 @@ describe("log compaction", () => {
     expect(group.at("n3").fetch?.last.index).toBe(9);
   });
 
-  it("never discards entries that are not yet durable, however many snapshots are taken during one write", () => {
+  it("never discards entries before they are durable, regardless of the number of snapshots during one write", () => {
     const group = new Group({
       size: 3,
       start: { n1: { log: [1, 1] }, n2: { log: [1, 1] }, n3: { log: [1, 1] } },
@@ -650,8 +650,8 @@ class Chaos {
   /** The chain hash of every committed entry. */
   readonly #chains = new Map<LogIndex, number>();
   /**
-   * Per member: the last applied index, and how many entries and snapshot installs have been checked since it
-   * last started.
+   * Per member: the last applied index, and the number of entries and snapshot installs checked since the
+   * member last started.
    */
   readonly #applied = new Map<string, LogIndex>();
   readonly #handed = new Map<string, number>();
@@ -763,8 +763,8 @@ class Chaos {
   }
 
   /**
-   * Checks that the member's new entries and installed snapshots are contiguous with what it has already
-   * applied, and match those of all other members.
+   * Checks the member's new entries and installed snapshots. They must be contiguous with what the member has
+   * already applied, and match those of all other members.
    */
   #note(id: string): void {
     const member = this.#group.at(id);

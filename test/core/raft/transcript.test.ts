@@ -249,12 +249,12 @@ function replay(text: string): string {
 
 const names = readdirSync(folder).filter((name) => name.endsWith(".txt"));
 
-it("finds the recorded Raft transcripts", () => {
+it("the recorded Raft transcripts are found", () => {
   expect(names.length).toBeGreaterThanOrEqual(9);
 });
 
 for (const name of names) {
-  it(`replays ${name}`, () => {
+  it(`the transcript ${name} replays as recorded`, () => {
     const file = new URL(name, folder);
     const recorded = readFileSync(file, "utf8");
     const played = replay(recorded);

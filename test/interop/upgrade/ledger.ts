@@ -1,7 +1,7 @@
 /**
- * Tracks the holds of the upgrade test's clients. A hold enters the ledger when its grant response arrives,
- * and leaves just before its release request is sent. Nothing in the test expires, so two conflicting holds
- * in the ledger mean that the cluster granted both.
+ * Tracks the holds of the upgrade test's clients. A hold enters the ledger when its grant response arrives.
+ * It leaves just before its release request is sent. Two conflicting holds in the ledger prove that the
+ * cluster granted both, because nothing in the test expires.
  */
 import { expect } from "vitest";
 import { present } from "../../../src/base/assert.ts";
@@ -34,8 +34,8 @@ export class Ledger {
   }
 
   /**
-   * Must be called before the shrink request is sent. The client does not know which slots it still holds
-   * until the response arrives.
+   * Call this before sending the shrink request. Until the response arrives, the client does not know which
+   * slots it still holds.
    */
   shrink(claimId: string, semaphore: string, permits: number): void {
     this.#holds.set(claimId, [{ semaphore, permits }]);

@@ -1,7 +1,7 @@
 /**
  * Claims that last for the whole upgrade, so that every snapshot contains the trailing fields of a claim
- * record: numbered permits, a pending revocation, a waiter that superseded an older one and, if the cluster
- * supports them, a note and a `latestNumber`.
+ * record. They include numbered permits, a pending revocation and a waiter that superseded an older one. If
+ * the cluster supports them, they also include a note and a `latestNumber`.
  */
 import { expect } from "vitest";
 import { present } from "../../../src/base/assert.ts";
@@ -41,8 +41,8 @@ export async function createLongLivedClaims(
   const build = (number: number) => ({ ...waiter, latest: "web", ...(hasNotes && { latestNumber: number }) });
   const note = hasNotes ? { note: "row 5000" } : {};
 
-  // The slot that this claim keeps is not the lowest one, so a node must read it from the snapshot and cannot
-  // recompute it.
+  // This claim's slot is not the lowest one. A node therefore cannot recompute the slot, and must read it
+  // from the snapshot.
   await acquire("low-slots", permits(2), 200);
   const slot = await acquire("high-slot", permits(1), 200);
   await release("low-slots");

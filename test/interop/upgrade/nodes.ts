@@ -19,9 +19,9 @@ export async function takeSnapshot(node: ClusterNode): Promise<string> {
 }
 
 /**
- * Restarts `follower` with `program` after both other nodes have compacted away the log entries that the
- * follower needs, so the leader must send it a snapshot. Returns the path of the snapshot that the follower
- * installed. The cluster must be under load.
+ * Restarts `follower` with `program`, and forces the leader to send it a snapshot. Before the restart, both
+ * other nodes compact away the log entries that the follower needs. Returns the path of the installed
+ * snapshot. The cluster must be under load.
  */
 export async function restartBehindLog(
   cluster: Cluster,
@@ -85,8 +85,8 @@ async function revisionOf(node: ClusterNode): Promise<number> {
 }
 
 /**
- * Returns the number that `pattern` captures in the last matching log line since the node started, or 0 if no
- * line matches.
+ * Returns the number that `pattern` captures in the last matching log line since the node started. Returns 0
+ * if no line matches.
  */
 function lastLogged(node: ClusterNode, pattern: RegExp): number {
   return Number([...node.stderr.matchAll(pattern)].at(-1)?.[1] ?? 0);

@@ -46,7 +46,7 @@ interface Citation {
 }
 
 /**
- * A citation that names no document refers to the same document as the previous citation in that comment or
+ * A citation without a document name inherits the document of the previous citation in the same comment or
  * line of code.
  */
 function citationsIn(path: string, text: string): readonly Citation[] {

@@ -1,5 +1,5 @@
 /**
- * Checks that test/FAULTS.md has a row for every fault that requires a test, and that the files it lists
+ * Checks that test/FAULTS.md has a row for every fault that requires a test. The files listed there must
  * exist. Also checks that the simulator's recorder documents all its rules.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";

@@ -35,7 +35,7 @@ const names = code.flatMap((text) => [
   ...(text.match(/^[a-z]+Ms$|^\w+Error$/) ?? []),
 ]);
 
-test("finds flags and API names to check in the tables of docs/guides/migrating.md", () => {
+test("the tables of docs/guides/migrating.md contain flags and API names to check", () => {
   expect([flags.length > 4, names.length > 25]).toEqual([true, true]);
 });
 
@@ -56,7 +56,7 @@ test.each([...new Set(python.map(([, member, option]) => member ?? option ?? "")
   },
 );
 
-test("the migration example uses redis-semaphore's Redis key as the lock name, so old and new code exclude each other", async () => {
+test("the migration example reuses redis-semaphore's key as the lock name, so old and new code exclude each other", async () => {
   const keys: string[] = [];
   const redis = {
     set: async (key: string) => {

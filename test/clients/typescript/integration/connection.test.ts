@@ -90,7 +90,7 @@ function createClient(
 const claim = { method: "POST", path: "/v1/claims", body: { claimId: "c" }, heldMs: 0 } as const;
 
 describe("a request over the WebSocket connection", () => {
-  it("is multiplexed with concurrent requests and matched to its own response, even if responses arrive out of order", async () => {
+  it("is matched to its own response, even if concurrent responses arrive out of order", async () => {
     const held: (() => void)[] = [];
     const node = await stub(({ n }, socket) => {
       held.unshift(() => socket.send(responseFrame(n)));
@@ -104,7 +104,7 @@ describe("a request over the WebSocket connection", () => {
     expect(responses[0]?.text).toBe('{"answered":1}');
   });
 
-  it("is retried on the new leader when the old leader closes the connection and reports its successor", async () => {
+  it("is retried on the successor that the old leader names when closing the connection", async () => {
     const next = await stub(({ n }, socket) => socket.send(responseFrame(n)));
     const before = await stub((_frame, socket) => socket.close(4307, next.url));
     const { requests } = createClient([before.url]);
@@ -169,7 +169,7 @@ it.each([404, 426, 400])(
   },
 );
 
-describe("the client falls back to HTTP behind a proxy that", () => {
+describe("the client", () => {
   it.each<[string, (socket: Socket) => void]>([
     ["closes the connection on a WebSocket upgrade", (socket) => socket.destroy()],
     [
@@ -177,7 +177,7 @@ describe("the client falls back to HTTP behind a proxy that", () => {
       (socket) => socket.end("HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\n\r\n"),
     ],
     ["never responds to a WebSocket upgrade", () => undefined],
-  ])("%s", async (_what, handleUpgrade) => {
+  ])("falls back to HTTP behind a proxy that %s", async (_what, handleUpgrade) => {
     const sockets: Socket[] = [];
     const proxy = createServer((_request, response) => {
       response.writeHead(200, { "holdfast-node": "n1" }).end('{"over":"http"}');
@@ -266,7 +266,7 @@ describe("a request rejected because the connection's token is no longer valid",
   });
 });
 
-it("a request canceled before the connection opens is never sent", async () => {
+it("a request cancelled before the connection opens is never sent", async () => {
   const node = await stub(({ n }, socket) => socket.send(responseFrame(n)));
   const { host } = createClient([node.url]);
   const ending: Ending = {};

@@ -1,6 +1,6 @@
 /**
  * Checks that the code samples in docs/reference/typescript.md and the README match the files in
- * docs/examples, and that each example runs.
+ * docs/examples. Also checks that each example runs.
  */
 
 import { readdirSync, readFileSync } from "node:fs";
@@ -34,7 +34,9 @@ const printed: Readonly<Record<string, readonly string[]>> = {
   "transfer.ts": ["80 and 120"],
 };
 
-/** For each example that runs as a server, a function that exercises it and then stops it. */
+/**
+ * One function for each example that runs as a server. The function exercises the server and then stops it.
+ */
 const drivers: Readonly<Record<string, () => Promise<void>>> = {
   async "api.ts"() {
     const post = (path: string): Promise<Response> =>

@@ -133,7 +133,7 @@ describe("the client", () => {
     expect(events).toEqual(["waiting a first", "granted a", "lost a"]);
   });
 
-  it("reruns a callback that lost its lock up to `attempts` times, but does not rerun one that threw", async () => {
+  it("reruns a callback up to `attempts` times after a lost lock, but not after a thrown error", async () => {
     const holdfast = connect("worker");
     const slots = holdfast.semaphore("jobs", { capacity: 1 });
     let runs = 0;

@@ -1,5 +1,5 @@
 /**
- * Regression tests for how the client library handles late or malformed responses, responses from servers
+ * Regression tests for the client library. They cover late or malformed responses, responses from servers
  * that are not nodes, and unusual usage. Each case once caused two simultaneous holders, a leaked lock, a
  * hung call, or the wrong error.
  */
@@ -92,7 +92,7 @@ const acquireRequest = "POST /v1/claims";
 const bug: StubResponse = [500, { code: "internal", detail: "a bug" }];
 const noLeader: StubResponse = [503, { code: "no-leader", detail: "no leader", retryAfterMs: 20 }];
 
-it("a client that has been idle for a long time releases its lock through the current members, not the original endpoint", async () => {
+it("a long-idle client releases its lock through the current members, not the original endpoint", async () => {
   let polls = 0;
   let isStopped = false;
   const first: string = await startProxy((requestLine) => {
@@ -144,8 +144,8 @@ describe("mutual exclusion", () => {
   });
 });
 
-describe("no claim is leaked", () => {
-  it("when a poll fails, and the waiter keeps its queue position", async () => {
+describe("the client", () => {
+  it("leaks no claim and keeps its queue position when a poll fails", async () => {
     let polls = 0;
     const url = await startProxy((requestLine) => {
       if (!requestLine.includes("?pollMs=") || polls++ > 1) return undefined;
@@ -160,7 +160,7 @@ describe("no claim is leaked", () => {
     expect(await withTimeout(pending)).toMatchObject({ state: "healthy" });
   });
 
-  it("when a node fails after applying an acquire, because the retry is idempotent", async () => {
+  it("leaks no claim when it retries an acquire that a failed node had applied", async () => {
     let failures = 1;
     const url = await startProxy((requestLine) =>
       requestLine === acquireRequest && failures-- > 0 ? { afterwards: bug } : undefined,
@@ -174,7 +174,7 @@ describe("no claim is leaked", () => {
   it.each<[string, StubResponse]>([
     ["responds with 500", bug],
     ["responds with an empty body", [200, {}]],
-  ])("when a node %s to a release, because the client retries in the background", async (_what, response) => {
+  ])("leaks no claim when a node %s to a release, and retries in the background", async (_what, response) => {
     let isBroken = false;
     const url = await startProxy((requestLine) =>
       isBroken && requestLine.startsWith("DELETE") ? { instead: response } : undefined,
@@ -282,7 +282,7 @@ describe("inside a withLock callback", () => {
     expect(await Promise.all(tasks)).toEqual(["ran", "ran"]);
   });
 
-  it("an aborted acquire is canceled before the next acquire is sent", async () => {
+  it("an aborted acquire is cancelled before the next acquire is sent", async () => {
     const url = await startProxy((requestLine) =>
       requestLine.startsWith("DELETE") ? { delayMs: 100 } : undefined,
     );
@@ -342,7 +342,7 @@ describe("withLock", () => {
 });
 
 describe("releasing a lost lock", () => {
-  it("unblocks waiters even if the acknowledgment for another lost lock is still queued or in flight", async () => {
+  it("unblocks waiters even while another lost lock's acknowledgment is pending", async () => {
     const one = client({ ttlMs: 600_000, lockDelayMs: 0 });
     const [a, b] = [await one.lock("a", { maxHoldMs: 700 }), await one.lock("b", { maxHoldMs: 700 })];
     await until(() => a.signal.aborted && b.signal.aborted);
@@ -359,8 +359,8 @@ describe("releasing a lost lock", () => {
   });
 });
 
-describe("the client finds the cluster", () => {
-  it("even if one endpoint is not a Holdfast node", async () => {
+describe("cluster discovery", () => {
+  it("succeeds even if one endpoint is not a Holdfast node", async () => {
     const foreign = await startProxy(() => ({ instead: [404, {}], isForeign: true }));
     const one = client({ endpoints: [foreign, setup.server.url] });
 
@@ -372,7 +372,7 @@ describe("the client finds the cluster", () => {
     });
   });
 
-  it("from endpoints without a scheme, and rejects invalid endpoints immediately", async () => {
+  it("accepts endpoints without a scheme, and rejects invalid endpoints immediately", async () => {
     const { port } = new URL(setup.server.url);
 
     expect((await client({ endpoints: [`127.0.0.1:${port}`] }).tryLock("e"))?.state).toBe("healthy");
@@ -382,7 +382,7 @@ describe("the client finds the cluster", () => {
     );
   });
 
-  it("after a membership change, and drops removed members", async () => {
+  it("follows a membership change, and drops removed members", async () => {
     let members: readonly string[] = ["http://127.0.0.1:1"];
     const clusterBody = () => ({ members: members.map((http) => ({ http })) });
     const url = await startProxy((requestLine) =>
@@ -425,7 +425,7 @@ describe("an acquire with an unknown outcome", () => {
   });
 });
 
-it("if an endpoint closes the connection, the error suggests that the endpoint may be a peer port", async () => {
+it("suggests that the endpoint may be a peer port if the connection is closed", async () => {
   const peer = createTcpServer((socket) => socket.destroy());
   await new Promise<void>((resolve) => peer.listen(0, "127.0.0.1", resolve));
   setup.atEnd(() => peer.close());
@@ -462,7 +462,7 @@ async function lockOf(name: string): Promise<Readonly<Record<string, unknown>>> 
   return (await setup.server.request("GET", `/v1/locks/${name}`)).body;
 }
 
-it("a lock that is unavailable because of minHoldMs is not attributed to a crashed holder", async () => {
+it("unavailability caused by minHoldMs is not attributed to a crashed holder", async () => {
   await client({ label: "ann" }).withLock("nightly", { minHoldMs: 60_000 }, () => undefined);
 
   await expect(client({}).lock("nightly", { waitMs: 0 })).rejects.toThrow(

@@ -94,7 +94,7 @@ describe("a fence guard", () => {
     expect(() => createFenceGuard({ keys: "sequencer.pub" })).toThrow("no PEM public key");
   });
 
-  it("serializes operations for the same lock, so a newer holder cannot act between the check and the operation", async () => {
+  it("serializes operations on one lock, making the check and the operation atomic", async () => {
     const guard = createFenceGuard();
     const log: string[] = [];
     const slow = guard.use("ledger", { fence: 1 }, async () => {
@@ -191,7 +191,7 @@ describe("a fenced HTTP handler", () => {
     expect(handled.length).toBe(2);
   });
 
-  it("blocks the next request until the current handler finishes, even if that handler's client has disconnected", async () => {
+  it("blocks the next request until the current handler finishes, even after a client disconnect", async () => {
     const log: string[] = [];
     let finish = (): void => undefined;
     const { write, requestCount } = await serve(async (response) => {

@@ -1,6 +1,6 @@
 /**
- * Checks that the client correctly reports a failure that occurs while it waits for a lock, whether or not
- * the cluster still has a record of the claim.
+ * Checks that the client correctly reports a failure during a wait for a lock. The cluster may or may not
+ * still have a record of the claim.
  */
 import { expect, it } from "vitest";
 import { createTestCluster } from "../../../../src/testing.ts";

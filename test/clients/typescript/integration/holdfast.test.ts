@@ -41,7 +41,7 @@ describe("a lock", () => {
     await until(() => state().heldCount === 0);
   });
 
-  it("cannot be acquired while another call on the same client holds it, and the error explains the conflict", async () => {
+  it("is unavailable to a second call on the same client, and the error explains the conflict", async () => {
     const one = client();
     await one.lock("twice");
 
@@ -144,7 +144,7 @@ describe("a withLock callback", () => {
   });
 });
 
-it("aborting one queued acquire in a withLock callback preserves the order of the others", async () => {
+it("keeps its queued acquires in order when one of them is aborted", async () => {
   const [one, holder] = [client(), await client().lock("taken")];
   const decided: string[] = [];
 
@@ -186,7 +186,7 @@ describe("a hold", () => {
     expect((await one.lock("another")).state).toBe("healthy");
   });
 
-  it("whose renewals get no response expires on the client before the lock is granted again", async () => {
+  it("expires on the client before the lock is granted again if renewals get no response", async () => {
     const states: string[] = [];
     const one = client({ ttlMs: 6_000, lockDelayMs: 0, onState: (phase) => states.push(phase) });
     const lock = await one.lock("silent");
@@ -215,7 +215,7 @@ describe("a hold", () => {
     expect(lock.signal.aborted).toBe(true);
   });
 
-  it("with maxHoldMs ends on the client first, and the next waiter need not wait for the lease to expire", async () => {
+  it("ends on the client first at maxHoldMs, and passes to the next waiter before the lease expires", async () => {
     const one = client({ ttlMs: 600_000 });
     const lock = await one.lock("limited", { maxHoldMs: 1_000 });
     const next = client().lock("limited");
@@ -231,7 +231,7 @@ describe("a hold", () => {
     expect((await next).fence).toBeGreaterThan(lock.fence);
   });
 
-  it("that is lost during withLock causes withLock to reject, regardless of what the callback returned", async () => {
+  it("makes withLock reject if it is lost during the callback, regardless of the callback's result", async () => {
     const one = client();
 
     const outcome = await failureOf(
@@ -272,7 +272,7 @@ describe("an acquire", () => {
     expect(await failureOf(lost.tryLock("x"))).toBeInstanceOf(UnavailableError);
   });
 
-  it("opens a new session if the first open request had an indeterminate outcome and that session has since ended", async () => {
+  it("opens a new session if the first session ended after an indeterminate open request", async () => {
     setup.doubts = 1;
     const locking = client().lock("after-a-while");
     await until(() => state().sessions.size === 1);
@@ -284,7 +284,7 @@ describe("an acquire", () => {
     expect((await locking).state).toBe("healthy");
   });
 
-  it("uses a new claim if the outcome was indeterminate and the cluster no longer has a record of the old claim", async () => {
+  it("uses a new claim if the cluster has no record of the old, indeterminate claim", async () => {
     await setup.server.request("PUT", "/v1/cluster/settings", { rememberedClaimsPerSession: 0 });
     await client().lock("taken");
     const one = client();

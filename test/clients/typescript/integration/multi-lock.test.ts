@@ -79,7 +79,7 @@ it("a revoked hold reports the operator's deadline and reason", async () => {
   await expect(client().lock("taken", { waitMs: 2_000 })).resolves.toBeDefined();
 });
 
-it("a multi-resource hold has a single fencing token, plus a sequencer, mode and permit count for each resource", async () => {
+it("a multi-resource hold has a single fencing token, plus separate details for each resource", async () => {
   const lock = await client().lock([
     "a",
     { lock: "b", mode: "shared" },

@@ -60,7 +60,7 @@ it("once() runs the job for each key once across all clients, and lets the next 
   ]);
 });
 
-it("once() with `newer` runs only if the key is numerically higher than the stored one, and rejects a non-numeric note", async () => {
+it("once() with `newer` runs only for a higher key, and rejects a non-numeric note", async () => {
   const holdfast = connect();
   const ran = [];
   for (const newer of [9, 10, 9, 10]) ran.push((await holdfast.once("deploy", { newer }, () => 0)).ran);
@@ -99,7 +99,7 @@ it("once() is mutually exclusive across clients and calls that share one named h
   expect((await Promise.all([first, ...others])).map(({ ran }) => ran)).toEqual([true, false, false]);
 });
 
-it("once() aborts a named holder's work when its guard lock is lost, and records nothing", async () => {
+it("once() aborts a named holder's work and records nothing when the guard lock is lost", async () => {
   const server = await startServer();
   const holdfast = createHoldfast({ endpoints: server.url, as: "pipeline", lockDelayMs: 0 });
   const slow = slowWork();

@@ -54,8 +54,8 @@ const faults: Readonly<Record<string, Fault>> = {
 };
 
 /**
- * Runs one round. Returns the gap in ms between the end of the holder's lease validity and the next grant, or
- * undefined if the holder kept the lock.
+ * Runs one round. Returns the gap in ms from the end of the holder's lease validity to the next grant.
+ * Returns undefined if the holder kept the lock.
  */
 async function round(cluster: TestCluster, fault: Fault, random: Prng): Promise<number | undefined> {
   const options = { ttlMs, lockDelayMs: 0 };

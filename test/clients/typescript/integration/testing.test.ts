@@ -101,7 +101,7 @@ describe("the test cluster", () => {
     await held.release();
   });
 
-  it("does not leave a waiter hanging when the leader is killed before it responds", async () => {
+  it("does not leave a waiter hanging when the leader is killed before responding", async () => {
     const [one, two] = [connect(), connect()];
     const held = await one.lock("job");
     const waiting = two.lock("job");
@@ -144,7 +144,7 @@ describe("the test cluster", () => {
     await expect(lone.until(new Promise(() => undefined))).rejects.toThrow("an hour");
   });
 
-  it("prints a warning that explains how to advance time if a call is waiting and the clock is not advancing", async () => {
+  it("explains how to advance time when a call is waiting on a stopped clock", async () => {
     const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     const held = await connect().lock("taken");
 
