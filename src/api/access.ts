@@ -9,8 +9,8 @@ import { guardedNameOf } from "./names.ts";
 export const rankedRoles = ["none", "monitor", "read", "acquire", "operate", "admin"] as const;
 
 /**
- * `backup` grants the `monitor` role plus permission to take backups, a permission that otherwise only
- * `admin` has. Releases before 0.3.0 do not recognize the `backup` role and grant no permissions for it.
+ * `backup` grants the `monitor` role plus permission to take backups. Only `admin` also has that permission.
+ * Releases before 0.3.0 do not recognize `backup` and grant no permissions for it.
  */
 export const roles = [...rankedRoles, "backup"] as const;
 
@@ -51,8 +51,8 @@ export interface Caller {
   /** Token expiry time. After expiry, the caller may still release what it holds. */
   readonly expiresWallMs?: number | undefined;
   /**
-   * Set if this node does not recognize the token, or if the node has just become leader and cannot yet
-   * determine whether the token was deleted.
+   * Set in two cases: this node does not recognize the token, or it has just become leader and cannot yet
+   * rule out that the token was deleted.
    */
   readonly isUnsure?: true;
 }
@@ -96,14 +96,14 @@ function trimPattern(names: string): string {
 
 function covers(names: string, name: string): boolean {
   if (names === allNames || names === name) return true;
-  // A grant on a single lock also covers that lock's guard locks, because a `--once` job that runs under a
-  // named holder must acquire them.
+  // A grant on a single lock also covers that lock's guard locks. A `--once` job under a named holder must
+  // acquire the guard locks.
   return names.endsWith("/") ? name.startsWith(names) : names === guardedNameOf(name);
 }
 
 /**
- * Returns the distinct names on which the caller has the role, or undefined if a grant covers a prefix or all
- * names.
+ * Returns the distinct names on which the caller has the role. Returns undefined if a grant covers a prefix
+ * or all names.
  */
 export function singleNames({ grants }: Caller, needed: AccessRole): readonly string[] | undefined {
   const names = grants.filter(({ role }) => isAllowed(role, needed)).map((grant) => trimPattern(grant.names));

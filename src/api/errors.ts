@@ -1,8 +1,8 @@
 /**
  * The error catalog: every error code that a response can carry, with its status, cause and remedy. The
- * server builds error responses from this table, clients use it to decide whether to retry, and a test keeps
- * docs/reference/errors.md in sync with it. "Held by another client" and "cannot reach a quorum" never share
- * a code, and "outcome unknown" has a code of its own.
+ * server builds error responses from this table, and clients use it to decide whether to retry. A test keeps
+ * docs/reference/errors.md in sync with the table. "Held by another client" and "cannot reach a quorum" never
+ * share a code, and "outcome unknown" has a code of its own.
  */
 
 /** One catalog entry. `retryable` means that the same request, with the same IDs, may succeed later. */

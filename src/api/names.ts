@@ -100,8 +100,8 @@ export function utf8Length(text: string): number {
 
 /**
  * Decodes a percent-encoded path component. Returns undefined if it is not percent-encoded UTF-8. Raw
- * non-ASCII bytes are rejected: HTTP defines no encoding for them, and guessing wrong could map the same name
- * to two different locks.
+ * non-ASCII bytes are rejected because HTTP defines no encoding for them. A wrong guess could map the same
+ * name to two different locks.
  */
 export function decodePathPart(raw: string): string | undefined {
   if (!/^[\x21-\x7e]*$/.test(raw)) return undefined;

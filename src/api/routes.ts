@@ -63,8 +63,8 @@ export interface Route {
   /** The role that the caller needs. In a batch or on a WebSocket, the role is checked for each operation. */
   readonly needs: AccessRole;
   /**
-   * The caller needs the role on all names. Implied for routes that need `admin`, and for routes that need
-   * `operate` and have no name in their path.
+   * The caller needs the role on all names. Implied if the route needs `admin`. Also implied if it needs
+   * `operate` and has no name in its path.
    */
   readonly isOfAll?: true;
 }

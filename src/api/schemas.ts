@@ -391,8 +391,8 @@ export const transferLeadershipBody = object({
 const memberName = { type: "string", minLength: 1, maxLength: 64 } as const;
 const hostPort = {
   type: "string",
-  // Every member must be able to parse the address from a HELLO message and put it in a `Location` header, so
-  // the pattern rejects non-ASCII characters such as typographic dashes.
+  // The pattern rejects non-ASCII characters such as typographic dashes. Every member must be able to parse
+  // the address from a HELLO message and put it in a `Location` header.
   pattern: "^(\\[[0-9A-Fa-f:.]{2,45}\\]|[A-Za-z0-9_.-]{1,253}):[1-9][0-9]{0,4}$",
   description: "host:port",
 } as const;

@@ -24,8 +24,8 @@ export function assert(
 }
 
 /**
- * Marks the end of an exhaustive `switch`. The compiler checks that every kind is handled, and this function
- * throws if an unknown kind occurs at run time.
+ * Marks the end of an exhaustive `switch`. The compiler checks that every kind is handled. At run time, an
+ * unknown kind makes this function throw.
  */
 export function unreachable(value: never): never {
   throw new InvariantError(`unreachable kind ${JSON.stringify(value)}`);

@@ -28,8 +28,8 @@ export type IdentityState = "new" | "founded" | "joining" | "joined" | "removed"
  */
 export interface Identity {
   /**
-   * The oldest format version that can represent this identity: 1 if the state is `founded`, or `new` without
-   * a seed; 2 otherwise.
+   * The oldest format version that can represent this identity. Version 1 covers the state `founded`, and the
+   * state `new` without a seed. Everything else needs version 2.
    */
   readonly format: 1 | 2;
   readonly clusterName: string;

@@ -1,7 +1,7 @@
 /**
  * Every event that a node logs, with its description. The names are stable, because operators search for
- * them. The descriptions are listed in the manual, and serve as the `message` of any JSON log line that has
- * no text of its own.
+ * them. The descriptions are listed in the manual. A JSON log line with no text of its own uses the
+ * description as its `message`.
  */
 export const logEvents = {
   listening: "The node is accepting connections.",

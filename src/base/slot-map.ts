@@ -1,17 +1,16 @@
 /**
- * An insertion-ordered map for short-lived entries, such as requests waiting for a read.
+ * An insertion-ordered map for short-lived entries, such as requests waiting for a read. To reduce garbage
+ * collection, it stores only keys and slot numbers in a `Map`. The values are in a separate array.
  *
  * V8's `Map` allocates a new table whenever deleted entries fill the old one. To support active iterators,
- * the old table keeps its contents and a reference to the new one. Once such a table is promoted to the old
- * generation, it keeps all later tables alive until the next major collection, along with every value that
- * they contain. Minor collections then copy those values, the heap grows, and major collections become
- * frequent. To avoid this, this class stores only keys and slot numbers in a `Map`, and keeps the values in a
- * separate array.
+ * the old table keeps its contents and a reference to the new one. A table promoted to the old generation
+ * therefore keeps all later tables and their values alive until the next major collection. Minor collections
+ * then copy those values, the heap grows, and major collections become frequent.
  */
 
 /**
- * When the map becomes empty, its slots are freed if there are more than this many (for example, after a
- * burst).
+ * Maximum number of slots that an empty map keeps. Above this limit (for example, after a burst), all slots
+ * are freed.
  */
 const idleSlotsMax = 1_000;
 

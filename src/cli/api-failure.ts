@@ -121,8 +121,8 @@ function exitCodeFor(status: number, code: string): number {
 }
 
 /**
- * Returns the field that the server rejected as unknown, if any. The CLI sends only fields that its own
- * release supports, so a server that rejects one must be running an older release.
+ * Returns the field that the server rejected as unknown, if any. Such a server must be running an older
+ * release, because the CLI sends only fields from its own release.
  */
 function unknownField(body: ProblemBody): string | undefined {
   // Nodes before 0.3.0 do not set `unknown`.

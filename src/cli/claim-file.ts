@@ -1,8 +1,8 @@
 /**
  * The claim file, which `acquire --claim-file` writes and `release --claim-file` reads. It contains the
  * session ID, the claim ID and the cluster's endpoints. Only the file's owner can read it, because a session
- * ID is a secret. The file is written before the claim is requested, so a crash cannot leave behind a claim
- * whose IDs are unknown.
+ * ID is a secret. The file is written before the claim is requested. A crash therefore cannot leave behind a
+ * claim with unknown IDs.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { isClaimId, isSessionId } from "../api/names.ts";
@@ -29,8 +29,8 @@ export class ClaimFile {
   }
 
   /**
-   * Replaces the record atomically. The first write throws CliError (73) if the file already exists, because
-   * that file may be the only record of a held claim.
+   * Replaces the record atomically. The first write throws CliError (73) if the file already exists. That
+   * file may be the only record of a held claim.
    */
   write(record: ClaimRecord): void {
     const { path } = this;

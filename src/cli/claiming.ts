@@ -51,8 +51,7 @@ export function openSession(client: HttpClient, options: CliSessionOptions): Pro
 
 /**
  * Joins a named holder's session, opening it if necessary. Rejects in the same cases as `openSession`. Also
- * rejects, with exit code 90, if the previous session ended while holding a lock and that loss has not been
- * acknowledged.
+ * rejects with exit code 90 after an unacknowledged loss: the previous session ended while holding a lock.
  */
 export async function openNamed(
   client: HttpClient,
@@ -72,8 +71,8 @@ export async function openNamed(
 }
 
 /**
- * Attaches to a session that was opened elsewhere. Rejects with CliError if it is not live, or with the
- * signal's reason.
+ * Attaches to a session that was opened elsewhere. Rejects with CliError if the session is not live. On
+ * abort, rejects with the signal's reason.
  */
 export function borrowSession(client: HttpClient, id: string, signal: AbortSignal): Promise<ClientSession> {
   return withCliErrors(ClientSession.borrow(sessionContext(client, signal), id));
@@ -156,8 +155,8 @@ const retryDelayMs = 500;
 const cancelMsMax = 5_000;
 
 /**
- * Acquires a claim. Rejects with CliError (75 if it was not acquired or the session was lost), or with the
- * signal's reason.
+ * Acquires a claim. Rejects with CliError, using exit code 75 if the claim was not acquired or the session
+ * was lost. On abort, rejects with the signal's reason.
  */
 export async function claim(request: ClaimRequest): Promise<HeldClaim> {
   const { session, waitMs } = request;
@@ -225,8 +224,8 @@ async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Pro
 }
 
 /**
- * Reports that the claim is blocked by a nested run of the same named holder. In that case the client polls
- * instead of queueing, so the server never reports the claim as waiting.
+ * Reports that the claim is blocked by a nested run of the same named holder. The server never reports such a
+ * claim as waiting, because the client polls instead of queueing.
  */
 function reportNestedHolder(request: ClaimRequest, claim: ClaimView | undefined): void {
   if (claim?.state !== "held" || !isScopedClaim(claim.claimId) || request.waitMs === 0) return;

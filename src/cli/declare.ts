@@ -169,8 +169,8 @@ const commandSynonyms: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Verbs that other tools use, mapped to candidate Holdfast verbs. Applies to every command group; the first
- * candidate that exists in the group is suggested.
+ * Maps other tools' verbs to candidate Holdfast verbs. Applies to every command group. The suggestion is the
+ * first candidate that exists in the group.
  */
 const verbSynonyms: ReadonlyMap<string, readonly string[]> = new Map([
   ["list", ["ls"]],

@@ -118,8 +118,8 @@ function unavailable(error: NoResponse): CliError {
     return failed("unreachable", remedy);
   }
   const isTimeout = kind === "late";
-  // Unless the connection was refused, a process is listening at that address, so do not suggest starting a
-  // cluster.
+  // Suggest starting a cluster only if the connection was refused. Otherwise a process is already listening
+  // at that address.
   const remedy =
     kind === "refused"
       ? "Start a local cluster with `holdfast dev`, or pass the node addresses with --endpoint or HOLDFAST_ENDPOINTS."

@@ -83,7 +83,7 @@ const cleanEndReasons: ReadonlySet<string> = new Set(["released", "session-close
 
 /**
  * Formats the remaining minimum hold time: `unavailable for another 57s (--at-least of billing@host)`.
- * Returns undefined if the lock is available, or if it is unavailable for another reason.
+ * Returns undefined unless that time is the reason why the lock is unavailable.
  */
 export function formatAtLeast({ availableInMs, delayedBy }: Delay): string | undefined {
   if (availableInMs === undefined || delayedBy === undefined || !cleanEndReasons.has(delayedBy.reason))

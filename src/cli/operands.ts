@@ -113,8 +113,8 @@ function permitsOf(operand: string): PermitsResource {
 }
 
 /**
- * Validates a note. Node.js replaces invalid UTF-8 in an argument with U+FFFD, so two different arguments
- * could become the same note.
+ * Rejects a note that contains U+FFFD. Node.js replaces invalid UTF-8 in an argument with that character, so
+ * two different arguments could become the same note.
  */
 export function noteOf(text: string, what: string): string {
   if (!text.includes("\ufffd")) return text;

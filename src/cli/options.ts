@@ -44,8 +44,8 @@ export function env(name: string): OptionSetup {
 }
 
 /**
- * Rejects an empty path or name, which usually comes from an unset variable and would resolve to the working
- * directory.
+ * Rejects an empty path or name. An empty value usually comes from an unset variable, and would resolve to
+ * the working directory.
  */
 export const nonEmpty: OptionSetup = (option) =>
   option.argParser((text: string): string => {

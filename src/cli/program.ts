@@ -11,7 +11,8 @@ import { addCommonHelp, declareAll, type ProgramHost, rejectUnknownCommands } fr
 import { connection } from "./options.ts";
 
 /**
- * Creates the program, ready to parse `host.argv`. It throws CommanderError instead of exiting the process.
+ * Creates the program, ready to parse `host.argv`. The program throws CommanderError instead of exiting the
+ * process.
  */
 export function createProgram(host: ProgramHost, version: string): Command {
   const program = new Command("holdfast");

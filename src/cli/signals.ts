@@ -43,8 +43,8 @@ function stop(controller: AbortController, signal: NodeJS.Signals): void {
 
 /**
  * Returns a `signal` that is aborted with a StopReason when a termination signal arrives. After `watchStdin`
- * is called, EOF on stdin has the same effect, but only if stdin is a pipe, because a file or /dev/null would
- * reach EOF immediately.
+ * is called, EOF on a piped stdin has the same effect. Other kinds of stdin are not watched, because a file
+ * or /dev/null would reach EOF immediately.
  */
 export function watchForStop(): { readonly signal: AbortSignal; watchStdin(): void } {
   const controller = new AbortController();

@@ -18,8 +18,8 @@ export function guardStreams(output: Output): void {
   process.stdout.on("error", fail);
   process.stderr.on("error", () => {});
   if (!isFile(process.stdout)) return;
-  // When stdout is a file, Node.js ignores short writes, and emits errors too late for a short-lived command
-  // to see them. `writeFileSync` has neither problem.
+  // Use `writeFileSync`, which avoids two problems when stdout is a file. Node.js ignores short writes, and
+  // it emits errors too late for a short-lived command to see them.
   process.stdout._write = (chunk: Buffer, _encoding, done) => {
     try {
       writeFileSync(process.stdout.fd, chunk);

@@ -154,8 +154,8 @@ function reportTimeLeft(
 
 /**
  * Holds a claim in the foreground. Returns 0 if the claim was released and 90 if it was lost. Throws CliError
- * if no node confirmed the release. If the claim is lost, this function neither releases it nor closes the
- * session: work under the claim may still be running, and only the lock-delay after an unclean end keeps
+ * if no node confirmed the release. After a loss, this function neither releases the claim nor closes the
+ * session. Work under the claim may still be running, and only the lock-delay after an unclean end keeps
  * other clients out.
  */
 async function keep(holding: {
@@ -163,7 +163,7 @@ async function keep(holding: {
   readonly output: Output;
   readonly session: ClientSession;
   readonly held: HeldClaim;
-  /** False if other commands may also rely on the claim, in which case the claim is not released on exit. */
+  /** False if other commands may also rely on the claim. Such a claim is not released on exit. */
   readonly isOurs: boolean;
   /** Aborting this signal ends the command. */
   readonly signal: AbortSignal;

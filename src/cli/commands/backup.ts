@@ -276,8 +276,8 @@ function checkOneCluster(examined: readonly Examination[]): void {
 }
 
 /**
- * Builds the error for a directory written by a newer version. The directory cannot be skipped, because it
- * may contain entries that no other directory has.
+ * Builds the error for a directory written by a newer version. The directory cannot be skipped: it may hold
+ * the only copy of some entries.
  */
 function newerFormatFailure({ report }: Examination): CliError {
   const detail = `${report.verdict.text}\nRun \`holdfast recover\` with that release or a later one.`;

@@ -83,8 +83,8 @@ function formatNoteUsage({ notes, noteBytes, noteBytesMax }: ClusterView["counts
 const countsTimeoutMs = 1_000;
 
 /**
- * Returns false if the counts in the view are not valid. This happens after a restart, because the node does
- * not know the commit index until a leader sends it. Until then, the node also rejects stale reads.
+ * Returns false if the counts in the view are not valid. After a restart, they are invalid until a leader
+ * sends the node the commit index. Until then, the node also rejects stale reads.
  */
 export async function hasCounts({ leader, revision, node, members }: ClusterView): Promise<boolean> {
   if (leader !== undefined) return true;
@@ -155,7 +155,7 @@ export async function setSetting({ operands, options, output }: Online): Promise
     path: settingsPath,
     body: { [name]: parseSettingValue(name, text) },
   } as const;
-  // Errors must use the setting's field name, not the name of the flag that another command has for the same
+  // Errors must use the setting's field name. By default they would name another command's flag for the same
   // field.
   const response = await callApi<SettingsView>(options, request, (field) => field.replace(/^\//, ""));
   output.data(response, `${name} set to ${response.body.settings[name]}`);

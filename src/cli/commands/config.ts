@@ -44,7 +44,7 @@ export async function configCheck({ operands, options, output }: Invocation<Conf
 }
 
 /**
- * Checks only the certificate directories that exist: a node's host has only that node's directory, whereas
+ * Checks only the certificate directories that exist. A node's host has only that node's directory, whereas
  * an operator's host has all of them.
  */
 function certificateWarnings({ clusterName, members, security: { tls } }: ClusterConfig): readonly string[] {

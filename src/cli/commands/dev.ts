@@ -107,8 +107,8 @@ class DevCluster {
   async #watch(sinceMs: number): Promise<void> {
     const views = await Promise.all(this.#running().map((running) => running.pollStatus()));
     if (this.#isStopping) return;
-    // npm forwards termination signals only to the shell that it spawned, not to this process. Detect the
-    // shell's exit by watching for a change of parent process, and then exit too.
+    // Exit when the parent process changes, which means that npm's shell has exited. npm forwards termination
+    // signals only to that shell, not to this process.
     if (process.env["npm_lifecycle_event"] !== undefined && process.ppid !== this.#parent)
       return this.#end(exitCodes.ok);
     const known = views.flatMap(({ leader, term }): readonly Leadership[] =>
@@ -127,7 +127,7 @@ class DevCluster {
       }
       this.#leader = leader;
     } else if (this.#leader !== undefined && 2 * views.length <= this.#directory.nodes.length) {
-      // Clear the cached leader so that the next leader is announced even if the same node is reelected.
+      // Clear the cached leader. The next leader is then announced even if the same node is reelected.
       this.#leader = undefined;
       const remedy = hasKeys() ? "press r to restart the stopped nodes" : "restart `holdfast dev`";
       const text = `${paint("red", "quorum lost")}: locks cannot be acquired or renewed; ${remedy}`;

@@ -1,8 +1,8 @@
 /**
- * `holdfast mcp --hook`: run by a coding agent's client before each tool call. The hook locks the file that
- * is about to be edited, or blocks the edit if another client holds the lock. `--hook pre-commit` is a git
- * hook that blocks commits of files locked by others. Both hooks fail open only if the cluster is
- * unreachable; any other failure blocks the edit or commit.
+ * `holdfast mcp --hook`: run by a coding agent's client before each tool call. Before an edit, the hook locks
+ * the file. If another client holds the lock, the hook blocks the edit. `--hook pre-commit` is a git hook
+ * that blocks commits of files locked by others. Both hooks fail open only if the cluster is unreachable. Any
+ * other failure blocks the edit or commit.
  */
 import { existsSync } from "node:fs";
 import { resolve, sep } from "node:path";
@@ -70,8 +70,8 @@ async function readEvent(): Promise<HookEvent | undefined> {
   let text = "";
   for await (const part of process.stdin.setEncoding("utf8")) {
     text += part;
-    // An event that contains a large file arrives in many chunks, so try to parse it only when the input ends
-    // with a closing brace.
+    // Try to parse only when the input ends with a closing brace. An event that contains a large file arrives
+    // in many chunks.
     const event = /\}\s*$/.test(text.slice(-10)) ? parseHookEvent(text) : undefined;
     if (event !== undefined) return event;
   }
@@ -84,8 +84,8 @@ function block(text: string): number {
 }
 
 /**
- * The MCP tools identify an agent by the name that it passes, whereas the hook derives the name from the
- * agent's session. This hint makes the agent pass the same name as the hook.
+ * This hint makes the agent pass the same name that the hook uses. The MCP tools take the name from the
+ * agent, whereas the hook derives it from the agent's session.
  */
 function formatNameHint(name: string): string {
   return `Call this tool again with \`agent\`: ${JSON.stringify(name)}, and use that name in every call. Under any other name, your own locks would block your edits.`;
@@ -132,7 +132,7 @@ async function edit(
 
 /**
  * Returns the lock for a file. Returns undefined if the file is outside both the agent's working directory
- * and any repository, in which case no agent can lock it.
+ * and any repository. No agent can lock such a file.
  */
 function fileAt(resolver: ResourceResolver, path: string): AgentResource | undefined {
   try {
@@ -256,8 +256,8 @@ function createRequester({ options }: HookInvocation, limitMs: number): Requeste
 }
 
 /**
- * Returns a view of the locks held by anyone other than `agents`. If `agents` is empty, the caller is a
- * human, who is allowed to commit files that agents changed in this clone. Locks held by an enclosing
+ * Returns a view of the locks held by anyone other than `agents`. An empty `agents` means that the caller is
+ * a human. A human may commit files that agents changed in this clone. Locks held by an enclosing
  * `holdfast run` count as the caller's own.
  */
 async function othersFor(

@@ -41,8 +41,8 @@ const pollIntervalMs = 250;
 /** How long to retry while a new leader is not yet accepting membership changes. */
 const notReadyMsMax = 10_000;
 /**
- * If the configuration stays stable for this long and does not match the requested membership, the change is
- * considered rolled back.
+ * The change counts as rolled back once the configuration has been stable this long without matching the
+ * requested membership.
  */
 const stableMsMax = 3_000;
 
@@ -163,8 +163,8 @@ class MembershipChange {
   }
 
   /**
-   * Returns true if the membership has changed, or is changing, as requested. Returns false if the request
-   * adds an existing member, because such a request can change the member's addresses but not the membership.
+   * Returns true if the membership has changed, or is changing, as requested. Returns false for a request
+   * that adds an existing member. Such a request can change the member's addresses but not the membership.
    */
   #isApplied(now: ClusterView): boolean {
     const { joiningId, leavingId } = this.#requested;

@@ -45,8 +45,8 @@ export async function release({ operands, options, output }: Online<ReleaseOptio
   const client = connect(options, record?.endpoints);
   const response = await endClaim(client.request, sessionId, claimId);
   const hasEnded = response.status === 200 || isLost(problemOf(response).code);
-  // The session was opened only for this claim and is not being renewed, so it will expire anyway if this
-  // request fails.
+  // If this request fails, the session expires anyway. It was opened only for this claim and is not being
+  // renewed.
   if (hasEnded && record?.ownSession === true)
     await client.request({ method: "DELETE", path: `/v1/sessions/${sessionId}` }).catch(() => {});
   if (hasEnded && claimFile !== undefined) rmSync(claimFile, { force: true });
@@ -68,8 +68,8 @@ export async function release({ operands, options, output }: Online<ReleaseOptio
 const usualClaimId = /^[0-9a-f]+_[0-9]+$|^c_[0-9a-f]{32}$/;
 
 /**
- * Returns true if the operand is probably a lock name. Applications may use claim IDs in any format, but a
- * caller that uses a custom ID also passes the session, which distinguishes the two cases.
+ * Returns true if the operand is probably a lock name rather than a claim ID. Applications may use claim IDs
+ * in any format. However, a custom ID always comes with a session, which distinguishes it from a lock name.
  */
 function isLockName(operand: string, session = process.env["HOLDFAST_SESSION"] ?? ""): boolean {
   const isClaim = usualClaimId.test(operand) || (session !== "" && isClaimId(operand));
@@ -86,8 +86,8 @@ function formatLockNameHint(operand: string): string {
 }
 
 /**
- * Closes a named holder's session. Idempotent, so the last step of a pipeline can run it whether or not the
- * first step ran.
+ * Closes a named holder's session. Idempotent: the last step of a pipeline can call it even if the first step
+ * never ran.
  */
 async function releaseAll(
   { options, output }: Pick<Online<ReleaseOptions>, "options" | "output">,

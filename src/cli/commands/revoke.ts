@@ -1,5 +1,5 @@
 /**
- * `holdfast revoke`: force-unlocks a single hold that belongs to another client, immediately or after a grace
+ * `holdfast revoke`: force-unlocks one hold of another client. The hold ends immediately or after a grace
  * period. The session's other holds are not affected.
  */
 

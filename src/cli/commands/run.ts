@@ -1,6 +1,6 @@
 /**
- * `holdfast run`: runs a command under a lock or semaphore. Waits for the claim, starts and supervises the
- * command, and releases the claim once every process in the command's process group has exited. See
+ * `holdfast run`: runs a command under a lock or semaphore. Waits for the claim, then starts and supervises
+ * the command. Releases the claim once the command's whole process group has exited. See
  * docs/reference/run.md for the rules and their rationale.
  */
 
@@ -31,8 +31,8 @@ export async function run(invocation: Invocation<RunOptions>): Promise<number> {
 }
 
 /**
- * Campaigns for leadership and runs the command while elected. Campaigns again whenever leadership is lost,
- * until the command exits on its own or this process is signaled to stop.
+ * Campaigns for leadership and runs the command while elected. Campaigns again whenever leadership is lost.
+ * Ends when the command exits on its own or this process is signaled to stop.
  */
 export async function elect(invocation: Invocation<RunOptions>): Promise<number> {
   return runUnder(invocation, async (parts) => {
@@ -124,8 +124,8 @@ class Run {
 
   async execute(): Promise<number> {
     const { plan, signals, report } = this.#parts;
-    // If a minimum hold time is set, check that the command is runnable before acquiring. Otherwise a host
-    // that cannot run the command would keep the lock from hosts that can.
+    // With a minimum hold time, check that the command is runnable before acquiring. Otherwise a host unable
+    // to run the command would lock out the hosts that can run it.
     if (plan.minHoldMs !== undefined) checkCommand(plan.file);
     const stopped = signals.untilStopped();
     try {
@@ -162,8 +162,8 @@ class Run {
     const { held, session, isNested, lockDelayMs, guard } = acquired;
     const { hold, isCovered } = held;
     const { file, args, ignored, maxHoldMs = Infinity } = plan;
-    // If an outer hold covers this run, the cluster enforces only the outer hold's limit, so this run's limit
-    // is tracked locally.
+    // Under an outer hold, this run's limit is tracked locally. The cluster enforces only the outer hold's
+    // limit.
     const maxHoldUntilMs = Math.min(session.clock.now() + maxHoldMs, isCovered ? Infinity : hold.untilMs);
     const isTerminal = isOnTerminal();
     const environment = childEnvironment(acquired, client);
@@ -228,8 +228,8 @@ class Run {
     // The command no longer relies on the hold, so it is safe to acknowledge that the hold has ended.
     session.remove(hold);
     if (cause?.kind === "lost") {
-      // The process group has exited. Only now is it safe to acknowledge that the hold has ended, which lets
-      // the next client acquire the lock (Guarantees §4).
+      // The process group has exited. Only now is it safe to acknowledge the end of the hold. The
+      // acknowledgment lets the next client acquire the lock (Guarantees §4).
       if (cause.over.kind !== "lapsed" || !cause.isOwnLease) {
         if (session.isOwn) await session.verify(acknowledgeMsMax);
         await session.close();
@@ -276,8 +276,8 @@ class Run {
   }
 
   /**
-   * Called after the command has succeeded. Records a `--once` or `--newer` job as done, and returns either
-   * the exit code or the reason why the lock was lost.
+   * Records a `--once` or `--newer` job as done after the command has succeeded. Returns the exit code or, if
+   * the lock was lost, the reason for the loss.
    */
   async #recordDone(
     hold: Hold,
@@ -292,8 +292,8 @@ class Run {
     const { name } = hold;
     if (once === undefined) return exitCodes.ok;
     if (stopSignal !== undefined) {
-      // Many programs exit with 0 when they are signaled to stop, for example at shutdown, even if their work
-      // is incomplete.
+      // Exit code 0 does not prove that the work is complete. Many programs exit with 0 when signaled to
+      // stop, for example at shutdown.
       const text = `${name}: the command exited with 0 but was interrupted by ${stopSignal}, so ${formatNoteLine(once.note)} is not recorded as done`;
       report.warn("unnoted", text, { lock: name, signal: stopSignal });
       return signalExitCode(stopSignal);
@@ -309,8 +309,8 @@ class Run {
   }
 
   /**
-   * Reports that the claim remains held. Another command using the same named holder may be working under the
-   * claim, so only `holdfast release --as` releases it.
+   * Reports that the claim remains held. Only `holdfast release --as` releases it, because another command of
+   * the same named holder may be working under it.
    */
   #reportKept(name: string, session: ClientSession): void {
     const leftMs = session.leftMs();

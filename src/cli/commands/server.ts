@@ -128,9 +128,9 @@ export async function server({ options, output }: Invocation<NodeCommandOptions>
 }
 
 /**
- * Makes V8 11 (Node 20) optimize functions sooner. V8 optimizes a function only after many calls, which takes
- * a long time in a lightly loaded cluster, so the first few thousand lock operations would be several times
- * slower than later ones. Later V8 versions avoid this problem with a mid-tier compiler.
+ * Makes V8 11 (Node 20) optimize functions sooner. Otherwise the first few thousand lock operations would be
+ * several times slower than later ones. V8 optimizes a function only after many calls, and a lightly loaded
+ * cluster takes long to make that many. Later V8 versions avoid this problem with a mid-tier compiler.
  */
 function optimizeSooner(): void {
   if (process.versions.v8.startsWith("11.")) setFlagsFromString("--interrupt-budget=20000");

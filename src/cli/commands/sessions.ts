@@ -83,8 +83,8 @@ export interface KillOptions {
 }
 
 /**
- * Kills another client's session. Accepts only a ref: a client never sees another client's session ID, and if
- * given an ID, the server would report that the session does not exist.
+ * Kills another client's session. Accepts only a ref, because a client never sees another client's session
+ * ID. Given an ID, the server would report that the session does not exist.
  */
 export async function kill(invocation: Online<KillOptions>): Promise<void> {
   const { operands, options, output } = invocation;
@@ -129,8 +129,8 @@ async function killOfToken({ options, output }: Online<KillOptions>, name: strin
 }
 
 /**
- * Describes when a killed session's locks become available. They stay unavailable as long as the holder may
- * still consider its lease valid from an earlier renewal.
+ * Describes when a killed session's locks become available. The holder may still trust its lease from an
+ * earlier renewal, so the locks stay unavailable until that lease ends.
  */
 function formatAvailability(response: ApiResponse): string {
   const { claims = [], expiresInMs = 0 } = viewOf<SessionView>(response) ?? {};

@@ -39,8 +39,8 @@ export async function setToken({
   // Older nodes reject this field, and always invalidate the old secret immediately.
   if (rawResponse.status === 422 && oldSecretMs !== undefined)
     rawResponse = await put({ oldSecretMs: undefined });
-  // A freshly started cluster rejects requests to set a token until it knows that all of its members support
-  // tokens.
+  // A freshly started cluster rejects requests to set a token. It must first learn that all of its members
+  // support tokens.
   for (let i = 0; problemOf(rawResponse).reason === "version" && i < triesMax; i++) {
     await sleep(250);
     rawResponse = await put();
@@ -80,8 +80,8 @@ const oldSecretMsDefault = 10 * 60_000;
 
 /**
  * Validates the output file before changing anything in the cluster. Throws if the file is not writable or
- * contains another token's secret. A secret that this cluster does not recognize also counts, because it may
- * be the only copy of another cluster's token.
+ * contains another token's secret. That includes a secret unknown to this cluster, which may be the only copy
+ * of another cluster's token.
  */
 async function checkFile(file: string, name: string, client: HttpClient): Promise<void> {
   const before = contentToReplace(file);
@@ -101,8 +101,8 @@ async function checkFile(file: string, name: string, client: HttpClient): Promis
 }
 
 /**
- * Returns the file's current contents, or an empty string if it does not exist or is not a regular file (such
- * as a pipe).
+ * Returns the file's current contents. Returns an empty string for a missing file or a non-regular file, such
+ * as a pipe.
  */
 function contentToReplace(file: string): string {
   try {
@@ -110,8 +110,8 @@ function contentToReplace(file: string): string {
     if (found === undefined) accessSync(dirname(file), constants.W_OK);
     if (found === undefined || !(found.isFile() || found.isDirectory())) return "";
     const text = readFileSync(file, "utf8").trim();
-    // This call does not change the mode. It exists to fail early if `writeSecret` would be unable to make
-    // the file private.
+    // Fail early if `writeSecret` would be unable to make the file private. This call does not change the
+    // mode.
     chmodSync(file, found.mode & 0o7777);
     return text;
   } catch (error) {

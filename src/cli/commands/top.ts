@@ -99,8 +99,8 @@ async function watch(collect: Collector, client: HttpClient, intervalMs: number)
 }
 
 /**
- * Resolves when a new sample may differ from this one. Even without new activity, the displayed rates keep
- * changing until they reach 0.
+ * Resolves when a new sample may differ from the given sample. Even without new activity, the displayed rates
+ * keep changing until they reach 0.
  */
 async function awaitChange(poll: LongPollGet, { cluster, rates }: TopSample): Promise<void> {
   const isAtRest = rates !== undefined && rates.proposals + rates.reads + rates.refusals === 0;

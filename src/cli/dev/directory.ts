@@ -96,7 +96,7 @@ export async function prepareDevDirectory(options: DevDirectoryOptions) {
 }
 
 /**
- * A node with an unreadable identity file counts as bootstrapped; `server` will reject the file and explain
+ * A node with an unreadable identity file counts as bootstrapped. `server` will reject the file and explain
  * why.
  */
 function isBootstrapped(dataPath: string): boolean {

@@ -1,7 +1,7 @@
 /**
- * Runs one node of a local cluster as a child process. The child stays in the process group of
- * `holdfast dev`, and its stdin is a pipe that is never written to. When `holdfast dev` exits, even by
- * SIGKILL, the pipe closes and the node stops.
+ * Runs one node of a local cluster as a child process. The node stops when `holdfast dev` exits, even by
+ * SIGKILL, because the node's stdin pipe then closes. Nothing is ever written to that pipe. The child stays
+ * in the process group of `holdfast dev`.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream } from "node:fs";
@@ -118,8 +118,8 @@ export class NodeProcess {
   }
 
   /**
-   * Polls the node's status. `leader` is undefined if the node knows of no leader, and `term` is undefined if
-   * the node did not respond.
+   * Polls the node's status. `leader` is undefined if the node knows of no leader. `term` is undefined if the
+   * node did not respond.
    */
   async pollStatus() {
     const [cluster, ready] = await Promise.all([this.#get("/v1/cluster"), this.#get("/readyz")]);

@@ -1,10 +1,10 @@
 /**
- * Copies a data directory so that the copy can be opened, and checks whether a process has the original open.
- * Never modifies the original.
+ * Copies a data directory so that the copy can be opened. Also checks whether a process has the original
+ * open. Never modifies the original.
  *
- * Opening a LevelDB store modifies it: LevelDB renames its own log (`LOG`) before trying to take the lock. To
- * probe the lock, this module therefore opens an empty directory in which `LOCK` is a symlink to the real
- * file. This works because a file lock applies to the file itself, regardless of the path used to open it.
+ * To probe the lock, this module opens an empty directory whose `LOCK` is a symlink to the real file. A file
+ * lock applies to the file itself, regardless of the path used to open it. Opening the real store would
+ * modify it: LevelDB renames its own log (`LOG`) before trying to take the lock.
  */
 import {
   constants,
@@ -46,8 +46,7 @@ export function createTempDirectory(): TempDirectory {
   const remove = (): void => {
     if (path !== undefined) removeFolder(path);
   };
-  // Register the cleanup first. Otherwise, a signal arriving just after the directory is created would leave
-  // it behind.
+  // Register the cleanup first. Otherwise a signal just after creation would leave the directory behind.
   const unregister = removeOnExit(remove);
   try {
     path = createFolder();
@@ -106,8 +105,9 @@ export async function checkNotHeld(path: string, tempDir: TempDirectory): Promis
     await db.close();
   } catch (error) {
     if (isLocked(error)) throw failure("in-use", path, `${path} is in use by another process`, error);
-    // On a read-only file system, no process can hold the lock. An error that is not environmental means that
-    // LevelDB took the lock and then failed on the empty probe directory, so the lock was free.
+    // Two kinds of error mean that the lock was free. On a read-only file system, no process can hold the
+    // lock. A non-environmental error means that LevelDB took the lock and then failed on the empty probe
+    // directory.
     const text = formatStorageError(error).replaceAll(probe, join(path, storeDirectoryName));
     if (isEnvironmentError(error) && !text.includes("Read-only file system"))
       throw failure("unusable", path, `cannot use ${path}: ${text}`, error);

@@ -114,7 +114,7 @@ export function shownConfiguration({ voters, outgoing, wished }: Configuration):
 
 /**
  * Redacts anything that may be a session ID, because a decoding error may quote the entry's contents.
- * Ordinary words in these messages are shorter than the minimum session ID length, so they are not redacted.
+ * Ordinary words in these messages are kept: they are shorter than any session ID.
  */
 function redactIds(text: string): string {
   return text.replace(/[A-Za-z0-9._~-]{16,}/g, "…");

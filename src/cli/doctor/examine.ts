@@ -202,8 +202,8 @@ function unwritable(path: string): readonly string[] {
 }
 
 /**
- * Warns about corruption that the trial start did not encounter. This can happen because a node reads very
- * little of the log before the latest snapshot at startup.
+ * Warns about corruption that the trial start did not encounter. At startup, a node reads very few of the log
+ * entries that precede the latest snapshot.
  */
 function latentCorruption({ kind }: DoctorVerdict, survey: Survey | undefined): readonly string[] {
   if (kind !== "sound" || survey === undefined || survey.summary.faults.length === 0) return [];
@@ -243,7 +243,7 @@ function restorePaths(path: string, { copy, store }: StoreTask): (text: string) 
 }
 
 /**
- * Builds the verdict for the case where LevelDB aborted the process, as it would at a real startup. `stderr`
+ * Builds the verdict for a process that LevelDB aborted. A real startup would abort in the same way. `stderr`
  * contains LevelDB's message.
  */
 function aborted(path: string, signal: string | null, stderr: string): TriedStart {

@@ -17,8 +17,8 @@ export interface DoctorReport {
   /** The complete snapshot files in index order, including corrupt ones. */
   readonly snapshots: readonly SnapshotReport[];
   /**
-   * Partial files left by a snapshot transfer or by snapshot creation. At startup, a partial transfer is
-   * resumed and a partially created snapshot is deleted.
+   * Partial files left by a snapshot transfer or by snapshot creation. At startup, the node resumes a partial
+   * transfer and deletes a partially created snapshot.
    */
   readonly unfinished: readonly { readonly file: string; readonly bytes: number }[];
   /** The REFUSED file, which records why the node found the directory corrupt at an earlier startup. */
@@ -112,8 +112,8 @@ export interface SnapshotReport {
 interface RefusedFileReport {
   readonly text: string;
   /**
-   * The verdict if the REFUSED file is ignored. A `sound` verdict proves nothing here, because the node may
-   * have erased the evidence when it first found the corruption.
+   * The verdict if the REFUSED file is ignored. A `sound` verdict proves nothing here. The node may have
+   * erased the evidence when it first found the corruption.
    */
   readonly without: DoctorVerdict;
 }

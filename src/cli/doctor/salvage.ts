@@ -1,7 +1,7 @@
 /**
- * Recovers the state of a cluster that has lost quorum, from the directories of its stopped nodes. Finds the
- * last usable entry of each log, picks the most up-to-date log (as an election would, Raft §3.6.1), and
- * writes a backup for `cluster restore`. Works on copies and never modifies the directories.
+ * Recovers the state of a cluster that has lost quorum. Works on copies of the stopped nodes' directories and
+ * never modifies the originals. Finds the last usable entry of each log and picks the most up-to-date log, as
+ * an election would (Raft §3.6.1). Then writes a backup for `cluster restore`.
  */
 import { join } from "node:path";
 import { identityMember, type Roster, rosterMembers } from "../../base/identity.ts";
@@ -86,8 +86,8 @@ export async function salvage(best: RecoverySource, found: readonly RecoverySour
     backup: await receiveBackup(chunks, path),
     // Voters for which no usable directory was given.
     missing: votersOf(configuration.configuration).filter((voter) => !present.has(voter)),
-    // If the directories cover a quorum, the backup contains every acknowledged write, unless one of the
-    // directories is an outdated copy.
+    // If the directories cover a quorum, the backup contains every acknowledged write. This assumes that no
+    // directory is an outdated copy.
     isWhole: isQuorum(configuration.configuration, (voter) => present.has(voter)),
   };
 }
@@ -142,11 +142,11 @@ function applyNext(replay: Replay, { index, term, time, chain, kind, data }: Ent
 }
 
 /**
- * Reads the verifiable part of a directory that would be rejected at startup: its latest complete snapshot,
- * plus the log up to the first entry that is missing, unreadable or inconsistent. A node must not start from
- * this state, because the state may lack entries that the node had acknowledged. Reads from a copy of the
- * store, because opening a store modifies it. Returns undefined if nothing is recoverable, and rejects with
- * NewerVersionError if reading the directory requires a newer version.
+ * Reads the verifiable part of a directory that would be rejected at startup. That part is the latest
+ * complete snapshot, plus the log up to the first missing, unreadable or inconsistent entry. A node must not
+ * start from this state: acknowledged entries may be missing. Reads from a copy of the store, because opening
+ * a store modifies it. Returns undefined if nothing is recoverable. Rejects with NewerVersionError if the
+ * directory requires a newer version.
  */
 async function readVerifiedPrefix({ report, storeCopy }: Examination): Promise<Replay | undefined> {
   const { path, identity, snapshots, store } = report;

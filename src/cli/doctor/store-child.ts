@@ -34,8 +34,8 @@ export interface TriedStart {
 for await (const line of createInterface({ input: process.stdin })) {
   const task = JSON.parse(line) as StoreTask;
   writeLine(await tryStart(task));
-  // A failed attempt to open the first copy may have removed data from it, so the survey reads the second
-  // copy of the store.
+  // The survey reads the second copy of the store. A failed attempt to open the first copy may have removed
+  // data from that copy.
   if (task.store !== undefined) writeLine(await surveyStore(task.store, task.indexes));
 }
 

@@ -1,7 +1,7 @@
 /**
- * The locks that a coding agent acquires implicitly by editing files. They belong to a named holder, because
- * the hook runs in a separate process for each edit and must find the locks acquired for earlier edits
- * (Guarantees §9).
+ * The locks that a coding agent acquires implicitly by editing files. They belong to a named holder, so the
+ * hook can find the locks from earlier edits (Guarantees §9). The hook runs in a separate process for each
+ * edit.
  */
 
 import type { SessionView } from "../../api/types.ts";
@@ -45,8 +45,8 @@ export type EditRejection =
   | { readonly kind: "ended"; readonly note: string };
 
 /**
- * Maximum number of attempts. A retry is needed if the conflicting holder releases the file before it can be
- * looked up.
+ * Maximum number of attempts. A retry is needed when the conflicting holder releases the file before the
+ * holder is looked up.
  */
 const triesMax = 3;
 /** The maximum number of resources in one claim, including directories. */
@@ -96,8 +96,8 @@ export class EditLocks {
   }
 
   /**
-   * Locks all files atomically, so that a blocked edit leaves no locks held. A conflict blocks the edit
-   * unless it is caused solely by the agent's own holds.
+   * Locks all files atomically, so a blocked edit leaves no locks held. A conflict with only the agent's own
+   * holds does not block the edit. Any other conflict does.
    */
   async #takeAll(files: readonly AgentResource[], tries = 1): Promise<EditRejection | undefined> {
     const response = await this.#claim(files);
@@ -110,7 +110,8 @@ export class EditLocks {
       files,
       availableInMs: typeof availableInMs === "number" ? availableInMs : undefined,
     };
-    // The claim was rejected, so from here on the hook must not fail open if the cluster becomes unreachable.
+    // The claim was rejected. From here on, the hook must not fail open, even if the cluster becomes
+    // unreachable.
     return this.#takeRest(files, tries, unexplained).catch((error: unknown) => {
       if (error instanceof RefusedError) throw error;
       return unexplained;
@@ -118,7 +119,7 @@ export class EditLocks {
   }
 
   /**
-   * Handles a conflict by either reporting the holder or retrying without the files that the agent has
+   * Handles a conflict: either reports the holder or retries. The retry omits the files that the agent has
    * already locked through a tool.
    */
   async #takeRest(
@@ -175,8 +176,8 @@ export class EditLocks {
   }
 
   /**
-   * Releases all locks, and returns the operator's reason for revoking one of them. The cluster keeps a
-   * revoked lock unavailable until this call, because the agent might still be using the file.
+   * Releases all locks, and returns the operator's reason for revoking one of them. A revoked lock stays
+   * unavailable until this call, because the agent might still be using the file.
    */
   async #releaseAll(): Promise<string> {
     const { send, name } = this.#options;

@@ -80,8 +80,8 @@ export class HolderLookup {
     const isShared = own.state === "held" && own.mode === "shared";
     const others = [
       ...folders.flatMap((folder) => this.#above(folder)),
-      // A shared lock on a directory means that its holder has locked a resource inside the directory, so
-      // report the locks inside.
+      // Report the locks inside the directory. A shared lock on a directory only means that the holder has
+      // locked something inside.
       ...(isShared ? (await this.#below(lock)).others : []),
     ];
     const { availableInMs: freeInMs, queueLength: waiting } = own;

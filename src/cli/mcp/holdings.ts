@@ -1,8 +1,8 @@
 /**
- * Tracks the resources that one agent holds, is waiting for, and has lost. A resource is held through one
- * claim that combines the resource's own lock with shared locks on its parent directories, so a lock on a
- * directory conflicts with locks on its contents. If a tool call returns before the lock is granted, the
- * claim stays queued in the background for a while.
+ * Tracks the resources that one agent holds, is waiting for, and has lost. Each resource is held through one
+ * claim, which covers the resource's own lock and shared locks on its parent directories. A lock on a
+ * directory therefore conflicts with locks on its contents. If a tool call returns before the lock is
+ * granted, the claim stays queued in the background for a while.
  */
 import type { HolderView } from "../../api/types.ts";
 import { untilAborted } from "../../clients/typescript/abort.ts";
@@ -43,9 +43,7 @@ export type TakeOutcome =
   | { readonly kind: "taken"; readonly holding: Holding }
   /** The agent already holds the resource, or one of its parent directories, from an earlier call. */
   | { readonly kind: "had"; readonly holding: Holding }
-  /**
-   * The agent holds or is waiting for a parent or child of the resource, so it would deadlock with itself.
-   */
+  /** The agent would deadlock with itself: it holds or is waiting for a parent or child of the resource. */
   | { readonly kind: "own"; readonly resource: AgentResource; readonly isHeld: boolean }
   /** Another client blocks the resource. A waiting request keeps its queue position for `keptMs`. */
   | { readonly kind: "waiting" };
@@ -135,8 +133,8 @@ export class Holdings {
         // meantime.
         limitMs: known?.waits === true && !waits ? 0 : Math.max(0, untilMs - performance.now()),
       }).catch((error: unknown) => {
-        // The in-flight request that this call joined was only a try-lock, so retry with a request that
-        // waits.
+        // Retry with a request that waits. This call had joined an in-flight request that was only a
+        // try-lock.
         if (known?.waits === false && waits && error instanceof NotAcquiredError) return undefined;
         throw error;
       });
@@ -226,8 +224,8 @@ export class Holdings {
       {
         metadata: { why, ...(agent === "" ? {} : { agent }), ...(clone === undefined ? {} : { clone }) },
         signal,
-        // A client that is waiting for a whole directory is blocked until this agent releases everything
-        // inside that directory. The agent must not queue behind that client, or the two would deadlock.
+        // The agent must not queue behind a client that is waiting for a whole directory, or the two would
+        // deadlock. That client is blocked until this agent releases everything inside the directory.
         beside: [...this.held, ...this.granted][0]?.lock,
         ...(waits ? {} : { waitMs: 0 }),
         ...(maxHoldMs === undefined ? {} : { maxHoldMs }),
@@ -256,8 +254,8 @@ export class Holdings {
 
   /** Detects lost locks and reports them. */
   detectLosses(): void {
-    // When a lock detects that it was lost, it calls its listeners synchronously, which re-enters this
-    // method. Skip resources that the inner call already reported.
+    // Skip resources that a nested call already reported. A lock that detects its loss calls its listeners
+    // synchronously, and they re-enter this method.
     const lostHoldings = this.held.filter(isLost).filter((one) => this.#held.get(one.resource.lock) === one);
     const losses = lostHoldings.map((holding): LostHolding => {
       this.#held.delete(holding.resource.lock);

@@ -1,7 +1,7 @@
 /**
  * Parses the JSON event that an agent's client passes to a hook on stdin. Claude Code, Codex, Gemini CLI,
- * Cursor and VS Code send the same fields under slightly different names. VS Code calls a hook for every
- * tool, regardless of how the hook is configured, so read-only tools are filtered out here.
+ * Cursor and VS Code send the same fields under slightly different names. Read-only tools are filtered out
+ * here, because VS Code calls a hook for every tool regardless of configuration.
  */
 import { agentName } from "./agent-names.ts";
 import { isObject } from "./rpc.ts";

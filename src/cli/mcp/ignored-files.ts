@@ -1,4 +1,6 @@
-/** Files that git ignores, such as `.env`, are never merged, so each clone has its own lock for them. */
+/**
+ * Each clone has its own locks for git-ignored files, such as `.env`, because those files are never merged.
+ */
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { dirname, relative } from "node:path";
@@ -7,8 +9,8 @@ import { cloneName, repositoryRootOf } from "./repository.ts";
 
 /**
  * Takes file locks keyed by absolute path, and scopes the locks of git-ignored files to their clone. A
- * clone-scoped lock is nested under the file's usual lock, so an explicit lock on the file or a parent
- * directory still blocks the edit. If git is unavailable, the locks are left unchanged.
+ * clone-scoped lock is nested under the file's usual lock. An explicit lock on the file or a parent directory
+ * therefore still blocks the edit. If git is unavailable, the locks are left unchanged.
  */
 export function narrowIgnored(files: ReadonlyMap<string, AgentResource>): readonly AgentResource[] {
   const topOfFile = new Map([...files.keys()].map((path) => [path, repositoryRootOf(dirname(path))]));

@@ -1,7 +1,7 @@
 /**
- * Maps an agent's resource to a lock name. The lock name of a file or directory consists of the repository
- * name and the path from the repository root, so that all agents use the same lock for it. Any other resource
- * uses the name that the agent passed.
+ * Maps an agent's resource to a lock name. For a file or directory, the lock name is the repository name plus
+ * the path from the repository root. All agents therefore use the same lock for the same path. Any other
+ * resource uses the name that the agent passed.
  */
 import { existsSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
@@ -43,8 +43,8 @@ export interface ResolverLocation {
 }
 
 /**
- * Creates a resolver that yields the same lock names from any directory in a repository, even if the
- * repository was reached through a symlink.
+ * Creates a resolver that yields the same lock names from any directory in a repository. This also holds for
+ * a repository reached through a symlink.
  */
 export function createResourceResolver({
   folder,
@@ -99,8 +99,8 @@ export class ResourceResolver {
   }
 
   /**
-   * Like `atPath`, but takes the path literally. Use it for paths that come from software rather than from a
-   * model, because a real file may have any name.
+   * Like `atPath`, but takes the path literally, because a real file may have any name. Use this for paths
+   * from software rather than from a model.
    */
   exactly(path: string): AgentResource {
     return this.#at(path, resolve(this.#folder, path));

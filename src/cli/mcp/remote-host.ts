@@ -1,7 +1,7 @@
 /**
- * Resolves SSH host aliases in a git remote URL. Users with two accounts on one host often define a personal
- * alias in their SSH config, which would give them a different repository name from other users. Reads the
- * SSH config files without running ssh.
+ * Resolves SSH host aliases in a git remote URL, so that all users get the same repository name. Users with
+ * two accounts on one host often define a personal alias in their SSH config. Reads the SSH config files
+ * without running ssh.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";

@@ -1,6 +1,6 @@
 /**
- * Finds a repository's root, and a name for the repository that is the same in all its clones. Reads git's
- * files without running git, which may not be on the agent's PATH.
+ * Finds a repository's root and name. The name is the same in all clones. Reads git's files without running
+ * git, which may not be on the agent's PATH.
  */
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { homedir, hostname } from "node:os";
@@ -29,8 +29,9 @@ export function cloneName(root: string): string {
 }
 
 /**
- * If `address` is this machine's host name followed by a path, returns the lock names of the path's parent
- * directories, starting with the host name. Returns an empty list if `address` was derived from a remote URL.
+ * Returns the lock names of the parent directories in `address`, starting with the host name. This applies
+ * only to an address that consists of this machine's host name and a path. Returns an empty list for an
+ * address derived from a remote URL.
  */
 export function foldersAbove(address: string): readonly string[] {
   const parts = address.split("/");
@@ -104,8 +105,8 @@ function originIn(config: string): string | undefined {
 
 /**
  * Applies git's `insteadOf` rules, turning `gh:acme/shop` into `git@github.com:acme/shop`. URLs that already
- * contain a domain are not rewritten, because rules for such URLs point to mirrors that other users may not
- * use.
+ * contain a domain are not rewritten. Rules for such URLs point to mirrors, and other users may not use the
+ * same mirrors.
  */
 function longForm(url: string, config: string): string {
   if (!/^[\w-]+:(?![\\/])/.test(url)) return url;

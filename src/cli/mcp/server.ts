@@ -138,8 +138,8 @@ export class McpServer {
     const named = typeof args["agent"] === "string" ? args["agent"].trim().slice(0, agentNameMax) : "";
     const agent = this.#options.agentOf(named, client.name);
     const { text, fields, isError } = await callTool(agent, name, { given: args, signal });
-    // Some clients show the agent only the text content, and others show only the structured content, so the
-    // message goes in both.
+    // The message goes in both the text content and the structured content. Some clients show the agent only
+    // one or the other.
     const structuredContent = { message: text, ...fields };
     return {
       content: [{ type: "text", text }],

@@ -1,6 +1,6 @@
 /**
  * Lists the files that a commit changes. Runs git instead of reading the index directly, because
- * `git commit FILE` uses a temporary index, which git passes to its hooks through the environment.
+ * `git commit FILE` uses a temporary index. Git passes that index to its hooks through the environment.
  */
 import { spawnSync } from "node:child_process";
 

@@ -1,6 +1,6 @@
 /**
- * The MCP tools and their results. An agent knows nothing about Holdfast, so each description explains when
- * to use the tool, and every result explains what to do next.
+ * The MCP tools and their results. An agent knows nothing about Holdfast. Each description therefore explains
+ * when to use the tool, and every result explains what to do next.
  */
 import { formatDuration } from "../../base/duration.ts";
 import { sleep } from "../../clients/typescript/abort.ts";
@@ -183,8 +183,8 @@ export async function callTool(agent: Agent, name: string, call: Call): Promise<
     const text = `These locks are managed by cluster ${quoted(cluster.name)} at ${cluster.address}.`;
     return { ...result, text: `${result.text}\n${text}`, fields: { ...result.fields, cluster } };
   } catch (error) {
-    // An error response does not include the assigned name, so the caller could never release its locks.
-    // Release them now.
+    // Release the caller's locks now. The caller could never release them, because an error response omits
+    // the assigned name.
     await agent.newcomer?.leave();
     throw error;
   }
@@ -195,8 +195,8 @@ export function holdsOrAwaits({ holdings }: Pick<Agent, "holdings">): boolean {
 }
 
 /**
- * If the caller passed no agent name, appends a hint to the result: either the caller's newly assigned name,
- * or an explanation of why the caller is not recognized as holding any lock.
+ * Appends a hint to the result if the caller passed no agent name. The hint either gives the caller's newly
+ * assigned name or explains why the caller appears to hold no locks.
  */
 function withName(agent: Agent, result: ToolResult): ToolResult {
   const { newcomer } = agent;
@@ -328,8 +328,8 @@ async function editedBefore({ others }: Agent, resource: AgentResource): Promise
 }
 
 /**
- * Returns the result for a resource that is blocked by the agent's own edit locks. The agent keeps those
- * locks until it finishes, so waiting for the resource would deadlock.
+ * Returns the result for a resource blocked by the agent's own edit locks. Waiting would deadlock, because
+ * the agent keeps those locks until it finishes.
  */
 function ownEditResult({ shown }: AgentResource, others: readonly OtherHolder[]): ToolResult | undefined {
   const files = others.flatMap(({ what, isByEdit }) => (isByEdit ? what : []));

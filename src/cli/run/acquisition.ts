@@ -1,6 +1,6 @@
 /**
- * Acquires everything that `holdfast run` needs before its command starts: a session, the claim, and a guard
- * lock if the job shares its hold with other jobs.
+ * Acquires everything that `holdfast run` needs before its command starts: a session and the claim. A job
+ * that shares its hold with other jobs also gets a guard lock.
  */
 
 import { basename } from "node:path";
@@ -64,7 +64,9 @@ export class Acquisition {
     return this.#session !== undefined;
   }
 
-  /** Rejects with CliError or with the signal's reason, in which case the caller must call `abandon`. */
+  /**
+   * Rejects with CliError or with the signal's reason. After any rejection, the caller must call `abandon`.
+   */
   async acquire(signal: AbortSignal): Promise<Acquired> {
     let opened = await this.#open(signal);
     for (;;) {
@@ -124,7 +126,7 @@ export class Acquisition {
     const { plan, client, options } = this.#parts;
     const { session } = opened;
     const sentAtMs = session.clock.now();
-    // Discover all node addresses for the command's environment, so that a nested run can reach the cluster
+    // Discover all node addresses for the command's environment. A nested run can then reach the cluster even
     // if this node is down.
     const [lockDelayMs, holds] = await Promise.all([
       options.lockDelay ?? lockDelayOf(client, session, signal),
@@ -149,8 +151,8 @@ export class Acquisition {
   }
 
   /**
-   * The guard lock uses its own session, because the shared session outlives this process and would keep the
-   * guard lock held after a crash.
+   * The guard lock uses its own session. The shared session outlives this process and would keep the guard
+   * lock held after a crash.
    */
   async #guard(
     acquired: Acquired,

@@ -45,8 +45,8 @@ export interface Launch {
 }
 
 /**
- * Returns true if any standard stream is a terminal. Avoids `process.stdin`: accessing it creates a stream
- * and puts a pipe into non-blocking mode, which would affect the command because it reads from the same pipe.
+ * Returns true if any standard stream is a terminal. Avoids `process.stdin`, because accessing it creates a
+ * stream and makes a piped stdin non-blocking. That would affect the command, which reads from the same pipe.
  */
 export function isOnTerminal(): boolean {
   return isatty(0) || isatty(1) || isatty(2);
@@ -71,8 +71,8 @@ export function checkCommand(file: string): void {
 }
 
 /**
- * Spawns the command synchronously, so that no other code runs between the caller's last check and the spawn.
- * Rejects with CliError (126 or 127).
+ * Spawns the command synchronously: no other code runs between the caller's last check and the spawn. Rejects
+ * with CliError (126 or 127).
  */
 export async function startGroup(launch: Launch): Promise<ChildGroup> {
   const before = launch.isOwnGroup ? undefined : snapshot();
@@ -101,8 +101,8 @@ function tryToSpawn(launch: Launch): ChildProcess {
 }
 
 /**
- * Wraps the command in a shell that sets the signals to be ignored and then execs the command. This is needed
- * because Node.js resets ignored signals in its child processes.
+ * Wraps the command in a shell, because Node.js resets ignored signals in its child processes. The shell sets
+ * the signals to be ignored and then execs the command.
  */
 function ignoring({ file, args, ignored }: Launch): Pick<Launch, "file" | "args"> {
   const script = `trap '' ${ignored.join(" ")}; exec "$@"`;
@@ -185,7 +185,7 @@ function kill(pid: number, signal: NodeJS.Signals | 0): SignalDelivery {
 
 /**
  * How long to wait for the witness's exit event. A broadcast signal reaches all processes within a
- * millisecond, but the exit event takes several milliseconds, and longer on a busy host.
+ * millisecond. The exit event takes several milliseconds, and longer on a busy host.
  */
 const exitEventMsMax = 50;
 
@@ -201,22 +201,19 @@ interface WitnessProcess {
 export type Witness = ReturnType<typeof startWitness>;
 
 /**
- * Starts an idle process, the witness, alongside the command. The witness is never signaled individually, so
- * any signal that it receives was broadcast to all processes, for example by systemd stopping a unit. In that
- * case the command has already received the signal, and forwarding it would be harmful because many programs
- * abort on a second signal. Without `/proc` or `cat`, the witness always reports that it received no signal.
+ * Starts the witness, an idle process that runs alongside the command and detects broadcast signals. For
+ * example, systemd signals all processes when it stops a unit. The witness is never signaled individually, so
+ * the command has also received any signal that reaches the witness. Such a signal must not be forwarded:
+ * many programs abort on a second signal. Without `/proc` or `cat`, the witness always reports no signal.
  */
 export function startWitness() {
   let witness = spawnWitness();
   let isStopped = false;
   return {
-    /**
-     * Returns true if the signal that this process just received was sent to all processes, and therefore to
-     * `pids` too.
-     */
+    /** Returns true if the signal just received was broadcast to all processes, including `pids`. */
     async hasGot(pids: readonly number[]): Promise<boolean> {
-      // A witness that exited before this signal was sent cannot show whether the signal was broadcast, so
-      // start a new witness.
+      // Start a new witness if the old one exited before this signal was sent. The old witness cannot show
+      // whether the signal was broadcast.
       if (performance.now() - (witness.endedAtMs ?? Infinity) > exitEventMsMax) witness = spawnWitness();
       const current = witness;
       // If this process was paused, the timer may fire before the witness's exit event. `setImmediate` lets
@@ -281,8 +278,8 @@ function hasPendingSignal(pid: number | undefined): boolean {
 }
 
 /**
- * Returns true if the process has the same cgroup and user as this one, which means that a broadcast signal
- * reaches it too. Also returns true if the process has exited.
+ * Returns true if the given process has the same cgroup and user as the current process. A broadcast signal
+ * then reaches both. Also returns true if the given process has exited.
  */
 function sharesCgroup(pid: number): boolean {
   try {

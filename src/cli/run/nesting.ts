@@ -43,7 +43,7 @@ export interface Enclosing {
 }
 
 /**
- * Acquires a run's claim, or finds the enclosing hold that covers it. Runs nested inside this one inherit the
+ * Acquires a run's claim, or finds the enclosing hold that covers the request. Nested runs inherit the
  * returned `owner`.
  */
 export async function claimNested(
@@ -88,8 +88,8 @@ function coverOf({ session, wanted }: ClaimRequest, { holds, sentAtMs }: Enclosi
 }
 
 /**
- * Returns true if the claim was rejected only because the cluster treats this run and a sibling run as the
- * same thread of control.
+ * Returns true if a sibling run is the only cause of the rejection. The cluster treats this run and its
+ * siblings as the same thread of control.
  */
 function isCausedBySibling(error: unknown, enclosing: readonly HeldClaimView[]): boolean {
   if (!(error instanceof CliError)) return false;

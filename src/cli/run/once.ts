@@ -26,7 +26,7 @@ export function freeGuardOf(lock: string, enclosing: readonly HeldClaimView[]): 
 
 /**
  * Returns true if the command must run, and false if the job is already done. Rejects with CliError if the
- * job is superseded, or if the cluster would be unable to record the job as done.
+ * job is superseded. Also rejects if the cluster would be unable to record the job as done.
  */
 export async function isDue(check: {
   readonly request: HttpClient["request"];

@@ -170,8 +170,8 @@ function shellWord(word: string): string {
 }
 
 /**
- * Returns the time allowed between the signal and KILL. Capped at the lock-delay, because once the
- * client-side lease deadline has passed, only the lock-delay keeps other clients out.
+ * Returns the time allowed between the signal and KILL, capped at the lock-delay. After the client-side lease
+ * deadline, only the lock-delay keeps other clients out.
  */
 export function clipGrace(graceMs: number, lockDelayMs: number): number {
   return Math.min(graceMs, lockDelayMs);
@@ -191,8 +191,8 @@ export function killAtMs(
       return knownUntilMs + clipGrace(graceMs, lockDelayMs);
     case "claim-ended":
     case "session-ended":
-      // The hand-back period ends at the lease deadline that was in effect before the client learned that the
-      // hold had ended (Guarantees §4).
+      // The hand-back period ends at the earlier lease deadline: the one in effect before the client learned
+      // of the hold's end (Guarantees §4).
       return Math.min(nowMs + graceMs, knownUntilMs);
     default:
       return unreachable(over);
@@ -200,9 +200,9 @@ export function killAtMs(
 }
 
 /**
- * Returns when to signal and when to kill a group whose maximum hold time ends at `untilMs`. The signal
- * precedes KILL by `graceMs` or by half the maximum hold time, whichever is shorter. KILL is sent slightly
- * early, because it does not take effect instantly.
+ * Returns when to signal and when to kill a group, given that its maximum hold time ends at `untilMs`. The
+ * signal precedes KILL by `graceMs` or by half the maximum hold time, whichever is shorter. KILL does not
+ * take effect instantly, so it is sent slightly early.
  */
 export function maxHoldTimes(options: {
   readonly untilMs: number;

@@ -46,8 +46,8 @@ const threadsIndex = 17;
 
 /**
  * Parses `pid (name) state ppid pgrp …`. The name may contain any character, including parentheses. The state
- * field describes the main thread: it is Z as soon as that thread exits, even if other threads are still
- * running.
+ * field describes only the main thread. The state is Z once that thread exits, even if other threads are
+ * still running.
  */
 export function parseStat(text: string): ProcessRow | undefined {
   const pid = Number.parseInt(text, 10);
@@ -74,10 +74,10 @@ export function parsePs(text: string): readonly ProcessRow[] {
 }
 
 /**
- * Returns the live processes of a command that shares its process group with other processes. These are the
- * command's descendants in any group, plus orphans that joined the group after the command started. `before`
- * lists the processes that were already in the group, such as other commands in the same shell pipeline; they
- * are excluded.
+ * Returns the live processes of a command that shares its process group with other processes. The result
+ * contains the command's descendants in any group, plus orphans that joined the group after the command
+ * started. It excludes the processes in `before`, which were already in the group, such as other commands in
+ * the same shell pipeline.
  */
 export function membersOf(
   rows: readonly ProcessRow[],
@@ -105,9 +105,8 @@ export function membersOf(
 
 /**
  * Returns true if no process in the group is alive. `delivery` is the result of sending signal 0, which also
- * succeeds for zombies. If no process reaps orphans, as in many containers, zombies stay in the group
- * forever. If the group exists but the table lists none of its members, `/proc` is hiding processes
- * (`hidepid`), and they may be alive.
+ * succeeds for zombies. In many containers no process reaps orphans, so zombies stay in the group forever. An
+ * existing group with no members in the table may be alive: `/proc` is hiding processes (`hidepid`).
  */
 export function isGroupGone(
   delivery: SignalDelivery,

@@ -27,8 +27,8 @@ export interface RetryLimits {
 
 const retryEveryMs = 250;
 /**
- * The minimum time to keep retrying, even if the session has probably expired. A late response is still
- * useful, because it shows whether the lock was held until the command exited.
+ * The minimum time to keep retrying, even if the session has probably expired. A late response still shows
+ * whether the lock was held until the command exited.
  */
 const tryMsMin = 2000;
 

@@ -1,7 +1,7 @@
 /**
  * Selects a run's session: either a new one or the enclosing run's. Also determines the claim's lock-delay
- * and builds the command's environment, through which a nested run finds the session. See `owner` in
- * Guarantees §3.
+ * and builds the command's environment. A nested run finds the session through that environment. See `owner`
+ * in Guarantees §3.
  */
 
 import { randomBytes } from "node:crypto";
@@ -79,8 +79,8 @@ export async function openRunSession(request: {
 }
 
 /**
- * Returns a run's owner. A nested run inherits the enclosing run's owner. If a run under a named holder
- * acquires only permits, it gets a new owner, so that each such run has its own permits. `name` is the named
+ * Returns a run's owner. A nested run inherits the enclosing run's owner. Under a named holder, a run that
+ * acquires only permits gets a new owner. Each such run therefore has its own permits. `name` is the named
  * holder, if any.
  */
 function ownerIn({ id, isOfName }: ClientSession, wanted: RequestedResources, name?: string): string {
@@ -124,11 +124,13 @@ async function borrow(from: {
 }
 
 /**
- * Returns true if the enclosing run has ended. A run closes its session when its command's last process
- * exits. Only a process that left the group, such as a daemon, can still see the closed session, and such a
- * process is not part of the run. The run also counts as ended if the cluster no longer has a record of its
- * session: records are kept for an hour, and a run that lost its lock terminates its command long before
- * then.
+ * Returns true if the enclosing run has ended: its session is closed, or the cluster has no record of the
+ * session.
+ *
+ * A run closes its session when its command's last process exits. Only a process that left the group, such as
+ * a daemon, can see the closed session. Such a process is not part of the run.
+ *
+ * Session records are kept for an hour. A run that lost its lock terminates its command long before then.
  */
 export function isOfEndedRun({ code, body }: CliFailure): boolean {
   if (code === "not-found") return true;
@@ -139,8 +141,8 @@ export function isOfEndedRun({ code, body }: CliFailure): boolean {
 const defaultLockDelayMs = 5000;
 
 /**
- * Returns the default lock-delay for a claim. The run fetches it once and sets it explicitly in the claim, so
- * that the client and the cluster use the same value.
+ * Returns the default lock-delay for a claim. The run fetches the value once and sets it explicitly in the
+ * claim. The client and the cluster therefore use the same value.
  */
 export async function lockDelayOf(
   client: HttpClient,

@@ -1,12 +1,12 @@
 /**
- * Supervises a command that runs under a claim, until the last process in its group exits. Forwards signals,
- * and terminates the group if the claim is lost or is about to reach its maximum hold time. Never releases
- * the claim.
+ * Supervises a command that runs under a claim, until the last process in its group exits. Forwards signals.
+ * Terminates the group if the claim is lost or is about to reach its maximum hold time. Never releases the
+ * claim.
  *
- * All decisions are made in `#check`, which reads the clock first. The deadline is therefore checked before
- * anything else, regardless of what woke this process (a response, a signal, or resuming from suspend). If
- * the deadline has passed only because the wall clock jumped, the group is paused until the cluster confirms
- * whether the session is still live.
+ * The deadline is checked first whenever this process wakes, whether from a response, a signal or a suspend.
+ * This holds because `#check` makes all decisions and reads the clock first. A wall clock jump alone may push
+ * the time past the deadline. In that case the group is paused until the cluster confirms whether the session
+ * is still live.
  */
 
 import { printable } from "../../base/printable.ts";
@@ -174,10 +174,7 @@ class Supervision {
     return (this.#parts.alsoNeeds ?? []).flatMap((status) => status() ?? []);
   }
 
-  /**
-   * If a revocation deadline is earlier than the end of the maximum hold time, enforces that deadline in the
-   * same way.
-   */
+  /** Enforces a revocation deadline like a maximum hold time, if the revocation deadline comes first. */
   #noteRevoke(nowMs: number): void {
     const { hold, plan, report } = this.#parts;
     const revoke = this.#session.revokeOf(hold.claimId);
@@ -196,7 +193,7 @@ class Supervision {
 
   /**
    * Pauses the group until the cluster responds. If the host really was suspended, another client may now
-   * hold the lock, and the command must not run concurrently with that client.
+   * hold the lock. The command must not run concurrently with that client.
    */
   async #resume(jumpedMs: number): Promise<void> {
     const { group, hold, report } = this.#parts;
@@ -223,7 +220,7 @@ class Supervision {
   }
 
   /**
-   * Resumes a paused group. Called after `#check`, so that a group that must terminate is signaled before it
+   * Resumes a paused group. Called after `#check`, so that any termination signal is sent before the group
    * resumes.
    */
   #continueGroup(): void {
@@ -324,10 +321,7 @@ class Supervision {
     this.#wake();
   }
 
-  /**
-   * Reports leftover processes even without -v, because otherwise a finished job whose processes keep running
-   * would appear to hang.
-   */
+  /** Reports leftover processes even without -v. Otherwise they would make a finished job appear to hang. */
   #reportLingering(passedMs: number): void {
     const { group, hold, report } = this.#parts;
     const processes = group.members().map((pid) => ({ pid, program: programOf(pid) }));
@@ -366,10 +360,10 @@ class Supervision {
 }
 
 /**
- * Measures wall clock jumps. A lease's age is the larger of the elapsed monotonic time and the elapsed wall
- * clock time (`typescript/elapsed.ts`), because the monotonic clock stops while the host is suspended.
- * Setting the wall clock forward therefore looks like a suspend, and only the cluster knows whether the
- * session is still live.
+ * Measures wall clock jumps. A forward jump looks like a suspend, and only the cluster knows whether the
+ * session is still live. The reason is that a lease's age is the larger of the elapsed monotonic and wall
+ * clock times (`typescript/elapsed.ts`). The monotonic clock alone is not enough: it stops while the host is
+ * suspended.
  */
 export function watchJumps(clock: ClientSession["clock"]) {
   const monotonicMs = (): number => clock.host.readClocks().monotonicMs;

@@ -1,7 +1,7 @@
 /**
  * Collects one cluster sample for `top`, from `GET /v1/cluster`, the list endpoints and each node's
  * `/metrics`. If a source is unavailable, the sample omits it and records the reason. Throws only if no node
- * responds. None of these requests needs a quorum, so sampling works without a leader, and the leader serves
+ * responds. Sampling works without a leader, because none of these requests needs a quorum. The leader serves
  * only one request per sample.
  */
 import { setMaxListeners } from "node:events";
@@ -37,8 +37,8 @@ interface Contention {
 }
 
 /**
- * The node scans all names to produce each page, so limit the number of pages, and skip the scan entirely if
- * there are too many names.
+ * Limit the number of pages, because the node scans all names to produce each page. With more than `namesMax`
+ * names, skip the scan entirely.
  */
 const pagesMax = 5;
 const pageItems = 1_000;
@@ -52,7 +52,7 @@ export type Collector = (signal: AbortSignal | undefined) => Promise<TopSample>;
 
 /**
  * Creates a collector that computes rates by comparing each sample with the previous one. The collector
- * rejects with CliError if no node responds, or with the signal's reason if it is aborted.
+ * rejects with CliError if no node responds. On abort, it rejects with the signal's reason.
  */
 export function createCollector(client: HttpClient, prefix: string | undefined): Collector {
   let before: { readonly atMs: number; readonly scrapes: Scrapes } | undefined;
@@ -120,8 +120,8 @@ function nodeSampleOf(
     appliedIndex: own?.sum("holdfast_raft_applied_index"),
     logBytes: own?.sum("holdfast_raft_log_bytes"),
     /**
-     * An upper bound on the p99 latency of durable writes since the previous sample, or since the node
-     * started. Undefined if there were no writes.
+     * An upper bound on the p99 latency of durable writes. Covers the time since the previous sample, or
+     * since the node started. Undefined if there were no writes.
      */
     fsyncP99Ms: seconds === undefined ? undefined : seconds * 1_000,
     lagEntries,

@@ -43,8 +43,8 @@ function withHeader(rows: readonly TableRow[], width: number): readonly string[]
 }
 
 /**
- * Truncates by character count. Double-width characters can still make the line too wide, but the terminal
- * then clips it, because wrapping is off while `top` runs.
+ * Truncates by character count. Double-width characters can still make the line too wide. The terminal then
+ * clips the line, because `top` turns wrapping off.
  */
 export function cut(line: string, width: number): string {
   if (line.length <= width) return line;

@@ -1,12 +1,12 @@
 /**
- * Helpers for abortable waiting. They use plain listeners instead of `AbortSignal.any`, whose signal may be
- * garbage-collected while code is still waiting on it.
+ * Helpers for abortable waiting. They use plain listeners instead of `AbortSignal.any`. A signal from that
+ * method may be garbage-collected while code is still waiting on it.
  */
 import { type ClientHost, machineHost } from "./host.ts";
 
 /**
- * Creates a controller that is aborted automatically when `parent` is aborted. `release` unlinks it from
- * `parent` and is idempotent.
+ * Creates a controller that is aborted automatically when `parent` is aborted. `release` unlinks the
+ * controller from `parent` and is idempotent.
  */
 export function deriveController(parent: AbortSignal | undefined): {
   readonly controller: AbortController;
@@ -55,8 +55,8 @@ export class WakeableSleep {
 }
 
 /**
- * Waits for `work`, or rejects with the signal's reason if the signal is aborted first. The work is not
- * cancelled, so the caller must undo its effects if it completes later.
+ * Waits for `work`. If the signal is aborted first, rejects with the signal's reason. The work is not
+ * cancelled: if it completes later, the caller must undo its effects.
  */
 export function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return work;

@@ -25,8 +25,8 @@ export interface AcquireRequest {
    */
   readonly isOneOfMany?: boolean;
   /**
-   * True if one process of a named holder is acquiring permits for its own work. Such permits are freed when
-   * that process releases them, rather than kept until the named holder's session ends.
+   * True if one process of a named holder is acquiring permits for its own work. That process frees the
+   * permits by releasing them. They are not kept until the named holder's session ends.
    */
   readonly isForWork?: boolean;
   /**
@@ -43,7 +43,7 @@ export interface AcquireRequest {
 
 /**
  * The revision at which a call's first claim started waiting. Later claims from the same call send this
- * revision, so that `latest` does not treat them as newer.
+ * revision, so that `latest` does not treat those claims as newer.
  */
 export interface WaitOrigin {
   since: number | undefined;

@@ -1,7 +1,7 @@
 /**
  * Acquires a lock or permits: sends a claim under a live session and waits in the queue. If the session ends
- * during the wait, retries under a new session. If the caller gives up, the claim is released, so that a late
- * grant does not leave the lock held. See Guarantees §3.
+ * during the wait, retries under a new session. If the caller gives up, releases the claim. Otherwise a late
+ * grant would leave the lock held. See Guarantees §3.
  */
 import type { ClusterView, HeldClaimView } from "../../api/types.ts";
 import { unreachable } from "../../base/assert.ts";
@@ -20,8 +20,8 @@ const claimWaitMsMax = 86_400_000;
 /** Used if the cluster does not report its maximum wait time. */
 const fallbackWaitMs = 60_000;
 /**
- * How long to keep retrying a request that is rejected for an unsupported field. A cluster that has just
- * started rejects newer fields until it knows that all members support them.
+ * How long to retry a request that is rejected for an unsupported field. A freshly started cluster rejects
+ * newer fields until it has confirmed support on all members.
  */
 const unsupportedRetryMs = 5_000;
 const unsupportedPauseMs = 200;
@@ -48,9 +48,9 @@ interface Call {
 type Next = "retry" | "fail" | Hold;
 
 /**
- * Acquires the requested resources. Rejects with NotAcquiredError, AlreadyHeldError, RefusedError,
- * LockLostError (if `maxHoldMs` elapsed before the response arrived), any error from `Claims` or `session`,
- * or the signal's abort reason.
+ * Acquires the requested resources. Rejects with NotAcquiredError, AlreadyHeldError, RefusedError, any error
+ * from `Claims` or `session`, or the signal's abort reason. Also rejects with LockLostError if `maxHoldMs`
+ * elapsed before the response arrived.
  */
 export async function acquire(context: AcquireContext, request: AcquireRequest): Promise<Hold> {
   const call: Call = { context, request, startedMs: context.clock.now(), limitMs: claimWaitMsMax };
@@ -71,8 +71,8 @@ export async function acquire(context: AcquireContext, request: AcquireRequest):
     if (next instanceof Hold) return next;
     if (next === "retry") continue;
     const error = errorOf(request, result.response, session.ref);
-    // The hold ended before the grant response arrived. No work is running under the hold, so it is safe to
-    // acknowledge that it ended.
+    // The hold ended before the grant response arrived. Acknowledging the end is safe, because no work is
+    // running under the hold.
     if (error instanceof LockLostError) session.acknowledgeSoon();
     throw error;
   }
@@ -174,7 +174,7 @@ async function checkLosses(session: ClientSession, { wanted, signal }: AcquireRe
 
 /**
  * Returns the owner's existing hold on the requested resources, as reported by an `already-held` rejection.
- * Returns undefined if that hold's `maxHoldMs` has elapsed and the cluster is about to end it.
+ * Returns undefined if that hold's `maxHoldMs` has elapsed, because the cluster is about to end the hold.
  */
 export function holdOfOwner(
   session: ClientSession,

@@ -12,8 +12,8 @@ export interface ApiRequest {
   /** Sent as the `Holdfast-Session` header. */
   readonly sessionId?: string;
   /**
-   * How long the server may hold the request open, in milliseconds. Default: 0. On a connection monitored by
-   * pings, a queued request has no timeout.
+   * How long the server may hold the request open, in milliseconds. Default: 0. If this is set and the node
+   * reports the request as queued, the timeout is cancelled. Pings then monitor the connection instead.
    */
   readonly heldMs?: number;
   /**
@@ -69,8 +69,8 @@ export interface AttemptFailure {
   /** The node that redirected the request to this endpoint. */
   readonly via?: string;
   /**
-   * True if the node has not joined the cluster yet, because it is waiting to be added or still loading its
-   * data. Such a node knows nothing about the cluster.
+   * True if the node has not joined the cluster yet: it is waiting to be added or still loading its data.
+   * Such a node knows nothing about the cluster.
    */
   readonly isOutside?: boolean;
 }
@@ -203,8 +203,8 @@ function classify(origin: string, received: ClientHttpResponse): Attempt {
 }
 
 /**
- * Converts an HTTP response. If the body is already parsed, reuses the response object instead of copying it,
- * so that its `text` getter stays lazy.
+ * Converts an HTTP response. If the body is already parsed, reuses the response object. Copying the object
+ * would evaluate its lazy `text` getter.
  */
 function toApiResponse(received: ClientHttpResponse, body: ApiResponse["body"]): ApiResponse {
   return received.body === undefined

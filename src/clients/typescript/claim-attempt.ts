@@ -20,9 +20,8 @@ export type AttemptResult =
   | { readonly kind: "session-over" };
 
 /**
- * If the grant takes longer than this to arrive, the claim is fetched again. The client measures
- * `maxHoldLeftMs` from the request's send time, so without a fresh response it would give up the hold too
- * early.
+ * If the grant takes longer than this to arrive, the claim is fetched again. Without a fresh response, the
+ * client would give up the hold too early: it measures `maxHoldLeftMs` from the request's send time.
  */
 const freshMs = 100;
 /** Extra time allowed after a wait times out, for looking up the blocking claims. */
@@ -77,8 +76,8 @@ export class ClaimAttempt {
       waitMs,
       ...wanted,
       ...omitUndefined({ maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside, metadata, owner }),
-      // Other clients keep renewing a named holder's session, so the session does not expire if this process
-      // is killed. The claim must be cancelled on disconnect instead.
+      // Cancel the claim on disconnect. Killing this process would not expire a named holder's session,
+      // because other clients keep renewing it.
       ...(this.#session.isOfName && { onDisconnect: "cancel" }),
       ...(since !== undefined && { latestSince: since }),
     };
@@ -109,8 +108,8 @@ export class ClaimAttempt {
   }
 
   /**
-   * Fetches the claims that block the waiting claim. A separate request is needed, because the node does not
-   * respond to the acquire request until the claim is granted or denied.
+   * Fetches the claims that block the waiting claim. This needs a separate request: the acquire request gets
+   * no response until the claim is granted or denied.
    */
   #queued(): void {
     void this.#session.claims.get(this.#claimId).then(

@@ -20,8 +20,8 @@ export type ClaimFields = Readonly<Record<string, unknown>> & {
 };
 
 /**
- * All methods reject with UnavailableError if the request had no effect, and with IndeterminateError if its
- * outcome is unknown.
+ * All methods reject with UnavailableError if the request had no effect. They reject with IndeterminateError
+ * if the outcome is unknown.
  */
 export interface Claims {
   /**
@@ -95,7 +95,7 @@ function isDefinitive(response: ApiResponse): boolean {
 
 /**
  * The underlying cause of each error. Not stored as `cause`, because Node.js would print a second stack
- * trace, and the message already has all the information.
+ * trace. The message already has all the information.
  */
 const reasons = new WeakMap<Error, NoResponse>();
 

@@ -1,6 +1,6 @@
 /**
- * Checks that all of a client's endpoints belong to one cluster. If the list mixed two clusters, such as
- * staging and production, two processes could hold the same lock, each in a different cluster.
+ * Checks that all of a client's endpoints belong to one cluster. With a mixed list, such as staging and
+ * production, two processes could hold the same lock in different clusters.
  */
 import type { ClusterView } from "../../api/types.ts";
 import { type AttemptFailure, attempt } from "./attempt.ts";
@@ -16,8 +16,8 @@ interface EndpointCluster {
 }
 
 /**
- * Queries every endpoint's cluster ID. Resolves with a failure as soon as two IDs differ, or with undefined
- * once all endpoints have responded or failed.
+ * Queries every endpoint's cluster ID. Resolves with a failure as soon as two IDs differ. Otherwise resolves
+ * with undefined once all endpoints have responded or failed.
  */
 export function findOtherCluster(
   host: ClientHost,

@@ -16,8 +16,8 @@ import type { ClientHttpRequest, ClientHttpResponse, Ending, HttpFailure } from 
 import { lookup } from "./lookup.ts";
 
 /**
- * Creates a host that sends requests over WebSockets. While a request is pending, its connection is pinged
- * every `beatMs`, and is closed if the previous ping was not acknowledged.
+ * Creates a host that sends requests over WebSockets. A connection with a pending request is pinged every
+ * `beatMs`. The connection is closed if the previous ping was not acknowledged.
  */
 export function createConnectedHost(
   beatMs = 5_000,
@@ -97,8 +97,8 @@ class Connections {
     if (known !== undefined) return known;
     const connection = new Connection(origin, this.#beatMs, this.#host, {
       sendOverHttp: (url, request) => this.#sendOverHttp(url, request),
-      // The client switches to another node only when the previous node has failed or lost leadership. Close
-      // the old connections, so that their pending requests fail and are retried on the new connection.
+      // Close the old connections, so that their pending requests fail and are retried on the new one. The
+      // client switches nodes only after the previous node has failed or lost leadership.
       opened: () => {
         for (const other of this.#byOrigin.values()) if (other !== connection) other.end();
       },
@@ -308,8 +308,8 @@ class Connection {
   }
 
   /**
-   * Handles a plain HTTP response to the upgrade request. It is either a redirect to the leader or a
-   * transient error from a node; any other response triggers the HTTP fallback.
+   * Handles a plain HTTP response to the upgrade request. Redirects to the leader and transient node errors
+   * are passed on. Any other response triggers the HTTP fallback.
    */
   async #handleUpgradeResponse(response: IncomingMessage): Promise<void> {
     // Get the socket first, because a finished response no longer references it.
@@ -328,8 +328,8 @@ class Connection {
   #overHttp(waiting: readonly PendingRequest[]): void {
     this.#events.unsupported();
     for (const { path, request, resolve, reject } of waiting) {
-      // The node may hold this request open for up to 25 s, and over HTTP it does not send a "queued"
-      // notification. Disable the caller's timeout and apply `heldMsMax` instead.
+      // Disable the caller's timeout and apply `heldMsMax` instead. The node may hold this request open for
+      // up to 25 s, and it sends no "queued" notification over HTTP.
       request.queued?.();
       const limit = setTimeout(() => request.ending?.end?.(), heldMsMax);
       this.#events

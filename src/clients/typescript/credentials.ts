@@ -17,9 +17,9 @@ interface Content {
 const files = new Map<string, Content>();
 
 /**
- * Reads a file and checks it with `validate`. On failure, falls back to the last valid contents, because the
- * file may be empty or missing while it is being replaced. If the file has never been valid, throws an Error
- * that includes its path.
+ * Reads a file and checks it with `validate`. On failure, falls back to the last valid contents: the file may
+ * be empty or missing during a replacement. If the file has never been valid, throws an Error that includes
+ * the path.
  */
 function contentOf(file: string, source: string, validate: (text: string) => string | undefined): string {
   const known = files.get(file);
@@ -41,8 +41,8 @@ function contentOf(file: string, source: string, validate: (text: string) => str
 }
 
 /**
- * Returns the PEM certificates. `given` is either the PEM data or a file path. If it is invalid, throws an
- * Error that suggests a fix.
+ * Returns the PEM certificates. `given` is either the PEM data or a file path. If `given` is invalid, throws
+ * an Error that suggests a fix.
  */
 function loadCa(given: string, source: string): string {
   if (given.includes(marker)) return given;

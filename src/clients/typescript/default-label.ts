@@ -1,6 +1,6 @@
 /**
- * The default session label, `user@host`. It is shown to waiting clients, so that their operators know whom
- * to contact.
+ * The default session label, `user@host`. Waiting clients see it, which tells their operators whom to
+ * contact.
  */
 import { hostname, userInfo } from "node:os";
 

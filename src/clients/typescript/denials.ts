@@ -1,6 +1,6 @@
 /**
- * Classifies why a claim was not granted. Produces the `Denial`, which determines whether to retry, and the
- * error that the caller receives if the claim is not retried.
+ * Classifies why a claim was not granted. The resulting `Denial` determines whether to retry. Also builds the
+ * caller's error for a claim that is not retried.
  */
 import type { HeldClaimView } from "../../api/types.ts";
 import type { AcquireRequest } from "./acquire-request.ts";
@@ -85,8 +85,8 @@ export function errorOf({ wanted, waitMs }: AcquireRequest, response: Denied, ow
     // From the caller's point of view, this is still a timeout.
     code: waitMs === 0 ? "locked" : "wait-timeout",
     ownRef,
-    // `reason` is meant to describe what blocked the claim, as it does in a rejection. In an ended claim it
-    // describes why the claim ended, so it is omitted.
+    // Omit the `reason` of an ended claim, which describes why the claim ended. Here `reason` must describe
+    // what blocked the claim, as it does in a rejection.
     ...omitUndefined({ reason: problem.reason, blockedBy, availableInMs, delayedBy }),
   });
 }

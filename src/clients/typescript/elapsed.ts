@@ -21,8 +21,8 @@ export interface Elapsed {
 }
 
 /**
- * The wall clock has millisecond resolution, so the difference between two readings may overstate the elapsed
- * time by up to this much.
+ * Maximum amount by which two wall clock readings may overstate the time between them. The wall clock has
+ * millisecond resolution.
  */
 const wallGrainMs = 1;
 

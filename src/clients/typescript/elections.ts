@@ -1,6 +1,6 @@
 /**
  * Leader election: one of many instances is the leader, and another takes over when the leader stops or
- * crashes. The leader is the holder of a lock, so lock semantics apply: a paused instance may still consider
+ * crashes. The leader is the holder of a lock, so lock semantics apply. A paused instance may still consider
  * itself the leader after another has taken over. Fencing tokens distinguish the old leader's writes from the
  * new leader's.
  */
@@ -25,9 +25,8 @@ export interface ElectionContext {
   /** Fetches the lock's current state. */
   readonly getLock: (name: string, signal: AbortSignal | undefined) => Promise<LockView>;
   /**
-   * Waits until the lock changes after `since` or the poll times out, and resolves with the revision to
-   * resume from. Resolves immediately if `since` is undefined. Resolves with undefined if the cluster cannot
-   * report changes.
+   * Waits until the lock changes after `since` or the poll times out. Resolves with the revision to resume
+   * from, or with undefined if the cluster cannot report changes. Does not wait if `since` is undefined.
    */
   readonly change: (
     name: string,
@@ -43,8 +42,8 @@ export interface ElectionContext {
 const retryMs = 500;
 
 /**
- * Runs `lead` when elected, and campaigns again after losing leadership. Resolves with the result of `lead`,
- * or with undefined if `signal` is aborted while another instance is the leader.
+ * Runs `lead` when elected, and campaigns again after losing leadership. Resolves with the result of `lead`.
+ * Resolves with undefined if `signal` is aborted while another instance is the leader.
  */
 export async function elect<T>(
   { host, withLock }: ElectionContext,
@@ -134,8 +133,8 @@ export async function* observe(
       }
     } catch (error) {
       if (isStopped()) return;
-      // Without a response, there is no evidence of a change, so the last reported leader is assumed to be
-      // current.
+      // Assume that the last reported leader is still current. Without a response, there is no evidence of a
+      // change.
       if (!(error instanceof HoldfastError) || !error.retryable) throw error;
       warnRetrying("observe", error);
     }

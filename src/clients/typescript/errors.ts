@@ -14,7 +14,8 @@ export abstract class HoldfastError extends Error {
   abstract readonly retryable: boolean;
 
   /**
-   * The HTTP status that frameworks such as Express and Fastify respond with if a handler throws this error.
+   * The HTTP status for this error. Frameworks such as Express and Fastify respond with it when a handler
+   * throws the error.
    */
   get statusCode(): number {
     return this.retryable ? 503 : 500;
@@ -67,8 +68,8 @@ export class NotAcquiredError extends HoldfastError {
          */
         readonly ownRef?: string;
         /**
-         * The cluster's explanation. If set, it replaces the description of the first blocking claim in the
-         * message.
+         * The cluster's explanation. If set, the message shows it instead of describing the first blocking
+         * claim.
          */
         readonly detail?: string;
       },
@@ -112,8 +113,8 @@ function formatDelay(availableInMs: number | undefined, delayedBy: EndedHolderVi
 }
 
 /**
- * The lock was held but can no longer be relied on. Another client may have acquired it while your work was
- * still running, so check the fencing token on any writes.
+ * The lock was held but can no longer be relied on. Check the fencing token on any writes. Another client may
+ * have acquired the lock while your work was still running.
  */
 export class LockLostError extends HoldfastError {
   override readonly name = "LockLostError";
@@ -122,7 +123,7 @@ export class LockLostError extends HoldfastError {
   /** The name of the lock or semaphore. */
   readonly lock: string;
   /**
-   * True if the hold has definitely ended. False if only the client-side deadline has passed, in which case
+   * True if the hold has definitely ended. False if only the client-side deadline has passed. In that case,
    * the cluster may or may not have ended the hold.
    */
   readonly certain: boolean;

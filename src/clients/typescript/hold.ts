@@ -1,9 +1,9 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /**
- * The caller's view of a held lock or permits: the fencing token, the remaining validity, and a signal that
- * is aborted if the hold is lost. Validity is determined from the client's own clock, so it is correct even
- * right after the process was suspended or blocked. The library never reacquires a lost hold automatically.
- * See Guarantees §1 rule 9.
+ * The caller's view of a held lock or permits: the fencing token, the remaining validity, and an abort signal
+ * for a lost hold. Validity is determined from the client's own clock. It is therefore correct even right
+ * after the process was suspended or blocked. The library never reacquires a lost hold automatically. See
+ * Guarantees §1 rule 9.
  */
 import type { HeldClaimView } from "../../api/types.ts";
 import { trimName } from "../../base/trim-name.ts";
@@ -29,8 +29,8 @@ export interface Lock {
   /** The name of the lock or semaphore. For a multi-lock acquisition, all names separated by commas. */
   readonly name: string;
   /**
-   * The fencing token, which increases with every grant. Send it with each request to the protected resource,
-   * and have the resource reject any token lower than the highest that it has seen.
+   * The fencing token, which increases with every grant. Send it with each request to the protected resource.
+   * The resource should reject any token lower than the highest token seen so far.
    */
   readonly fence: number;
   /**
@@ -41,8 +41,8 @@ export interface Lock {
   /** The sequencer of each lock and semaphore, by name. */
   readonly sequencers: Readonly<Record<string, string>>;
   /**
-   * The slot numbers of the permits, or an empty array unless they were requested with `slots`. Each number
-   * is at least 0, less than the capacity, and unique among current holders.
+   * The slot numbers of the permits. Empty unless the permits were requested with `slots`. Each number is at
+   * least 0, less than the capacity, and unique among current holders.
    */
   readonly slots: readonly number[];
   /**
@@ -60,12 +60,12 @@ export interface Lock {
   /** The note of each lock, by name. */
   readonly notes: Readonly<Record<string, string>>;
   /**
-   * Writes the lock's note, which is passed on to the next holder. An empty string removes it. Writes are
-   * applied in call order, and before any later `release`. For a multi-lock acquisition, `name` selects the
-   * lock (default: the first).
+   * Writes the lock's note, which is passed on to the next holder. An empty string removes the note. Writes
+   * are applied in call order, and before any later `release`. For a multi-lock acquisition, `name` selects
+   * the lock (default: the first).
    *
-   * Rejects like `release`, and with RefusedError if the note is too long or this is not an exclusive hold on
-   * a lock.
+   * Rejects like `release`. Also rejects with RefusedError if the note is too long or the hold is not an
+   * exclusive hold on a lock.
    */
   write(text: string, name?: string): Promise<void>;
   /** The log index of the grant. Any read at this revision or later reflects the grant. */
@@ -89,12 +89,12 @@ export interface Lock {
    */
   assertHeld(): void;
   /**
-   * Releases the lock or permits. Idempotent. If the client has the `as` option, the named holder keeps the
-   * lock or permits instead, except for permits from `withPermits`.
+   * Releases the lock or permits. Idempotent. With the client's `as` option, the named holder keeps the lock
+   * or permits instead. Permits from `withPermits` are released even then.
    *
    * Rejects with LockLostError if the hold had already been lost, because the work may have run unprotected.
-   * Rejects with IndeterminateError or UnavailableError if no node confirmed the release, in which case the
-   * client retries in the background.
+   * Rejects with IndeterminateError or UnavailableError if no node confirmed the release. The client then
+   * retries in the background.
    */
   release(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -221,8 +221,8 @@ export class Hold implements Lock, Dependent {
       // The lease uses a separate clock if a worker thread renews the session.
       const ownMs = Math.min(untilMs - session.lease().nowMs, this.untilMs - session.clock.now());
       const leftMs = Math.min(ownMs, this.#guard?.remainingMs() ?? Infinity);
-      // The deadline may have passed since the check above. A result of 0 would mean that the hold is lost,
-      // so loop again and let `checkLoss` detect and report the loss.
+      // If no time is left, loop again so that `checkLoss` detects and reports the loss. The deadline may
+      // have passed since the check above.
       if (leftMs > 0) return leftMs;
     }
     return 0;
@@ -325,7 +325,8 @@ export class Hold implements Lock, Dependent {
   }
 
   async #write(lock: string, send: (hold: JobHold) => Promise<ApiResponse>): Promise<void> {
-    // If a release is waiting for this write, `checkLoss` no longer detects a loss, so also check directly.
+    // Also check for a loss directly. `checkLoss` no longer detects one while a release is waiting for this
+    // write.
     const loss = this.checkLoss() ?? this.#lossNow();
     if (loss !== undefined) throw loss;
     const response = await send(this.#noteHold(lock));
@@ -361,9 +362,8 @@ export class Hold implements Lock, Dependent {
       if (isForWork !== true) return;
     }
     if (loss !== undefined) {
-      // The cluster may still consider the lock held, or may be blocking other clients until this client
-      // acknowledges that the hold ended. The hold is no longer in use, so release it and send the
-      // acknowledgment.
+      // The hold is no longer in use, so release it and acknowledge its end. The cluster may still consider
+      // the lock held, or may be blocking other clients until the acknowledgment arrives.
       const released = loss.certain ? Promise.resolve() : session.releaseInTheEnd(this.claimId);
       void released.then(() => session.acknowledgeSoon());
       throw loss;
@@ -422,8 +422,8 @@ export function grantedName({ resources }: HeldClaimView, name: string): string 
 }
 
 /**
- * Returns true if the claim holds this lock in a mode that covers the requested one, or holds at least the
- * requested permits.
+ * Returns true if the claim covers the requested resource. For a lock, the held mode must cover the requested
+ * mode. For permits, the claim must hold at least the requested number.
  */
 export function hasResource(claim: HeldClaimView, requested: LockResource | PermitsResource): boolean {
   const name = grantedName(claim, "lock" in requested ? requested.lock : requested.semaphore);

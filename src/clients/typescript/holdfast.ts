@@ -104,7 +104,8 @@ export interface Holdfast {
   ): Promise<Lock | undefined>;
   /**
    * Acquires the lock, runs `work`, and releases the lock. Rejects with LockLostError if the lock was lost
-   * before `work` finished, even if `work` succeeded, because another holder may have run concurrently.
+   * before `work` finished. This applies even if `work` succeeded, because another holder may have run
+   * concurrently.
    */
   withLock<T>(resources: string | readonly Resource[], work: Work<T>): Promise<T>;
   withLock<T>(
@@ -140,17 +141,17 @@ export interface Holdfast {
    */
   observe(name: string, options?: ObserveOptions): AsyncIterable<Leader | undefined>;
   /**
-   * Yields a change whenever a claim starts waiting, is granted or ends, for every lock and semaphore under
-   * the prefix: `for await (const change of holdfast.changes("deploy/")) …`
+   * Yields the changes to every lock and semaphore under the prefix: `for await (const change of
+   * holdfast.changes("deploy/")) …`
    *
-   * Each change is delivered exactly once and in order, even across node failures. If the client was
-   * disconnected for so long that the cluster no longer retains some changes, `{ state: "missed" }` is
-   * yielded in their place.
+   * A change occurs whenever a claim starts waiting, is granted or ends. Each change is delivered exactly
+   * once and in order, even across node failures. After a long disconnection, the cluster may no longer
+   * retain some changes. `{ state: "missed" }` is then yielded in their place.
    */
   changes(prefix?: string, options?: ChangesOptions): AsyncIterable<ChangeView | MissedChanges>;
   /**
    * Releases all locks and permits held by the named holder (the `as` option), regardless of which process
-   * acquired them. Rejects with LockLostError if any of them had already been lost, and with TypeError if
+   * acquired them. Rejects with LockLostError if any of them had already been lost. Rejects with TypeError if
    * `as` is not set.
    */
   releaseAll(): Promise<void>;
@@ -163,8 +164,8 @@ export interface Holdfast {
   readonly locks: WebLocks;
   /**
    * Closes the client and releases all its locks immediately:
-   * `process.once("SIGTERM", () => holdfast.close())`. Call it only after all work has finished, because any
-   * lock that is still held counts as lost and its signal is aborted.
+   * `process.once("SIGTERM", () => holdfast.close())`. Call this only after all work has finished. Any lock
+   * that is still held counts as lost, and its signal is aborted.
    */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -340,8 +341,8 @@ class Client implements Holdfast {
     if (as !== undefined) {
       const ofWork = isForWork && isOnlyPermits(wanted);
       if (owner !== undefined) owner.hasPermits ||= ofWork;
-      // Claims made inside this callback use the same owner, so that the cluster knows that the waiting
-      // caller holds these permits.
+      // Claims made inside this callback use the same owner. The cluster then knows that the waiting caller
+      // holds these permits.
       const around = owner?.hasPermits === true ? owner.id : ownerOf(as);
       const named = { ...request, isOneOfMany: true, isForWork: ofWork, undoing: () => undefined };
       return acquire(this.#context(), {
@@ -447,8 +448,8 @@ class Client implements Holdfast {
   }
 
   /**
-   * Returns a client without `as` that shares this client's host. Its session has the default TTL, so that a
-   * job's guard lock is freed soon after this process dies.
+   * Returns a client without `as` that shares this client's host. The new client's session has the default
+   * TTL. A job's guard lock is therefore freed soon after this process dies.
    */
   #unnamedClient(): Client {
     if (this.#closing !== undefined) throw new ClosedError("the client is closed");
@@ -585,8 +586,8 @@ class Client implements Holdfast {
 }
 
 /**
- * Returns the configured timeout. NaN (for example, `Number(undefined)` for a missing setting) is treated as
- * unset, because otherwise no call would ever time out.
+ * Returns the configured timeout. NaN counts as unset, because otherwise no call would ever time out. A
+ * missing setting can produce NaN through `Number(undefined)`.
  */
 function timeoutIn({ timeoutMs }: HoldfastOptions): number | undefined {
   const given = Number(timeoutMs ?? Number.NaN);
@@ -629,8 +630,8 @@ function lossUntilRelease(hold: Lock): Promise<LockLostError | undefined> {
 }
 
 /**
- * Converts the error to a LockLostError if it reports that a named holder's session ended and lost its holds.
- * Such a session cannot be reopened until the loss is acknowledged.
+ * Converts an error about a named holder's lost holds to a LockLostError. The holder's session has ended, and
+ * cannot be reopened until the loss is acknowledged.
  */
 function namedHolderLoss(name: string | undefined, error: Error): Error {
   const { ended } = parseProblem(error instanceof RefusedError ? error.problem : undefined);

@@ -29,8 +29,8 @@ export interface ClientHost {
   /** Returns a number between 0 and 1 for retry jitter. Default: `Math.random`. */
   random?(): number;
   /**
-   * Returns true if the transport uses pings to detect dead connections, so that nodes may hold a request
-   * open indefinitely. Default: false.
+   * Returns true if the transport uses pings to detect dead connections. Nodes may then hold a request open
+   * indefinitely. Default: false.
    */
   holdsRequests?(): boolean;
   /** Closes any connections that the host keeps open. */

@@ -1,6 +1,6 @@
 /**
  * Types for one HTTP request and its response. They are separate from `http.ts` because applications compile
- * against them and may not have the Node.js type definitions installed.
+ * against them. An application may not have the Node.js type definitions installed.
  */
 
 export interface ClientHttpRequest {

@@ -1,7 +1,7 @@
 /**
- * HTTP transport for the client and the CLI. It avoids `fetch`, whose first use in a process costs 0.28 s of
- * CPU time on Node.js 20, compared with 0.03 s for this module. A CLI command makes few requests, so this
- * one-time cost dominates.
+ * HTTP transport for the client and the CLI. It avoids `fetch` because of startup cost, which dominates the
+ * few requests of a CLI command. On Node.js 20, the first use of `fetch` takes 0.28 s of CPU time, compared
+ * with 0.03 s for this module.
  */
 import { Agent, type IncomingMessage, request } from "node:http";
 import { caFor, tokenFor } from "./credentials.ts";

@@ -1,7 +1,7 @@
 /**
  * Run-once jobs: `holdfast run --once` and `--newer`, and the library's `once`. A lock's note records that a
- * job has succeeded, so a job that fails or crashes is run again by the next caller. The caller must have
- * exclusive use of its hold from the time it checks the note until it records success. See Guarantees §4.
+ * job has succeeded. If a job fails or crashes, the next caller runs it again. The caller needs exclusive use
+ * of its hold from checking the note until recording success. See Guarantees §4.
  */
 import { encodeLockName } from "../../api/names.ts";
 import type { LockView, NoteReservationView } from "../../api/types.ts";
@@ -33,8 +33,7 @@ export type JobCheck =
 
 export async function checkJob(send: SendRequest, hold: JobHold, job: Job): Promise<JobCheck> {
   const { claimId, sessionId, lock } = hold;
-  // Read the note first, so that a job that does not need to run is skipped even if there is no space left
-  // for notes.
+  // Read the note first. A job that need not run is then skipped even when no space is left for notes.
   const note = await currentNote(send, lock);
   if (typeof note !== "string") return { kind: "rejected", response: note };
   const check = compare(job, note);

@@ -1,6 +1,6 @@
 /**
- * Drives the state machine in `lease.ts` with timers and requests. Renews the session, and checks the lease
- * both at its deadline (even if a request is in flight) and after every clock jump. The caller supplies the
+ * Drives the state machine in `lease.ts` with timers and requests, and renews the session. Checks the lease
+ * after every clock jump and at the lease deadline, even with a request in flight. The caller supplies the
  * function that sends a keepalive. All lease decisions are made in `lease.ts`.
  */
 import { deriveController, sleep, untilAborted, WakeableSleep } from "./abort.ts";
@@ -101,7 +101,7 @@ class Keeper implements LeaseKeeper {
 
   /**
    * Sends a keepalive. Only one may be in flight at a time. Otherwise a late response could be matched with
-   * the send time of a newer request, and the client would consider the lease valid for longer than the
+   * the send time of a newer request. The client would then consider the lease valid for longer than the
    * cluster does.
    */
   async #request(seen: number | undefined, signal: AbortSignal | undefined): Promise<Lease> {

@@ -1,7 +1,7 @@
 /**
  * The client's view of a lease: how long it is valid, when to renew it, and which claims the cluster has
- * ended. Pure: it takes elapsed milliseconds (`elapsed.ts`) and returns data, and never reads a clock or
- * sends a request. The CLI and the library share this state machine, so that client-side lease validity is
+ * ended. Pure: this module takes elapsed milliseconds (`elapsed.ts`) and returns data. It never reads a clock
+ * or sends a request. The CLI and the library share this state machine, so client-side lease validity is
  * implemented only once. See Guarantees §1 rule 9 and §2.
  */
 
@@ -53,9 +53,9 @@ interface ClaimEnd {
    */
   readonly revision: number;
   /**
-   * The lease deadline that was in effect just before the client learned that the claim had ended. The
-   * hand-back period blocks other clients until this deadline (Guarantees §4). The response that reports the
-   * ended claim also renews the session, but does not extend this deadline.
+   * The lease deadline just before the client learned of the claim's end. The hand-back period blocks other
+   * clients until this deadline (Guarantees §4). The response that reports the ended claim also renews the
+   * session, but does not extend this deadline.
    */
   readonly knownUntilMs: number;
   /** The operator's reason, if any. */
@@ -154,10 +154,7 @@ export type LeaseOver =
 /** The state of one claim of the session. */
 export type ClaimStatus =
   | { readonly kind: "held"; readonly phase: "healthy" | "jeopardy"; readonly untilMs: number }
-  /**
-   * `knownUntilMs` is the lease deadline that was in effect before the client learned that the claim had
-   * ended.
-   */
+  /** `knownUntilMs` is the lease deadline just before the client learned of the claim's end. */
   | { readonly kind: "over"; readonly over: LeaseOver; readonly knownUntilMs: number };
 
 /** Delay between retries of a renewal. */
@@ -173,8 +170,8 @@ const endRememberedMs = 300_000;
 const jeopardyShare = 1 / 6;
 
 /**
- * Returns the initial lease from a create-session request (or first keepalive) that was sent at `sentAtMs`
- * and completed at `nowMs`.
+ * Returns the initial lease from a create-session request or the first keepalive. The request was sent at
+ * `sentAtMs` and completed at `nowMs`.
  */
 export function beginLease(start: {
   readonly grant: LeaseGrant;
@@ -287,8 +284,8 @@ export function wakeAtMs(lease: Lease): number | undefined {
 }
 
 /**
- * Returns the status of a claim that the cluster reported as held, or of the session if `claimId` is
- * undefined.
+ * Returns the status of a claim that the cluster reported as held. If `claimId` is undefined, returns the
+ * status of the session.
  */
 export function claimStatusOf(lease: Lease, claimId: string | undefined): ClaimStatus {
   const end = lease.ended.find((one) => one.claimId === claimId);
@@ -343,8 +340,8 @@ function jeopardyFrom({ leaseMs }: Lease, attemptSinceMs: number): number {
 
 function renewed(lease: Lease, grant: LeaseGrant): Lease {
   const { attemptSinceMs, nowMs } = lease;
-  // If no request is pending, there is no send time to measure the lease from, so the response does not renew
-  // it.
+  // A response with no pending request does not renew the lease. There is no send time to measure the lease
+  // from.
   if (attemptSinceMs === undefined) return lease;
   const repeated = new Set(grant.ended.map(({ claimId }) => claimId));
   const remembered = lease.ended.filter(

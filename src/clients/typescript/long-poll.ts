@@ -1,7 +1,7 @@
 /**
- * Long-polls for a claim on behalf of the CLI. One request is always in flight while the claim is waiting, so
- * if the process is killed, the cluster sees the connection close and dequeues the claim immediately. Each
- * response also lists the blocking claims.
+ * Long-polls for a claim on behalf of the CLI. One request is always in flight while the claim is waiting. If
+ * the process is killed, the cluster therefore sees the connection close and dequeues the claim immediately.
+ * Each response also lists the blocking claims.
  */
 import { encodeLockName } from "../../api/names.ts";
 import type { WaitingClaimView } from "../../api/types.ts";
@@ -11,8 +11,8 @@ import type { Queueing } from "./queueing.ts";
 import { parseClaim, problemOf } from "./responses.ts";
 
 /**
- * Duration of the first poll, capped at half of the total wait time. It is short so that the command quickly
- * learns which claims are blocking its claim.
+ * Duration of the first poll, capped at half of the total wait time. The first poll is short so that the
+ * command quickly learns the blocking claims.
  */
 const firstPollMs = 500;
 /** Shorter than the idle timeouts of load balancers and proxies. */
@@ -78,8 +78,8 @@ function nameIn(field: unknown): string {
 }
 
 /**
- * Copies the blocking claims, if any, from `rejection` into `before`. `before` is the response reporting that
- * the claim has ended, and `rejection` is the response to a retry of the same request.
+ * Copies the blocking claims, if any, from `rejection` into `before`. `before` is the response that reported
+ * the claim's end. `rejection` is the response to a retry of the same request.
  */
 function withBlockers(before: ApiResponse, rejection: ApiResponse): ApiResponse {
   if (rejection.status !== 423 && problemOf(rejection).code !== "superseded") return before;

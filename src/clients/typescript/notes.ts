@@ -42,10 +42,7 @@ export async function writeNote(
   }
 }
 
-/**
- * Returns true if the leader or another member is running a version that does not support this note request's
- * verb or fields.
- */
+/** Returns true if the leader or another member is too old to support this note request's verb or fields. */
 export function isUnsupported(response: ApiResponse): boolean {
   const problem = problemOf(response);
   return (

@@ -29,8 +29,8 @@ export interface OnceContext {
   readonly clock: ElapsedClock;
   readonly withLock: WithLock<Hold>;
   /**
-   * Acquires a guard lock in a session that is private to this client. Set only for a named holder, because
-   * all clients that use the name share the same holds.
+   * Acquires a guard lock in this client's private session. Set only for a named holder, whose holds are
+   * shared by all clients that use the name.
    */
   readonly withGuard: WithLock<Lock> | undefined;
 }

@@ -27,8 +27,8 @@ export interface HoldfastOptions {
   readonly token?: string | undefined;
   /**
    * Holds locks as a named holder, such as a pipeline ID. All processes that use the same name, on any
-   * machine, count as one holder and share its locks. The locks are held until `releaseAll` is called, or
-   * until no process has used the name for `ttlMs`.
+   * machine, count as one holder and share its locks. The locks are released by `releaseAll`. They also
+   * expire once no process has used the name for `ttlMs`.
    */
   readonly as?: string | undefined;
   /**
@@ -49,15 +49,14 @@ export interface HoldfastOptions {
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   /**
    * How long a call keeps trying to reach the cluster, excluding time spent waiting for a lock. Default: 10
-   * s, or about 2 s if no node is listening. If set explicitly, the full timeout applies even if no node is
-   * listening, so an application can start before its cluster.
+   * s, or about 2 s if no node is listening. An explicit value applies in full, even with no node listening.
+   * This lets an application start before its cluster.
    */
   readonly timeoutMs?: number | undefined;
   /**
    * How long a worker thread keeps renewing the locks while the event loop is blocked, for example by a long
-   * computation or a breakpoint. After that the locks are lost, so that a hung process cannot keep them. 0
-   * disables the thread, in which case the locks are lost on any stall that outlasts the lease. Default: 60
-   * s.
+   * computation or a breakpoint. After that the locks are lost, so a hung process cannot keep them. Default:
+   * 60 s. 0 disables the thread: the locks are then lost on any stall longer than the lease.
    */
   readonly maxStallMs?: number | undefined;
   /** Called when the session's lease changes phase. Useful for warnings and metrics. */
@@ -86,17 +85,17 @@ export interface LockOptions {
    */
   readonly maxHoldMs?: number | undefined;
   /**
-   * Minimum time after the grant before the lock can be granted again, even if it is released earlier. This
-   * ensures that a job runs only once when it is started on every machine at about the same time.
+   * Minimum time between the grant and the next grant, even if the lock is released earlier. Use it to run a
+   * job only once when every machine starts the job at about the same time.
    */
   readonly minHoldMs?: number | undefined;
   /** Overrides the client's `lockDelayMs` for this hold. */
   readonly lockDelayMs?: number | undefined;
   /**
-   * A key for coalescing waiters. Of all calls that wait for the same resource with the same key, in any
-   * process, only the newest keeps waiting. It takes over the queue position of the previous call, and that
-   * call rejects with a NotAcquiredError whose reason is `superseded`. Useful for deploys, where only the
-   * newest version matters.
+   * A key for coalescing waiters. Among calls that wait for the same resource with the same key, only the
+   * newest keeps waiting. This applies across processes. The newest call takes over the previous call's queue
+   * position. The previous call rejects with a NotAcquiredError whose reason is `superseded`. Useful for
+   * deploys, where only the newest version matters.
    */
   readonly latest?: string | undefined;
   /**
@@ -105,10 +104,9 @@ export interface LockOptions {
    */
   readonly latestNumber?: number | undefined;
   /**
-   * A lock that this client already holds. If set, any lock that the client already holds in shared mode is
-   * granted immediately, bypassing the queue. Use it when holding one item in a hierarchy and acquiring
-   * another. Other clients that want to lock the whole parent are waiting for this client, so queuing behind
-   * them would deadlock.
+   * A lock that this client already holds. If set, the call bypasses the queue for any lock that the client
+   * already holds in shared mode. Use this option when holding one item in a hierarchy and acquiring another.
+   * Queueing could deadlock there: clients that want the whole parent are already waiting for this client.
    */
   readonly beside?: Pick<Lock, "claimId"> | undefined;
   /** Key-value pairs shown to clients that wait for this lock. */
@@ -120,8 +118,8 @@ export interface LockOptions {
 /** Options for `withLock` and `withPermits`, which run a callback. */
 export interface WorkOptions {
   /**
-   * Maximum number of times to run the callback. It is retried if the lock is lost or the cluster is
-   * unreachable, so use more than 1 only for work that is safe to repeat. Default: 1.
+   * Maximum number of times to run the callback. The callback is retried if the lock is lost or the cluster
+   * is unreachable. Use more than 1 only for work that is safe to repeat. Default: 1.
    */
   readonly attempts?: number | undefined;
 }
@@ -250,8 +248,8 @@ export const requestOptions: OptionTypes<LockRequestOptions & LockOptions & { re
 };
 
 /**
- * Returns the `signal` option. `null` means no signal, as in `fetch`. Throws TypeError for any other value
- * that is not an AbortSignal, before a request is sent.
+ * Returns the `signal` option. `null` means no signal, as in `fetch`. Any other value that is not an
+ * AbortSignal throws TypeError before a request is sent.
  */
 export function signalIn({ signal }: Pick<LockOptions, "signal">): AbortSignal | undefined {
   if (signal === undefined || signal === null) return undefined;

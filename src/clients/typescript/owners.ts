@@ -1,7 +1,7 @@
 /**
- * Tracks owners within one client. A `withLock` or `withPermits` callback, together with all code that it
- * calls, counts as one owner; any other call is its own owner. An owner's requests run sequentially, so the
- * client can detect when an owner would wait for a lock that it already holds. See `owner` in Guarantees §3.
+ * Tracks owners within one client. A `withLock` or `withPermits` callback counts as one owner, together with
+ * all code that it calls. Any other call is its own owner. An owner's requests run sequentially. The client
+ * can therefore detect an owner that would wait for its own lock. See `owner` in Guarantees §3.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { untilAborted } from "./abort.ts";
@@ -10,8 +10,8 @@ import type { Hold } from "./hold.ts";
 export interface ClientOwner {
   readonly id: string;
   /**
-   * Settles once all of the owner's requests so far have been granted or denied, and any aborted requests
-   * have been cancelled in the cluster.
+   * Settles once all of the owner's requests so far are finished: granted, denied or, if aborted, cancelled
+   * in the cluster.
    */
   tail: Promise<unknown>;
   /** All holds granted to this owner, some of which may have ended. */
@@ -26,8 +26,8 @@ export interface ClientOwner {
 }
 
 /**
- * The current owner for each client. All clients share one AsyncLocalStorage, because before Node.js 24,
- * every AsyncLocalStorage instance that has ever been used slows down all promises in the process.
+ * The current owner for each client. All clients share one AsyncLocalStorage. Before Node.js 24, each
+ * instance slows down all promises in the process once it has been used.
  */
 const storage = new AsyncLocalStorage<ReadonlyMap<Owners, ClientOwner>>();
 
@@ -57,9 +57,9 @@ export class Owners {
 }
 
 /**
- * Returns the first of these names that the owner holds in any mode. The mode is ignored because the cluster
- * would let an owner with a shared hold wait for an exclusive hold on the same lock, which is a
- * self-deadlock.
+ * Returns the first of these names that the owner holds in any mode. The mode is ignored to prevent a
+ * self-deadlock. The cluster would let an owner with a shared hold wait for an exclusive hold on the same
+ * lock.
  */
 export function heldAlready({ holds }: ClientOwner, names: readonly string[]): string | undefined {
   for (const hold of holds) {

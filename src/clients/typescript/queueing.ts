@@ -12,8 +12,8 @@ import type { ClientSession } from "./session.ts";
  */
 export interface Queueing {
   /**
-   * Sends the claim and returns the first response. Status 202 means that the claim is waiting. `queued` is
-   * called if the claim is queued and the node defers its response until the claim leaves the queue.
+   * Sends the claim and returns the first response. Status 202 means that the claim is waiting. The node may
+   * instead defer its response until the claim leaves the queue. In that case, `queued` is called.
    */
   submit(session: ClientSession, fields: ClaimFields, queued?: () => void): Promise<RawResponse | undefined>;
   /** Waits for the response that grants or denies the claim. `first` is the claim from the first response. */

@@ -1,7 +1,7 @@
 /**
  * The worker thread that renews a process's sessions and tracks their leases, even while the main thread is
- * busy (see `thread-keeper.ts`). It stops renewing if the main thread has sent no heartbeat for too long,
- * because a hung process must lose its locks.
+ * busy (see `thread-keeper.ts`). A hung process must lose its locks, so renewals stop after `maxStallMs`
+ * without a heartbeat from the main thread.
  */
 import { parentPort } from "node:worker_threads";
 import { createConnectedHost } from "./connection.ts";
@@ -60,8 +60,8 @@ function renew(task: RenewalTask): void {
   });
 
   /**
-   * Reads the clocks before reading the lease. The main thread extrapolates from this clock reading, so its
-   * time never lags behind this thread's time, and it never overestimates how long a lease is valid.
+   * Reads the clocks before the lease, so that the main thread never overestimates how long a lease is valid.
+   * The main thread extrapolates from this clock reading, so its time never lags behind the worker's time.
    */
   const report = (): void => {
     const at = readHostClocks();

@@ -1,6 +1,6 @@
 /**
- * Tracks the failed attempts of one request, to decide whether another attempt could succeed and which
- * failure to report if none does.
+ * Tracks the failed attempts of one request. Decides whether another attempt could succeed, and which failure
+ * to report if all attempts fail.
  */
 import type { AttemptFailure } from "./attempt.ts";
 
@@ -74,8 +74,8 @@ export class RequestFailures {
     this.count++;
     this.#isInDoubt ||= mayHaveHappened(failure);
     if (failure.via !== undefined) last.unreachedLeader = failure;
-    // A node that is waiting to join knows nothing about the cluster, so its response must not replace a
-    // response from a member.
+    // A response from a node that is waiting to join must not replace a member's response. Such a node knows
+    // nothing about the cluster.
     if (kind === "responded" && (last.response?.isOutside !== false || failure.isOutside !== true))
       last.response = failure;
     // An attempt that was cut short by the request deadline is less informative than the previous attempt.

@@ -44,8 +44,8 @@ export interface RequestsOptions {
   /** Node origins. Must not be empty. */
   readonly endpoints: readonly string[];
   /**
-   * Timeout for one request, including all attempts. The time that the server may hold the request open is
-   * added to this timeout.
+   * Timeout for one request, including all attempts. If the server may hold the request open, that time is
+   * added to the timeout.
    */
   readonly timeoutMs: number;
   /**
@@ -139,8 +139,8 @@ class RotatingRequests implements Requests {
       const sentMs = this.#nowMs();
       const limits = this.#limitsOf(origin, limitMs);
       const result = await attempt(this.#host, origin, request, limits);
-      // An attempt exceeds its timeout only if this process was busy, so the excess does not count against
-      // the request's time budget.
+      // Time beyond the attempt's timeout does not count against the request's time budget. An attempt
+      // overruns only when this process was busy.
       time.spend(Math.min(this.#nowMs() - sentMs, limitMs));
       if (limits.wasHeld) {
         failures.wasHeld = true;
@@ -207,9 +207,9 @@ class RotatingRequests implements Requests {
   }
 
   /**
-   * Queries another node to see whether there has been an election since the request was sent, in which case
-   * the old leader may be hung. A request that is merely slow is abandoned at most once. All in-flight
-   * requests share one query.
+   * Asks another node whether there has been an election since the request was sent. If so, the old leader
+   * may be hung. A request that is merely slow is abandoned at most once. All in-flight requests share one
+   * query.
    */
   async #hasNewLeader(origin: string, sentInTerm: number): Promise<boolean> {
     this.#termQuery ??= this.#queryTerm(origin).finally(() => {

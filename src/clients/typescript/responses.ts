@@ -1,7 +1,7 @@
 /**
- * The only place where response JSON is cast to a type. Fields are not validated here: `attempt.ts` has
- * checked that the response came from a node, and the server's tests check every response against the schemas
- * for these types.
+ * The only place where response JSON is cast to a type. Fields are not validated here. `attempt.ts` has
+ * checked that the response came from a node, and the server's tests check every response against the
+ * schemas.
  */
 import type {
   ClaimView,

@@ -1,7 +1,7 @@
 /**
- * A client's session, which is either opened on the client's first acquire or borrowed from elsewhere. The
- * session is renewed for the client's lifetime, tracks the holds that depend on it, and notifies those holds
- * when it ends. `lease.ts` determines how long the session is valid.
+ * A client's session, either opened on the client's first acquire or borrowed from elsewhere. The session is
+ * renewed for the client's lifetime. It tracks the holds that depend on it and notifies them when it ends.
+ * `lease.ts` determines how long the session is valid.
  */
 
 import type { EndedHold, KeepAliveView, SessionView } from "../../api/types.ts";
@@ -74,8 +74,8 @@ const scopedPrefix = "run_";
 
 /**
  * Returns true if the claim belongs to a nested `holdfast run` and is released when that run's command exits.
- * Such a claim covers only the processes inside that command, even though other processes share its session
- * and owner.
+ * Such a claim covers only the processes inside that command. Other processes are not covered, even though
+ * they share the session and owner.
  */
 export function isScopedClaim(claimId: unknown): boolean {
   return typeof claimId === "string" && claimId.startsWith(scopedPrefix);
@@ -99,8 +99,8 @@ export class ClientSession {
   readonly id: string;
   readonly ref: string;
   /**
-   * False if the session was opened elsewhere. Such a session may have holds that this client does not know
-   * about, so this client neither closes it nor acknowledges ended holds.
+   * False if the session was opened elsewhere. This client then neither closes the session nor acknowledges
+   * ended holds, because it may not know all of the session's holds.
    */
   readonly isOwn: boolean;
   /**
@@ -170,9 +170,8 @@ export class ClientSession {
   }
 
   /**
-   * Resumes this session if its lease appears expired on the client's clock but may still be live in the
-   * cluster. If the cluster accepts a renewal, the session never ended. Rejects with the same errors as
-   * `open`.
+   * Resumes this session after its lease has expired on the client's clock. The session may still be live in
+   * the cluster: an accepted renewal proves that it never ended. Rejects with the same errors as `open`.
    */
   async resume(signal: AbortSignal): Promise<ClientSession> {
     const { id, isOwn } = this;
@@ -270,8 +269,8 @@ export class ClientSession {
   }
 
   /**
-   * Returns the revision to send as `seen`. The revision excludes ended holds whose work is still running, so
-   * that the hand-back period keeps other clients out until that work has stopped (Guarantees §4).
+   * Returns the revision to send as `seen`. The revision excludes ended holds whose work is still running.
+   * The hand-back period then keeps other clients out until that work has stopped (Guarantees §4).
    */
   #acknowledged(): number | undefined {
     if (!this.isOwn) return undefined;
@@ -284,9 +283,9 @@ export class ClientSession {
   }
 
   /**
-   * Promptly acknowledges ended holds that are no longer in use. Other clients are blocked until the
-   * acknowledgment arrives, and with a long TTL the next regular renewal may be a long way off. Renews twice:
-   * the first response reports the ended holds, and the second request acknowledges them.
+   * Promptly acknowledges ended holds that are no longer in use, because other clients are blocked until
+   * then. With a long TTL, the next regular renewal may be a long way off. Renews twice: the first response
+   * reports the ended holds, and the second request acknowledges them.
    */
   acknowledgeSoon(): void {
     this.#isToAcknowledge = true;
@@ -309,8 +308,8 @@ export class ClientSession {
   statusOf(claimId: string | undefined): ClaimStatus {
     const status = claimStatusOf(this.#keeper.current(), claimId);
     if (status.kind === "over" || !this.#ending.signal.aborted) return status;
-    // The session is closing, so its locks may already have been granted to other clients, even though its
-    // lease is still valid.
+    // The session is closing. Its lease is still valid, but its locks may already have been granted to other
+    // clients.
     const over = { kind: "session-ended", detail: "closed", reason: "closed" } as const;
     return { kind: "over", over, knownUntilMs: status.untilMs };
   }
@@ -340,9 +339,9 @@ export class ClientSession {
   }
 
   /**
-   * Retires the session after an unconfirmed release, because renewals would otherwise keep that lock held
-   * for the client's lifetime. A retired session accepts no new claims, and stops renewing once its last hold
-   * is released.
+   * Retires the session after an unconfirmed release. Otherwise renewals would keep the lock held for the
+   * client's lifetime. A retired session accepts no new claims, and stops renewing once its last hold is
+   * released.
    */
   retire(): void {
     // A borrowed session is never retired, because its owner controls its lifetime.
@@ -399,8 +398,8 @@ export class ClientSession {
   }
 
   /**
-   * Registers a hold. The session keeps the process alive only while it has holds, so a process that has
-   * released everything can exit without calling `close`.
+   * Registers a hold. The session keeps the process alive only while there are holds. After releasing
+   * everything, a process can exit without calling `close`.
    */
   add(dependent: Dependent): void {
     this.#dependents.add(dependent);
@@ -420,10 +419,9 @@ export class ClientSession {
   }
 
   /**
-   * If this named holder has lost a hold on any of the `wanted` names, returns all of its lost holds. Other
-   * clients may have acquired those locks since. Each loss is returned only once, because this call also
-   * acknowledges it, which lets the named holder acquire those locks again. Rejects with any error from
-   * `Requests`.
+   * Returns all of this named holder's lost holds, but only if one of them was on a `wanted` name. Other
+   * clients may have acquired those locks since. This call also acknowledges the losses, so each is returned
+   * only once. The named holder can then acquire those locks again. Rejects with any error from `Requests`.
    */
   async takeLost(wanted: readonly string[]): Promise<readonly EndedHold[]> {
     const renew = (body: Readonly<Record<string, unknown>>) =>

@@ -1,8 +1,8 @@
 /**
  * Renews a lease from a worker thread, so that the lease survives even if the main thread is blocked for a
- * minute. The worker tracks the lease. To read the lease, the main thread drains any messages that arrived
- * while it was blocked, and then derives the lease's state from the latest message and the time elapsed since
- * that message. If no worker can be started, the main thread renews the lease itself.
+ * minute. The worker tracks the lease and reports it in messages. To read the lease, the main thread first
+ * drains any pending messages. It then derives the lease's state from the latest message and that message's
+ * age. If no worker can be started, the main thread renews the lease itself.
  */
 import { existsSync } from "node:fs";
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
@@ -52,20 +52,20 @@ export interface ThreadKeeperOptions extends Omit<RenewalTask, "port"> {
   /** Sends a keepalive from the main thread. Used if the worker has exited. */
   readonly ask: LeaseKeeperOptions["ask"];
   /**
-   * Called when the worker discovers new endpoints. The main thread's own list may be stale, because it may
-   * not have sent a request for days.
+   * Called when the worker discovers new endpoints. The main thread may not have sent a request for days, so
+   * its own list may be stale.
    */
   readonly learned: (endpoints: readonly string[]) => void;
 }
 
 /**
- * Returns undefined if the worker's script does not exist (for example, in a bundle) or if the process is not
- * allowed to start threads.
+ * Returns undefined if the worker's script does not exist, for example in a bundle. Also returns undefined if
+ * the process is not allowed to start threads.
  */
 export function createThreadKeeper(options: ThreadKeeperOptions): LeaseKeeper | undefined {
   try {
-    // Resolved here rather than at module level, because `import.meta.url` is undefined in a CommonJS bundle
-    // and loading the bundle would fail.
+    // Resolved here because `import.meta.url` is undefined in a CommonJS bundle. At module level, this would
+    // make the bundle fail to load.
     const thread = new URL("./renewal-thread.js", import.meta.url);
     const exists = thread.protocol === "file:" && existsSync(thread);
     return exists ? new ThreadKeeper(thread, options) : undefined;
@@ -103,7 +103,7 @@ class ThreadKeeper implements LeaseKeeper {
     };
     this.#send = send;
     this.#learned = learned;
-    // Read the clock first, here and in `#accept`, so that a pause afterwards can only make the lease end
+    // Read the clock first, here and in `#accept`. A pause after the reading can then only make the lease end
     // earlier.
     const clockMs = clock.now();
     const nowMs = passedMs(sentAt, readHostClocks());

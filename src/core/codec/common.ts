@@ -84,8 +84,8 @@ const numberedCode = 3;
 const capacity = maybe(count);
 
 /**
- * A lock is encoded as `mode, name`, and a semaphore as `2, name, permits, capacity` (3 instead of 2 if it
- * requests slots).
+ * A lock is encoded as `mode, name`. A semaphore is encoded as `2, name, permits, capacity`, with 3 instead
+ * of 2 if the request asks for slots.
  */
 export const resource: Shape<ResourceRequest> = {
   write(request, row) {

@@ -29,9 +29,9 @@ export class DecodeError extends Error {
 }
 
 /**
- * Thrown if the checksum is valid but the bytes were written by a newer version of Holdfast. This is not
- * corruption, so it must never cause data to be discarded. If a peer sends such bytes, they are rejected like
- * any other undecodable input.
+ * Thrown for bytes that have a valid checksum but were written by a newer version of Holdfast. This is not
+ * corruption and must never cause data to be discarded. Such bytes from a peer are rejected like any other
+ * undecodable input.
  */
 export class NewerFormatError extends DecodeError {}
 
@@ -55,8 +55,8 @@ export function encodeEntry(entry: Entry): Uint8Array {
 }
 
 /**
- * Decodes an entry. Throws DecodeError or its subclass NewerFormatError. The entry's data is a view into
- * `bytes`, which the caller must not modify afterwards.
+ * Decodes an entry. Throws DecodeError or its subclass NewerFormatError. The caller must not modify `bytes`
+ * afterwards, because the entry's data is a view into it.
  */
 export function decodeEntry(bytes: Uint8Array): Entry {
   if (bytes.length < headerBytes + crcBytes)
@@ -83,8 +83,7 @@ export function decodeEntry(bytes: Uint8Array): Entry {
 }
 
 /**
- * Returns `value` if it is a safe integer that is at least `minimum` and is not −0. Otherwise throws
- * DecodeError.
+ * Returns `value` if it is a safe integer of at least `minimum`, other than −0. Otherwise throws DecodeError.
  */
 export function safeInteger(value: unknown, what: string, minimum: number): number {
   if (typeof value !== "number" || !Number.isSafeInteger(value) || value < minimum || Object.is(value, -0)) {

@@ -165,9 +165,9 @@ function decodeString(bytes: Uint8Array): string {
 }
 
 /**
- * Decodes UTF-8 that contains lone surrogates, which the packer encodes like ordinary characters. The API
- * rejects such strings, but if an entry contains one anyway, every member must decode it identically and none
- * may crash.
+ * Decodes UTF-8 with lone surrogates, which the packer encodes like ordinary characters. The API rejects such
+ * strings, but an entry might contain one anyway. Every member must then decode the string identically,
+ * without crashing.
  */
 function decodeWithLoneSurrogates(bytes: Uint8Array): string {
   let text = "";
@@ -264,8 +264,8 @@ function throwTypeMismatch(what: string, expected: string): never {
 const emptyList: readonly never[] = [];
 
 /**
- * Reads all remaining items of `list`. Avoids pushing to an empty array, for which V8 would allocate 17
- * slots. That matters because most lists have at most one item, and a million lists may be kept in memory.
+ * Reads all remaining items of `list`. Avoids pushing to an empty array, because V8 would allocate 17 slots.
+ * Most lists have at most one item, and a million lists may be kept in memory.
  */
 export function allOf<T>(list: Fields, read: (list: Fields) => T): readonly T[] {
   if (list.isAtEnd()) return emptyList;

@@ -13,7 +13,7 @@ import { DecodeError } from "./entry.ts";
 export const frameHeaderBytes = 8;
 /**
  * Default payload size limit between authenticated members. The limit is far above the largest current entry
- * (`commandBytesMax`), because early releases could write 40 MB entries and a log may still contain one.
+ * (`commandBytesMax`). Early releases could write 40 MB entries, and a log may still contain one.
  */
 export const framePayloadBytesMax = 64 * 1024 * 1024;
 /** Payload size limit until the handshake completes. */
@@ -24,9 +24,9 @@ export type Checksum = (bytes: Uint8Array) => number;
 
 export interface FrameDecoder {
   /**
-   * Consumes the next chunk of the stream and returns the payloads that it completes, in order. Each payload
-   * is a copy that is never modified afterwards. Throws DecodeError if the stream is malformed; the decoder
-   * is then unusable, because it cannot find the next frame boundary.
+   * Consumes the next chunk of the stream and returns the completed payloads, in order. Each payload is a
+   * copy that is never modified afterwards. Throws DecodeError if the stream is malformed. The decoder is
+   * then unusable, because it cannot find the next frame boundary.
    */
   push(chunk: Uint8Array): Uint8Array[];
   /** Sets the payload size limit, starting with the next frame header. */
@@ -59,8 +59,8 @@ class StreamDecoder implements FrameDecoder {
   readonly #headerView = new DataView(this.#header.buffer);
   #headerFilled = 0;
   /**
-   * Allocated once the header is complete. It is filled in place, so receiving many small chunks costs no
-   * more than receiving one large chunk.
+   * Allocated once the header is complete, and filled in place. Many small chunks therefore cost no more than
+   * one large chunk.
    */
   #payload: Uint8Array | undefined;
   #payloadFilled = 0;

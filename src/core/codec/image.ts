@@ -119,8 +119,8 @@ const firstTerms = record(
   Object.fromEntries(Object.keys(laterTerms).map((key) => [key, undefined])),
 );
 /**
- * Listed explicitly rather than taken from `laterTerms`, because these fields are in the middle of a claim
- * record, where new fields cannot be added.
+ * Listed explicitly rather than taken from `laterTerms`. These fields are in the middle of a claim record,
+ * where new fields cannot be added.
  */
 const middleTerms = record<Pick<ClaimTerms, "minHoldMs" | "beside" | "latest" | "latestSince">>({
   minHoldMs: laterTerms.minHoldMs,
@@ -275,7 +275,7 @@ const lastFields = record<Pick<ClaimImage, "slots" | "turn" | "revocation">>({
 
 /**
  * Encodes an image record. `version` is the lock machine version, which limits the encoding to what every
- * member can read. The result may share the packer's buffer, so callers that retain it must copy it.
+ * member can read. The result may share the packer's buffer: copy the result to retain it.
  */
 export function encodeImageRecord(image: ImageRecord, version = notesVersion): Uint8Array {
   const row: Row = [];

@@ -124,7 +124,7 @@ const shapes = {
 const names = Object.keys(shapes) as (keyof typeof shapes)[];
 const codes = new Map(names.map((name, index) => [name, index + 1]));
 
-/** Encodes a message. The result may share the packer's buffer, so callers that retain it must copy it. */
+/** Encodes a message. The result may share the packer's buffer: copy the result to retain it. */
 export function encodeMessage(message: PeerMessage): Uint8Array {
   const name = message.kind === "append-response" ? message.result.kind : message.kind;
   const row = [codes.get(name)];
@@ -133,8 +133,8 @@ export function encodeMessage(message: PeerMessage): Uint8Array {
 }
 
 /**
- * Decodes a message. Throws only DecodeError. Entry data and snapshot parts are views into `bytes`, which
- * must not be modified afterwards.
+ * Decodes a message. Throws only DecodeError. Do not modify `bytes` afterwards, because entry data and
+ * snapshot parts are views into it.
  */
 export function decodeMessage(bytes: Uint8Array): PeerMessage {
   const fields = Fields.of(new Source(bytes), "message");
@@ -168,7 +168,7 @@ function checkTerm(term: number, what: string, messageTerm: number): void {
 }
 
 /**
- * Checks that entries are contiguous from prevLogIndex + 1, that terms and times never decrease, and that no
+ * Checks three invariants. Entries are contiguous from prevLogIndex + 1. Terms and times never decrease. No
  * entry's term exceeds the sender's term.
  */
 function checkEntries({ term, prevLogIndex, prevLogTerm, entries }: MessageOf<"append">): void {

@@ -22,7 +22,7 @@ export interface Shape<T> {
   readonly read: (fields: Fields, what: string) => T;
 }
 
-/** Packs a row. The result may share the packer's buffer, so callers that retain it must copy it. */
+/** Packs a row. The result may share the packer's buffer: copy the result to retain it. */
 export function packRow(row: Row): Uint8Array {
   return packr.pack(trimRow(row));
 }
@@ -81,8 +81,8 @@ export function maybe<T>({ write, read }: Shape<T>): Shape<T | undefined> {
 }
 
 /**
- * An optional field that a later release appended to a record. Older builds reject unknown fields, so this
- * field is written only if it or a later field is set.
+ * An optional field that a later release appended to a record. Older builds reject unknown fields. An unset
+ * field is therefore omitted, unless a later field is set.
  */
 export function added<T>(shape: Shape<T>): Shape<T | undefined> {
   const { read } = maybe(shape);

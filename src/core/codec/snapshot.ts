@@ -156,8 +156,8 @@ export interface SnapshotSink {
 export type RunningChecksum = (bytes: Uint8Array, previous: number) => number;
 
 /**
- * Streaming snapshot decoder. Accepts the file in pieces of any size, and passes each chunk to the sink after
- * verifying its checksum. Unusable after a DecodeError.
+ * Streaming snapshot decoder. Accepts the file in pieces of any size. Verifies each chunk's checksum, then
+ * passes the chunk to the sink. Unusable after a DecodeError.
  */
 export class SnapshotDecoder {
   readonly #sink: SnapshotSink;

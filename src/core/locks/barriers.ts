@@ -1,7 +1,7 @@
 /**
  * Barriers: a hold that ends uncleanly is followed by a lock-delay (Chubby §2.4), and in some cases also by a
- * hand-back period. Until both have elapsed, the hold's resources are not granted again, because the old
- * holder may still act on them (I8). A barrier left by a shared hold blocks only exclusive claims. See
+ * hand-back period. The hold's resources are not granted again until both have elapsed. The old holder may
+ * still be acting on those resources (I8). A barrier left by a shared hold blocks only exclusive claims. See
  * Guarantees §4 and §5.
  */
 import { assert, present } from "../../base/assert.ts";
@@ -32,10 +32,10 @@ export function barrierEnd({ delayUntil, handBackUntil }: Barrier): number {
 export const noBarriers: Barriers = new Set();
 
 /**
- * Raises a barrier after a hold ends uncleanly, or ends before its minimum hold time has elapsed. Returns
- * false if the barrier would already have expired. `delayUntil` is the cluster time at which both the
- * lock-delay and the minimum hold time have elapsed. `handBackUntil` is the time until which the client may
- * still consider the hold valid, or 0 if there is no hand-back period.
+ * Raises a barrier after a hold ends uncleanly or before its minimum hold time. Returns false if the barrier
+ * would already have expired. `delayUntil` is the cluster time at which both the lock-delay and the minimum
+ * hold time have elapsed. Until `handBackUntil`, the client may still consider the hold valid. That value is
+ * 0 if there is no hand-back period.
  */
 export function raiseBarrier(
   state: LockState,
@@ -76,8 +76,8 @@ export function addBarrier(state: LockState, barrier: Barrier): void {
 }
 
 /**
- * Returns a mutable barrier set for the resource. If the resource uses the shared empty set, it first gets a
- * set of its own.
+ * Returns a mutable barrier set for the resource. A resource that uses the shared empty set first gets its
+ * own set.
  */
 function mutableBarriers(resource: Resource): Set<Barrier> {
   if (resource.barriers === noBarriers) resource.barriers = new Set();
@@ -121,8 +121,8 @@ export function acknowledgeEnd(state: LockState, { grant }: Claim, touched: Touc
 
 /**
  * Returns the mode of the ended holds that left barriers on this lock, or undefined if there are none. All
- * such holds have the same mode, because an exclusive claim is granted only when there is no barrier, and
- * nothing is granted while an exclusive hold's barrier exists.
+ * such holds have the same mode. An exclusive claim is granted only when there is no barrier, and an
+ * exclusive hold's barrier blocks all grants.
  */
 export function barrierMode(lock: Lock): Lock["mode"] {
   for (const { resources } of lock.barriers) {
@@ -133,8 +133,8 @@ export function barrierMode(lock: Lock): Lock["mode"] {
 }
 
 /**
- * Returns why barriers block a claim, and until when. `availableAt` is the cluster time at which enough
- * barriers have expired to free the lock, or `permits` permits of the semaphore.
+ * Returns why barriers block a claim, and until when. `availableAt` is the cluster time at which expiring
+ * barriers free the lock. For a semaphore, it is the time at which they free `permits` permits.
  */
 export function barrierBlock(
   resource: Resource,

@@ -60,18 +60,17 @@ export function acquire(state: LockState, command: AcquireCommand, touched: Touc
 }
 
 /**
- * Returns an unacknowledged lost hold on any of the requested resources. Even if the hold was lost by a
- * different process of the same named holder, the next process that requests the resource must be notified of
- * the loss and acknowledge it (Guarantees §9).
+ * Returns an unacknowledged lost hold on any of the requested resources. The next process to request the
+ * resource must learn of the loss and acknowledge it. This applies even if a different process of the same
+ * named holder lost the hold (Guarantees §9).
  */
 function unacknowledgedLoss({ unseenEnds }: Session, wanted: readonly ResourceRequest[]): Claim | undefined {
   return unseenEnds.find(({ asked }) => asked.some(({ name }) => wanted.some((one) => one.name === name)));
 }
 
 /**
- * Checks an unknown claim ID of the form `<ref>_<n>`. The ID is rejected as already used if the ref is the
- * session's own and n does not exceed the highest forgotten n. It is rejected as reserved if the ref belongs
- * to another session.
+ * Checks an unknown claim ID of the form `<ref>_<n>`. With the session's own ref, any n up to the highest
+ * forgotten n is rejected as already used. With another session's ref, the ID is rejected as reserved.
  */
 function claimIdConflict(state: LockState, session: Session, claimId: string): Outcome | undefined {
   const ordinal = ordinalOf(session.ref, claimId);
@@ -111,8 +110,8 @@ function wasRejected({ end }: Claim): boolean {
 }
 
 /**
- * A claim that was canceled before its acquire command arrived has no recorded request, so it matches any
- * acquire command.
+ * A claim cancelled before its acquire command arrived matches any acquire command. Such a claim has no
+ * recorded request.
  */
 function isSameRequest(claim: Claim, command: AcquireCommand): boolean {
   if (claim.asked.length === 0) return true;
@@ -155,8 +154,8 @@ function acquireNew(state: LockState, session: Session, command: AcquireCommand,
     const claimed = resolveRequest(state, request);
     if ("kind" in claimed) return deny(state, session, command, claimed);
     resources.push(claimed);
-    // Ensures that a resource record created for this claim is dropped if the claim is neither granted nor
-    // queued.
+    // The claim may have created this resource record. Touching the record drops it if the claim is neither
+    // granted nor queued.
     touched.add(claimed.resource);
   }
   const terms = termsOf(isBesideHold(state, session, command) ? command : { ...command, beside: undefined });
@@ -191,8 +190,8 @@ function acquireNew(state: LockState, session: Session, command: AcquireCommand,
 }
 
 /**
- * Returns the waiting claim, if any, that has the same resources and the same `latest` key as this one. Only
- * the newer of the two may keep waiting.
+ * Returns the waiting claim, if any, with the same resources and `latest` key as the given claim. Only the
+ * newer of the two may keep waiting.
  */
 function rivalOf({ resources, terms }: Claim): Claim | undefined {
   const [first] = resources;
@@ -208,8 +207,8 @@ function rivalOf({ resources, terms }: Claim): Claim | undefined {
 }
 
 /**
- * Compares by `latestNumber` if both claims have one and they differ, and otherwise by the revision of the
- * original request.
+ * Compares by `latestNumber` if the claims have two different numbers. Otherwise compares by the revision of
+ * the original request.
  */
 function isNewer(claim: Claim, rival: Claim): boolean {
   const { latestNumber: number } = claim.terms;
@@ -228,8 +227,8 @@ function isSamePart(claimed: ClaimedResource, other: ClaimedResource | undefined
 }
 
 /**
- * Ends the older claim and gives its queue position to the newer one. For each queue that the newer claim
- * joins, returns the claim immediately behind that position.
+ * Ends the older claim and gives its queue position to the newer one. Returns the claim immediately behind
+ * that position in each of the newer claim's queues.
  */
 function supersede(
   state: LockState,
@@ -256,8 +255,8 @@ function isBesideHold(state: LockState, session: Session, { beside }: AcquireCom
 }
 
 /**
- * Resolves a request to its resource and to the share of that resource that the claim would hold, or returns
- * a denial. Creates the resource if it does not exist.
+ * Resolves a request to its resource and the claim's share of that resource, or returns a denial. Creates the
+ * resource if it does not exist.
  */
 function resolveRequest(state: LockState, request: ResourceRequest): ClaimedResource | ResourceDenial {
   const { name } = request;
@@ -285,8 +284,8 @@ function lostOutcome(claim: Claim): Outcome {
 
 /**
  * Ends the caller's own claim, whether held or waiting. The command identifies a claim rather than a lock, so
- * a delayed retry cannot release a newer hold (etcd #22082). An unknown ID is remembered as canceled, so that
- * an in-flight acquire request with that ID cannot be granted.
+ * a delayed retry cannot release a newer hold (etcd #22082). An unknown ID is remembered as cancelled. An
+ * in-flight acquire request with that ID then cannot be granted.
  */
 export function release(state: LockState, command: ReleaseCommand, touched: Touched): Outcome {
   const session = findSession(state, command.sessionId);
@@ -363,8 +362,8 @@ function denialOutcome(state: LockState, denial: Denial): Outcome | undefined {
 }
 
 /**
- * Remembers a claim that was never queued or granted, either because it was denied or because it was canceled
- * before its acquire command arrived.
+ * Remembers a claim that was never queued or granted. The claim was either denied, or cancelled before its
+ * acquire command arrived.
  */
 function recordEnded(
   state: LockState,

@@ -1,6 +1,6 @@
 /**
- * Commands for the lock machine. They are plain data built by the proposer, with all defaults, random IDs and
- * wall-clock times already resolved, so that applying a command is deterministic (Guarantees rules 7, 8).
+ * Commands for the lock machine, as plain data. The proposer resolves all defaults, random IDs and wall-clock
+ * times, so applying a command is deterministic (Guarantees rules 7, 8).
  */
 import type { SettingName, Settings } from "./settings.ts";
 
@@ -111,8 +111,8 @@ interface KeepAliveCommand {
 export interface KeepAliveItem {
   readonly sessionId: string;
   /**
-   * Revision of the latest keepalive or open-session response whose `ended` list the client has processed, or
-   * 0 if there is none.
+   * Revision of the latest keepalive or open-session response whose `ended` list the client has processed. 0
+   * if there is none.
    */
   readonly seen: number;
 }
@@ -121,16 +121,16 @@ export interface CloseSessionCommand {
   readonly kind: "close-session";
   readonly sessionId: string;
   /**
-   * The session's creation time. A named holder's session ID can be reused, so this field prevents a delayed
-   * duplicate of the command from closing a later session.
+   * The session's creation time. It prevents a delayed duplicate of the command from closing a later session.
+   * This is needed because a named holder's session ID can be reused.
    */
   readonly createdWallMs?: number | undefined;
 }
 
 /**
  * An operator ends another client's session, identified by its ref. With `kill-gone-session`, the operator
- * also asserts that the client has stopped, so its locks are freed without waiting for the lease to expire. A
- * `kill-gone-session` may follow a `kill-session` for the same session.
+ * also asserts that the client has stopped. The session's locks are then freed without waiting for the lease
+ * to expire. A `kill-gone-session` may follow a `kill-session` for the same session.
  */
 export type KillCommand = KillCommandOf<"kill-session"> | KillCommandOf<"kill-gone-session">;
 
@@ -172,13 +172,13 @@ export interface ClaimTerms {
    */
   readonly beside?: string | undefined;
   /**
-   * Coalescing key. Among claims for the same resources with the same key, only the newest keeps waiting, and
-   * it inherits the queue position of the claim it replaces. Undefined before `latestVersion`.
+   * Coalescing key. Among claims for the same resources with the same key, only the newest keeps waiting. The
+   * newest claim inherits the replaced claim's queue position. Undefined before `latestVersion`.
    */
   readonly latest?: string | undefined;
   /**
-   * For a claim resubmitted after losing its queue position: the revision of the original claim, which
-   * determines its age.
+   * The revision of the original claim, which determines this claim's age. Set when a claim is resubmitted
+   * after losing its queue position.
    */
   readonly latestSince?: number | undefined;
   /**
@@ -291,8 +291,8 @@ export interface RemoveNotesCommand {
 
 /**
  * Proposed by the leader when a claim's client has disconnected. Without `fence`, the command ends only a
- * waiting claim. With `fence`, it ends the hold that has that fencing token; this is used when the grant was
- * never reported to a client.
+ * waiting claim. With `fence`, it ends the hold with that fencing token. The leader uses `fence` for a grant
+ * that was never reported to a client.
  */
 export interface CancelCommand {
   readonly kind: "cancel";

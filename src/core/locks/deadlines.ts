@@ -1,9 +1,9 @@
 /**
- * A binary heap of deadline marks, ordered by time, kind and ID, so that deadlines fire in the same order on
- * every replica (Guarantees rule 4). A mark is only a hint: the actual deadline, stored in the record, may
- * have moved since the mark was added. Renewing a session therefore does not touch the heap. Marks are never
- * part of the state hash. Invariant: every deadline has a mark at or before it, so no deadline can be due
- * unless the first mark is due.
+ * A binary heap of deadline marks. Marks are ordered by time, kind and ID, so deadlines fire in the same
+ * order on every replica (Guarantees rule 4). A mark is only a hint. The actual deadline is stored in the
+ * record and may have moved since the mark was added. Renewing a session therefore does not touch the heap.
+ * Marks are never part of the state hash. Invariant: every deadline has a mark at or before it. No deadline
+ * can therefore be due unless the first mark is due.
  */
 import { compareStrings } from "../../base/order.ts";
 import { Heap } from "./heap.ts";
@@ -26,8 +26,8 @@ export class DeadlineQueue extends Heap<DeadlineMark> {
   }
 
   /**
-   * Returns true if some expired deadlines may not have been handled yet, because a sweep is in progress or
-   * has exhausted its work budget.
+   * Returns true if some expired deadlines may still be unhandled. This happens during a sweep, or after a
+   * sweep has exhausted its work budget.
    */
   isBehind(now: number): boolean {
     const first = this.first();

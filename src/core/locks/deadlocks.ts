@@ -1,11 +1,11 @@
 /**
- * Deadlock detection. An owner releases nothing while it is waiting (`owners.ts`), so a new claim is rejected
- * if it could never be granted even after every non-waiting owner released its holds. Only newly queued
- * claims are checked, and no hold is ever revoked. See `owner` in Guarantees §3.
+ * Deadlock detection. A new claim is rejected if it could never be granted, even after every non-waiting
+ * owner released its holds. A waiting owner releases nothing (`owners.ts`). Only newly queued claims are
+ * checked, and no hold is ever revoked. See `owner` in Guarantees §3.
  *
- * The search visits only waiting claims, and the holders and queues of the resources that those claims wait
- * for. It skips the owners' other holds. Those holds may be stored in packed form on one member but not on
- * another, so visiting them could make members diverge.
+ * The search visits only waiting claims, plus the holders and queues of the resources that those claims wait
+ * for. It skips the owners' other holds, because visiting them could make members diverge. Those holds may be
+ * stored in packed form on one member but not on another.
  */
 import { isWaitOf, ownerOf, servedBy, serves } from "./owners.ts";
 import {
@@ -33,7 +33,7 @@ const cycleMax = 16;
 /**
  * Returns the rejection for a new claim if queuing it would create a wait-for cycle. `rival` is the waiting
  * claim that the new claim would supersede. `blockedBy` lists the cycle: each claim holds what the previous
- * one is waiting for, and the last claim is held by the new claim's owner.
+ * one is waiting for. The last claim in the list is held by the new claim's owner.
  */
 export function deadlockOf(state: LockState, claim: Claim, rival?: Claim): ClaimRejection | undefined {
   if (!isOwnerWaitedFor(claim)) return undefined;
@@ -51,12 +51,12 @@ export function deadlockOf(state: LockState, claim: Claim, rival?: Claim): Claim
 }
 
 /**
- * Returns true if any claim, including the new one, is waiting for a resource that this claim's owner holds.
- * If not, there can be no cycle.
+ * Returns true if any claim, including the new one, is waiting for a resource held by the new claim's owner.
+ * Otherwise there can be no cycle.
  */
 function isOwnerWaitedFor(claim: Claim): boolean {
-  // The named holder may be granted another resource that it is waiting for, and would then keep that
-  // resource for as long as this claim waits.
+  // The named holder may be granted another resource that it is waiting for. It would then keep that resource
+  // for as long as this claim waits.
   if (claim.session.isOneHolder) return claim.session.owners.size > 0;
   for (const hold of ownerOf(claim)?.holds ?? [])
     for (const { resource } of hold.resources)
@@ -93,10 +93,7 @@ class DeadlockSearch {
   readonly #grantedToNamed = new Map<Resource, Claim[]>();
   /** The waiting claims of each owner visited so far. */
   readonly #waits = new Map<Owner, readonly Claim[]>();
-  /**
-   * For each owner's list of waiting claims, the length of the prefix that is known to contain no stuck
-   * claims.
-   */
+  /** For each owner's list of waiting claims: how many leading claims are known not to be stuck. */
   readonly #free = new Map<readonly Claim[], number>();
   /** If false, the search assumes that the new claim's owner releases all its holds. */
   #isOwnKept = true;
@@ -177,9 +174,8 @@ class DeadlockSearch {
   }
 
   /**
-   * Reduces the wait-for graph by repeatedly removing claims that can be granted once the previously removed
-   * claims have been granted. Returns true if the new claim is still in the graph when no more claims can be
-   * removed.
+   * Returns true if the new claim remains after the wait-for graph is fully reduced. Each reduction step
+   * treats the claims removed so far as granted, and removes the claims that then become grantable.
    */
   isStuck(resources: ReadonlySet<Resource>, isOwnKept: boolean): boolean {
     this.#isOwnKept = isOwnKept;

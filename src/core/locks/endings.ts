@@ -1,8 +1,8 @@
 /**
  * Ends sessions and claims, and remembers ended claims. Every session and claim is ended by this module,
- * exactly once. The module never grants anything: freed resources are collected in a set, and the caller
- * grants them once all expirations in this step have been handled. See Guarantees §1 rules 4 and 6, §3 (no
- * ghost grants) and §4 (lock-delay, hand-back).
+ * exactly once. The module never grants anything. It collects freed resources in a set, and the caller grants
+ * them after handling all of this step's expirations. See Guarantees §1 rules 4 and 6, §3 (no ghost grants)
+ * and §4 (lock-delay, hand-back).
  */
 import { assert, present } from "../../base/assert.ts";
 import { raiseBarrier } from "./barriers.ts";
@@ -31,15 +31,16 @@ import { namesVersion } from "./versions.ts";
 const noResources: readonly ClaimedResource[] = [];
 
 /**
- * Limits how many old claims are forgotten each time a claim is remembered. The limit is per resource in that
- * claim, and applies separately to the session and the cluster. If a retention limit is lowered, the number
- * of remembered claims therefore shrinks gradually.
+ * Each time a claim is remembered, at most this many old claims are forgotten per resource in that claim.
+ * This limit applies separately to the session and the cluster. After a retention limit is lowered, the
+ * number of remembered claims therefore shrinks gradually.
  */
 const forgetBatchMax = 8;
 
 /**
- * The kind of barrier raised for each end reason. `delay`: a lock-delay. `hand-back`: a lock-delay, and the
- * resource also stays unavailable until the holder acknowledges that the hold ended or its lease expires.
+ * The kind of barrier raised for each end reason. `delay`: a lock-delay. `hand-back`: a lock-delay plus a
+ * hand-back period. That period lasts until the holder acknowledges the end of the hold or the holder's lease
+ * expires.
  */
 const barrierAfter: Readonly<Record<ClaimEndReason, "nothing" | "delay" | "hand-back">> = {
   refused: "nothing",
@@ -53,8 +54,8 @@ const barrierAfter: Readonly<Record<ClaimEndReason, "nothing" | "delay" | "hand-
   "session-expired": "delay",
   "session-killed": "hand-back",
   "max-hold": "hand-back",
-  // A Redis client measures its lease from when it sent the request, so it stops using the lock before the
-  // cluster ends the hold.
+  // A Redis client stops using the lock before the cluster ends the hold. The client measures its lease from
+  // when it sent the request.
   "lease-over": "nothing",
 };
 
@@ -102,10 +103,10 @@ export function endDueClaimsOf(state: LockState, session: Session, until: number
 
 /**
  * Expires a session whose deadline has passed, unless the failover grace period extends the deadline. The
- * grace period starts with the leader's term and is limited by a per-session budget, so an election does not
- * expire the session and repeated elections do not keep it alive forever (Guarantees rules 4 and 6). The
- * expiry is recorded at the deadline, no matter how late this function runs. Claims with an earlier deadline
- * than the session's are ended first, so that their hand-back period covers only the old lease.
+ * grace period starts with the leader's term, so an election does not expire the session. A per-session
+ * budget limits the grace period, so repeated elections do not keep the session alive forever (Guarantees
+ * rules 4 and 6). The expiry is recorded at the deadline, no matter how late this function runs. Claims that
+ * are due before the session are ended first. Their hand-back period then covers only the old lease.
  */
 export function endSessionIfDue(state: LockState, session: Session, touched: Touched): void {
   if (session.expiresAt > state.now) return;
@@ -246,8 +247,8 @@ export function endClaim(
   if (!hasBarrier) for (const claimed of resources) freeSlots(claimed);
   // A Redis request has no claim ID and cannot be retried, so the claim need not be remembered.
   if (isKey(claim)) return state.table.drop(claim);
-  // A live session is notified about the ended claim until the session acknowledges it. An ended session is
-  // notified only that the session itself has ended.
+  // A live session is notified about the ended claim until the session acknowledges the end. An ended session
+  // is notified only of its own end.
   const mustNotify = isHandedBack || isHolderGone || details.isUnheard === true;
   if (mustNotify && session.end === undefined) session.unseenEnds.push(claim);
   else rememberEnded(state, claim);

@@ -40,15 +40,15 @@ function endMarked(state: LockState, { kind, id }: DeadlineMark, touched: Touche
 
 /** Handles all expired deadlines, ignoring the work budget. */
 export function sweepAll(state: LockState): void {
-  // The budget is stored in snapshots, so every member must set it, even if that member has no expired
+  // The budget is stored in snapshots, so every member must set it. That includes members with no expired
   // deadline marks.
   state.budgetLeft = Number.MAX_SAFE_INTEGER;
   sweep(state);
 }
 
 /**
- * Runs a quota check. If it fails, expires everything that is due and checks again, so that objects past
- * their deadline do not count toward the limit.
+ * Runs a quota check. On failure, expires everything that is due and checks again. Objects past their
+ * deadline therefore do not count toward the limit.
  */
 export function quotaAfterSweep(state: LockState, quota: () => Outcome | undefined): Outcome | undefined {
   if (quota() === undefined) return undefined;
@@ -59,8 +59,8 @@ export function quotaAfterSweep(state: LockState, quota: () => Outcome | undefin
 // ---- expiry of what a command refers to -------------------------------------------------------------------
 
 /**
- * Handles the expired deadlines of the session, claim or resource that the command refers to. `acquire` and
- * `change-keys` may be rejected before they read their resources, so they call `endDueIn` themselves.
+ * Handles the expired deadlines of the command's session, claim or resource. `acquire` and `change-keys` call
+ * `endDueIn` themselves, because they may be rejected before reading their resources.
  */
 export function endDueBefore(state: LockState, command: Command, touched: Touched): void {
   if (!state.deadlines.isBehind(state.now)) return;
@@ -139,8 +139,8 @@ export function endDueIn(state: LockState, resource: Resource | undefined): void
 // ---- deadline marks ---------------------------------------------------------------------------------------
 
 /**
- * Returns the current deadline of the session, claim or barrier that a mark refers to, or undefined if that
- * object no longer exists.
+ * Returns the current deadline of the mark's session, claim or barrier. Returns undefined if that object no
+ * longer exists.
  */
 function deadlineOf(state: LockState, { kind, id }: DeadlineMark): number | undefined {
   if (kind === "session") return state.sessions.get(id)?.expiresAt;
@@ -153,8 +153,8 @@ function deadlineOf(state: LockState, { kind, id }: DeadlineMark): number | unde
 }
 
 /**
- * Returns true if the first mark still matches its deadline. Otherwise removes the mark or, if it is a
- * session's mark, moves it to the new deadline.
+ * Returns true if the first mark still matches its deadline. Otherwise moves a session's mark to the new
+ * deadline, or removes any other mark.
  */
 function validateFirstMark(state: LockState, first: DeadlineMark): boolean {
   const at = deadlineOf(state, first);

@@ -1,8 +1,7 @@
 /**
- * Grants waiting claims. The deadline sweep may have stopped before handling all expired deadlines, so every
- * queue scan first ends the expired claims. As a result, nothing is granted to an expired session or a
- * timed-out waiter, and a resource is never granted while a barrier blocks it. See Guarantees §1 rule 4,
- * §3–5.
+ * Grants waiting claims. Nothing is granted to an expired session or a timed-out waiter, and no resource is
+ * granted while a barrier blocks it. Every queue scan first ends the expired claims, because the deadline
+ * sweep may have stopped early. See Guarantees §1 rule 4, §3–5.
  */
 import { assert } from "../../base/assert.ts";
 import { barrierMode, freePermits } from "./barriers.ts";
@@ -34,7 +33,7 @@ export function enqueue(state: LockState, claim: Claim, before: readonly (Claim 
     joinQueue(claim, claimed, before[at++]);
     claimed.resource.revision = state.revision;
   }
-  // The claim may have been inserted among the skipped waiters, so make sure that it gets checked.
+  // Make sure that the claim gets checked. It may have been inserted among the skipped waiters.
   if (before.length > 0) wake(state, claim);
   state.changes.push({ claim, state: "waiting" });
 }
@@ -74,8 +73,8 @@ export function maybeGrant(state: LockState, claim: Claim): boolean {
 }
 
 /**
- * Ends a named holder's waiting claims if this new hold already satisfies them; their clients use the new
- * hold instead. Returns true if any claim ended, in which case other waiters may have become grantable.
+ * Ends a named holder's waiting claims that the new hold already satisfies. Their clients use the new hold
+ * instead. Returns true if any claim ended: other waiters may then be grantable.
  */
 export function endServed(state: LockState, hold: Claim, touched: Touched): boolean {
   const denial = { kind: "already-held", claimId: hold.id } as const;
@@ -120,9 +119,9 @@ export function grantAvailable(state: LockState, touched: Touched): void {
 }
 
 /**
- * Grants claims until no more are grantable. Returns false if the caller must run another round. That happens
- * when the next claim (a multi-resource claim or one behind it) is due, or when a grant has ended a named
- * holder's other waiting claims.
+ * Grants claims until no more are grantable. Returns false if the caller must run another round, which
+ * happens in two cases. Either the next claim (a multi-resource claim or one behind it) is due, or a grant
+ * has ended a named holder's other waiting claims.
  */
 function grantUntilDue(state: LockState, touched: Touched): boolean {
   const isBehind = state.deadlines.isBehind(state.now);

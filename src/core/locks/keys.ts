@@ -1,7 +1,7 @@
 /**
- * Redis keys, stored as locks. The leader evaluates Redis commands and scripts against the applied state and
- * logs only the result for each key, so the lock machine knows no Redis commands. All keys are holds of one
- * session that never ends. A key's value is its hold's metadata, and its lease is the hold's `maxHoldMs`
+ * Redis keys, stored as locks. The lock machine knows no Redis commands. The leader evaluates commands and
+ * scripts against the applied state, and logs only the result for each key. All keys are holds of one session
+ * that never ends. A key's value is its hold's metadata, and its lease is the hold's `maxHoldMs`
  * (docs/reference/redis.md).
  */
 import { assert, present } from "../../base/assert.ts";
@@ -24,9 +24,9 @@ import { sharesVersion, trimmedNamesVersion } from "./versions.ts";
 const neverMs = 2 ** 52;
 
 /**
- * TTL of the session that holds all keys. This TTL never causes a key to expire. However, while keys exist,
- * the leader logs the cluster time every quarter of this TTL, so a leader change extends key leases by at
- * most that interval.
+ * TTL of the session that holds all keys. A leader change extends key leases by at most a quarter of this
+ * TTL. That is how often the leader logs the cluster time while keys exist. The TTL itself never causes a key
+ * to expire.
  */
 const keysTtlMs = 15_000;
 
@@ -55,8 +55,8 @@ function quotaFor(state: LockState, added: number): Outcome | undefined {
   const settings = present(state.settings, "settings");
   const { claims } = settings;
   const keys = state.sessions.get(keysSessionId)?.claims.size ?? 0;
-  // If access tokens exist, all keys share a single token's claim quota, because the lock machine does not
-  // know which token created each key.
+  // If access tokens exist, all keys share a single token's claim quota. The lock machine does not know which
+  // token created each key.
   const isShared = state.version >= sharesVersion && state.tokens.size > 0;
   const keysMax = isShared ? limitsOf(settings).claims : claims;
   if (keys + added > keysMax) return { kind: "quota", limit: "claims", max: keysMax };

@@ -1,7 +1,7 @@
 /**
  * Lock notes. A note is a short string that only the lock's exclusive holder can write. The note outlives the
- * hold, and the next holder receives it with the grant. A run-once job reserves the note first, so that the
- * write that records its success cannot be rejected. See Guarantees §4.
+ * hold, and the next holder receives it with the grant. A run-once job reserves the note first. The write
+ * that records the job's success then cannot be rejected. See Guarantees §4.
  */
 import { present } from "../../base/assert.ts";
 import { ownLiveClaim } from "./claims.ts";
@@ -72,8 +72,8 @@ export function reserveNote(state: LockState, command: ReserveNoteCommand): Outc
   const { text, isKey } = command;
   if (text === known.text || (isKey && hasKey(known.keys, text)))
     return { kind: "note-reserved", claim, isDone: true };
-  // A 0.2.0 client records its key as a plain note. This job is about to overwrite that note, so add the old
-  // key to the recorded keys.
+  // Add the old key to the recorded keys, because this job is about to overwrite the note. A 0.2.0 client
+  // records its key as a plain note.
   const isPlainKey = isKey && known.text !== "" && known.isProgress !== true;
   const next = {
     ...known,
@@ -107,8 +107,8 @@ interface Target {
 }
 
 /**
- * Resolves the command's target: the lock that it names, or else the claim's only lock. The claim must hold
- * that lock exclusively.
+ * Resolves the command's target lock. If the command names no lock, the target is the claim's only lock. The
+ * claim must hold the target exclusively.
  */
 function targetOf(state: LockState, command: WriteNoteCommand | ReserveNoteCommand): Target | Outcome {
   const claim = ownLiveClaim(state, command);

@@ -38,8 +38,9 @@ import { deleteToken, setToken } from "./tokens.ts";
 import { allQueuesVersion, oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
 
 /**
- * The newest lock machine version. Any change to the effect of an entry must increment this version, and must
- * keep the old behavior while `state.version` is lower (docs/internals/decisions/0007-versions.md).
+ * The newest lock machine version. Any change to the effect of an entry must increment this version. The
+ * change must also keep the old behavior while `state.version` is lower
+ * (docs/internals/decisions/0007-versions.md).
  */
 export const newestVersion = 9;
 
@@ -101,8 +102,8 @@ export function apply(state: LockState, entry: AppliedEntry, known = newestVersi
 function applyCommand(state: LockState, command: Command | undefined): Outcome {
   if (command === undefined) {
     // This no-op entry starts a term, and failover grace is measured from it. The entry repeats the previous
-    // timestamp, so no time passes. If the work budget left any expired deadlines unhandled, they belong to
-    // the previous term, so they are handled first and get no grace period.
+    // timestamp, so no time passes. The work budget may have left expired deadlines unhandled. Those belong
+    // to the previous term, so they are handled first and get no grace period.
     if (state.settings !== undefined) sweepAll(state);
     state.termStart = state.now;
     return { kind: "done" };
@@ -172,8 +173,8 @@ function execute(state: LockState, command: Exclude<Command, BootstrapCommand>, 
 
 /**
  * Returns true once this cluster's `found` command has been applied. A restored state already has its
- * backup's settings, but still needs that command to set the new cluster ID and raise the fencing token
- * counter (Guarantees §6).
+ * backup's settings, but still needs that command. The command sets the new cluster ID and raises the fencing
+ * token counter (Guarantees §6).
  */
 export function hasBootstrapped(
   { settings, clusterId }: Readonly<LockState>,
@@ -220,8 +221,8 @@ function setSettings(state: LockState, { changes }: SetSettingsCommand): Outcome
 }
 
 /**
- * Returns the maximum interval between logged timestamps while any deadline depends on cluster time
- * (Guarantees rule 5).
+ * Returns the maximum interval between logged timestamps. The limit applies while any deadline depends on
+ * cluster time (Guarantees rule 5).
  */
 export function timeLogIntervalMs(state: LockState): number {
   let shortest = Infinity;

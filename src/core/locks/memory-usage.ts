@@ -1,7 +1,7 @@
 /**
  * Accounts for client-supplied strings: labels, owners, metadata (including Redis values) and names. These
- * can dominate the memory of a large state, so the state tracks their total length and ended claims drop
- * their metadata.
+ * strings can dominate the memory of a large state. The state therefore tracks their total length, and ended
+ * claims drop their metadata.
  */
 import type { ClaimTerms, Metadata, UnstampedCommand } from "./commands.ts";
 import { keysLengthMax } from "./once-keys.ts";
@@ -29,8 +29,8 @@ type Named = Pick<Resource, "name">;
 const recordLength = 256;
 
 /**
- * Returns the memory cost of a claim's additional resources (all but the first). The settings limit only the
- * number of claims, so these additional resources are counted toward the total string length.
+ * Returns the memory cost of a claim's additional resources (all but the first). They count toward the total
+ * string length, because the settings limit only the number of claims.
  */
 export function extraResourcesLength(resources: readonly Named[]): number {
   let length = 0;

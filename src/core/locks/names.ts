@@ -8,10 +8,10 @@ import { oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
 
 /**
  * Returns the trimmed name, unless a resource with the untrimmed name exists. Earlier versions treated
- * `nightly ` as a separate lock. While that lock has a holder or waiter, the name still resolves to it, so
- * that no caller acquires the trimmed lock while the untrimmed one is held. A Redis key with the untrimmed
- * name is ignored, because otherwise two callers that request the same name could end up with different
- * locks: `nightly ` and `nightly`.
+ * `nightly ` as a separate lock. The name resolves to that lock while the lock has a holder or waiter. This
+ * stops a caller from acquiring the trimmed lock while the untrimmed one is held. A Redis key with the
+ * untrimmed name is ignored. Otherwise two requests for the same name could get different locks: `nightly `
+ * and `nightly`.
  */
 export function resolveResourceName({ version, resources }: ReadableState, name: string): string {
   const trimmed = trimName(name);

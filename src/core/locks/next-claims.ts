@@ -74,7 +74,7 @@ function* unpassedIn(state: LockState, resource: Lock): Generator<Claim, void, u
 }
 
 /**
- * Skips a blocked claim if later claims may overtake it, which is the case when it requests this lock in
+ * Skips a blocked claim if later claims may overtake it. They may do so when the claim requests this lock in
  * shared mode and is blocked on another resource. Returns true if the claim was skipped.
  */
 function maybeSkip(claim: Claim, resource: Resource): boolean {
@@ -116,8 +116,8 @@ function* unblockedWaiters(resource: Resource): Generator<Claim, void, undefined
 }
 
 /**
- * Returns this lock's next skipped waiter that has been woken and whose queue ordering key is greater than
- * `after`.
+ * Returns this lock's next skipped waiter that has been woken. Considers only waiters with a queue ordering
+ * key greater than `after`.
  */
 function nextAwake(state: LockState, { queue, firstUnpassed }: Lock, after: number): AwakeWaiter | undefined {
   wakeEased(state);

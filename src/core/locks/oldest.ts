@@ -45,8 +45,8 @@ export function delayedResources(
 }
 
 /**
- * Returns true if the holder released the claim, so that only its `minHoldMs` keeps the resource unavailable.
- * Returns false if the claim is unknown.
+ * Returns true if the holder released the claim. In that case, only the claim's `minHoldMs` keeps the
+ * resource unavailable. Returns false if the claim is unknown.
  */
 function wasReleased({ claimId, fence }: Barrier, claims: ReadableState["claims"]): boolean {
   const { grant, end } = (claimId !== undefined && claims.get(claimId)) || {};
@@ -73,7 +73,10 @@ function isFirst(claim: Claim, isWanted: ClaimSelector["isWanted"]): boolean {
   });
 }
 
-/** Returns the cluster time at which the claim was granted or, if it has not been granted, enqueued. */
+/**
+ * Returns the cluster time of the claim's grant. For a claim that has not been granted, returns the time at
+ * which it was enqueued.
+ */
 export function sinceOf({ grant, enqueuedAt }: Claim): number {
   return grant?.at ?? enqueuedAt;
 }

@@ -42,7 +42,8 @@ export type Outcome =
   /** The held claim, with its remaining permits. */
   | { readonly kind: "shrunk"; readonly claim: Claim }
   /**
-   * The claim is waiting, is not for a single semaphore, or holds fewer permits than the request would keep.
+   * The claim cannot be shrunk: it is waiting, is not for a single semaphore, or holds fewer permits than the
+   * request would keep.
    */
   | { readonly kind: "not-shrinkable"; readonly claim: Claim }
   /** The note now has the requested text. */
@@ -65,8 +66,8 @@ export type Outcome =
   /** The semaphore has holders or waiters. */
   | { readonly kind: "in-use"; readonly semaphore: Semaphore }
   /**
-   * The session was killed, by this command or an earlier one. `vouched` is the reason given by an operator
-   * who asserted that the client has stopped.
+   * The session was killed, by this command or an earlier one. `vouched` is set if an operator asserted that
+   * the client has stopped, and holds the operator's reason.
    */
   | { readonly kind: "session-killed"; readonly session: Session; readonly vouched?: string }
   | { readonly kind: "token"; readonly token: Token; readonly created: boolean }

@@ -1,13 +1,13 @@
 /**
- * Claim owners. An owner releases nothing while it waits, so waiting for one of its holds also means waiting
- * for whatever the owner waits for.
+ * Claim owners. An owner releases nothing while it waits. Waiting for one of its holds therefore also means
+ * waiting for whatever the owner waits for.
  *
- * In most sessions, an owner is a thread. A thread that requests a lock it already holds would wait for
- * itself, and a blocked thread cannot make another request, so both kinds of request are rejected
- * immediately. See Guarantees §3 (`owner`).
+ * In most sessions, an owner is a thread, and two kinds of request are rejected immediately. The first is a
+ * request for a lock that the thread already holds: the thread would wait for itself. The second is any
+ * request while the thread is waiting: a blocked thread cannot make requests. See Guarantees §3 (`owner`).
  *
  * A named holder is the single owner of everything its processes hold, and those processes can wait
- * concurrently. The exception is permits that a process acquired under its own `owner`, which belong to that
+ * concurrently. There is one exception: permits that a process acquired under its own `owner` belong to that
  * process. See Guarantees §9.
  *
  * The owner index is derived from the claims and is never part of the state hash.
@@ -64,7 +64,8 @@ export function ownerConflict(
 ): Denial | undefined {
   const { owner: name, resources } = command;
   if (name === undefined) return undefined;
-  // Look up the locks first: a lookup unpacks the lock's hold, which only then appears in the owner index.
+  // Look up the locks first. A lookup unpacks the lock's hold, and the owner index contains only unpacked
+  // holds.
   const wanted = resources.map((request) => state.table.resource(request.name));
   const owner = session.owners.get(name);
   if (owner === undefined) return undefined;
@@ -129,7 +130,7 @@ export function waitOf({ owners, isOneHolder }: Session, owner: string | undefin
 
 /**
  * Denies a request for resources that the named holder already holds. The denial refers to the hold that
- * covers the whole request, or else to one that covers part of it.
+ * covers the whole request. Failing that, it refers to a hold that covers part of the request.
  */
 export function namedHolderConflict(
   state: LockState,
@@ -143,8 +144,8 @@ export function namedHolderConflict(
     for (const hold of holdsIn(resource, session)) {
       if (!isSharedByNamedHolder(hold) || !hasPart(hold, request)) continue;
       if (covers(hold, asked)) return { kind: "already-held", claimId: hold.id };
-      // This hold covers only part of the request. Skip it if it lists every requested name, because the
-      // client would then assume that it covers the whole request.
+      // This hold covers only part of the request. Skip the hold if it lists every requested name. The client
+      // would mistake such a hold for one that covers the whole request.
       if (asked.some(({ name }) => hold.asked.every((had) => had.name !== name))) partial ??= hold;
     }
   }

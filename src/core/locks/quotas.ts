@@ -1,7 +1,7 @@
 /**
- * Per-token usage and quotas for sessions, claims and notes. The counters are updated along with the records,
- * so applying an entry never requires scanning the records. Sessions opened with the initial admin token or
- * by anonymous callers are not counted against any token.
+ * Per-token usage and quotas for sessions, claims and notes. Applying an entry never scans the records,
+ * because the counters are updated along with them. Sessions opened with the initial admin token or by
+ * anonymous callers are not counted against any token.
  */
 import { assert, present } from "../../base/assert.ts";
 import { noteBytes } from "./memory-usage.ts";

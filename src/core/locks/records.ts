@@ -64,8 +64,8 @@ export interface Session {
   /** True for a named holder's session, from lock machine version 7 on. */
   isOneHolder: boolean;
   /**
-   * Holds that ended without the session releasing them, in the order in which they ended. Once the session
-   * acknowledges that a hold has ended, the claim moves to the list of remembered claims.
+   * Holds that ended without the session releasing them, ordered by when they ended. Once the session
+   * acknowledges a hold's end, the claim moves to the remembered claims.
    */
   unseenEnds: Claim[];
   /**
@@ -74,8 +74,8 @@ export interface Session {
    */
   forgottenRevision: number;
   /**
-   * Highest n among forgotten claim IDs of the form `<ref>_<n>`. An unknown ID whose n does not exceed this
-   * value is treated as already used.
+   * Highest n among forgotten claim IDs of the form `<ref>_<n>`. An unknown ID with this n or lower is
+   * treated as already used.
    */
   forgottenUpTo: number;
   end: SessionEnd | undefined;
@@ -113,7 +113,7 @@ export interface Owner {
 export interface Claim {
   readonly id: string;
   readonly session: Session;
-  /** The requested resources. Empty for a claim that was canceled before its acquire request arrived. */
+  /** The requested resources. Empty for a claim that was cancelled before its acquire request arrived. */
   readonly asked: readonly ResourceRequest[];
   /** The resource records for `asked`, in the same order. Empty once the claim has ended. */
   resources: readonly ClaimedResource[];
@@ -122,8 +122,8 @@ export interface Claim {
    */
   terms: ClaimTerms;
   /**
-   * Queue position inherited from a superseded claim, expressed as the revision of the claim that first had
-   * that position. Set only while the claim is waiting.
+   * Queue position inherited from a superseded claim. The value is the revision of the first claim that had
+   * the position. Set only while the claim is waiting.
    */
   turn: number | undefined;
   /** Revision and cluster time of the acquire command. */
@@ -177,8 +177,8 @@ export function turnOf({ turn, enqueuedRevision }: Claim): number {
 }
 
 /**
- * ID and ref of the session that holds all Redis keys. No request can refer to it, because session IDs are
- * longer and refs are hexadecimal.
+ * ID and ref of the session that holds all Redis keys. No request can refer to this session: valid session
+ * IDs are longer, and valid refs are hexadecimal.
  */
 export const keysSessionId = "_keys";
 
@@ -193,8 +193,8 @@ export function isKey({ session }: Claim): boolean {
 }
 
 /**
- * Returns true if the claim represents a Redis sorted set. Set members are added and removed independently,
- * so the claim's age does not reflect the age of any member.
+ * Returns true if the claim represents a Redis sorted set. Such a claim's age does not reflect the age of any
+ * member, because members are added and removed independently.
  */
 export function isSortedSet({ session, terms }: Pick<Claim, "session" | "terms">): boolean {
   return session.id === keysSessionId && terms.metadata[0]?.[0] === "members";
@@ -221,8 +221,8 @@ export interface ClaimEnd {
 }
 
 /**
- * Why an acquire was rejected before it could wait or hold. Refers to other claims by ID, because they may no
- * longer exist when the acquire is retried.
+ * Why an acquire was rejected before it could wait or hold. Refers to other claims by ID, because those
+ * claims may be gone by the time of a retry.
  */
 export type Denial =
   | { readonly kind: "already-held"; readonly claimId: string }
@@ -334,8 +334,7 @@ export interface Lock extends ResourceState {
 }
 
 /**
- * A waiter and its queue ordering key. The key is copied because it is cleared from the claim when the claim
- * stops waiting.
+ * A waiter and its queue ordering key. The key is copied because a claim loses its key when it stops waiting.
  */
 export interface AwakeWaiter {
   readonly turn: number;
@@ -363,8 +362,8 @@ export interface Semaphore extends ResourceState {
 }
 
 /**
- * A barrier is left by a hold that ended uncleanly. Its resources are not granted until both `delayUntil` and
- * `handBackUntil` have passed, because the old holder may still be using them.
+ * A barrier is left by a hold that ended uncleanly. The hold's resources are not granted until both
+ * `delayUntil` and `handBackUntil` have passed. Until then, the old holder may still be using the resources.
  */
 export interface Barrier {
   /** Fencing token of the ended hold. */
@@ -373,8 +372,8 @@ export interface Barrier {
   /** Cluster time at which the lock-delay ends (Chubby §2.4). */
   readonly delayUntil: number;
   /**
-   * The session's lease expiry (in cluster time) as of the moment when the hold ended. 0 if there is no
-   * hand-back, or if the session has acknowledged the end of the hold.
+   * The session's lease expiry, in cluster time, as it stood when the hold ended. 0 if there is no hand-back,
+   * or once the session has acknowledged the end of the hold.
    */
   handBackUntil: number;
   /** Realm of the session that held the resources. */
@@ -436,8 +435,8 @@ export interface ClaimTable {
    */
   remember(claim: Claim): void;
   /**
-   * Forgets the oldest remembered claim, of one session or of all sessions, if there are more than `max`. A
-   * multi-resource claim counts once per resource.
+   * Forgets the oldest remembered claim if more than `max` are remembered. Applies to `session` if given, and
+   * otherwise to all sessions. A multi-resource claim counts once per resource.
    */
   forgetOldest(max: number, session?: Session): Forgotten | undefined;
   /**
@@ -457,8 +456,8 @@ export interface Records<V> {
   readonly size: number;
   get(key: string): V | undefined;
   /**
-   * Returns the unpacked records themselves, not copies. All semaphores are unpacked, as are all claims that
-   * are waiting or have their own deadline.
+   * Returns the unpacked records themselves, not copies. Semaphores, waiting claims and claims with their own
+   * deadline are always unpacked.
    */
   busy(): Iterable<V>;
   /**
@@ -555,8 +554,8 @@ export interface LockNote {
   /** Keys of the completed `--once` jobs (`once-keys.ts`), or undefined if there are none. */
   readonly keys?: string | undefined;
   /**
-   * Reserved note length. Until the current hold ends, the holder can write a note of this length and record
-   * it as a key, regardless of quotas.
+   * Reserved note length. Until the current hold ends, quotas cannot stop the holder from writing a note of
+   * this length and recording it as a key.
    */
   readonly reserved?: number | undefined;
   /**
@@ -568,7 +567,7 @@ export interface LockNote {
 
 export interface LockState {
   /**
-   * The lock machine version under which entries are applied. All members agree on it, even those that
+   * The lock machine version under which entries are applied. All members agree on it, including members that
    * support later versions (`newestVersion`).
    */
   version: number;

@@ -24,7 +24,7 @@ const grantedWallMs = 5;
 export const grantedRevision = 6;
 /**
  * For a held claim: the lock's revision, and the highest fencing token granted in the other lock mode. The
- * highest token in the claim's own mode needs no column, because it equals the claim's token.
+ * claim's own mode needs no column: its highest token is the claim's token.
  */
 export const lockRevision = 7;
 export const otherMark = 8;
@@ -62,8 +62,8 @@ function isAlike({ asked: a, terms: one }: RequestShape, { asked: b, terms: othe
 }
 
 /**
- * A table of packed claims. `R` includes `Claim` if the table also accepts claims that do not fit in a row;
- * such a claim is stored whole, in place of the shared record.
+ * A table of packed claims. Some tables also accept claims that do not fit in a row. Such a claim is stored
+ * whole, in place of the shared record, and `R` then includes `Claim`.
  */
 export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
   readonly rows: Rows<R>;
@@ -178,8 +178,8 @@ export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
   }
 
   /**
-   * Throws InvariantError unless every claim appears exactly once, in its own session's list, and that
-   * session is in `sessions`. Takes linear time.
+   * Throws InvariantError unless every claim appears exactly once, in its own session's list. That session
+   * must be in `sessions`. Takes linear time.
    */
   check(sessions: Iterable<Session>): void {
     let listed = 0;

@@ -1,7 +1,7 @@
 /**
- * Interns the blockers in remembered rejections. A rejection lists up to eight blocking claims with their
- * labels, and clients that retry a try-lock keep seeing the same holders, so the records are shared. This
- * affects only memory usage.
+ * Interns the blockers in remembered rejections. This affects only memory usage. A rejection lists up to
+ * eight blocking claims with their labels. Clients that retry a try-lock keep seeing the same holders, so
+ * their rejections can share those records.
  */
 import { isSameMetadata } from "../commands.ts";
 import type { Blocker, ClaimEnd, ClaimRejection } from "../records.ts";

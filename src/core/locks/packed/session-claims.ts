@@ -25,8 +25,7 @@ export class PackedSessionClaims implements SessionClaims {
   }
 
   busy(): readonly Claim[] {
-    // Sorting is needed because a claim that was packed and then unpacked comes after newer claims in the
-    // map.
+    // The map is not in age order: a claim that was packed and then unpacked comes after newer claims.
     return [...this.unpacked.values()].sort(compareAge);
   }
 

@@ -26,8 +26,8 @@ export interface TableOptions {
 }
 
 /**
- * Number of unpacked claims checked before each entry. Most entries add fewer claims than this, so the scan
- * eventually reaches every claim.
+ * Number of unpacked claims checked before each entry. The scan eventually reaches every claim, because most
+ * entries add fewer claims than the scan checks.
  */
 const scanBatch = 4;
 
