@@ -1,6 +1,6 @@
 /**
- * Test certificates with arbitrary validity periods. They are generated at run time, so that there are no
- * fixtures that could expire.
+ * Test certificates with arbitrary validity periods. They are generated at run time, because fixtures could
+ * expire.
  */
 import type { NodeCertificates } from "../../src/server/certs/folder.ts";
 import {

@@ -13,7 +13,7 @@ export const manualPages: readonly string[] = [
     .map((name) => `docs/${name}`),
 ];
 
-/** Concatenates the pages whose path starts with one of the prefixes, which are relative to docs/. */
+/** Concatenates the pages whose path starts with one of the prefixes. Prefixes are relative to docs/. */
 export function readManual(...prefixes: readonly string[]): string {
   return manualPages
     .filter((page) => prefixes.some((prefix) => page.startsWith(`docs/${prefix}`)))

@@ -11,7 +11,7 @@ const portsOfWorker = 4_000;
 const worker = (Number(process.env["VITEST_POOL_ID"] ?? 0) % 5) * portsOfWorker;
 let next = randomInt(portsOfWorker);
 
-/** Returns unused ports that were not given to a concurrent test or to an earlier test in this worker. */
+/** Returns unused ports. No port is shared with a concurrent test or with an earlier test in this worker. */
 export async function freePorts(count: number): Promise<readonly number[]> {
   const ports: number[] = [];
   for (let tries = 0; ports.length < count && tries < portsOfWorker; tries++) {

@@ -5,8 +5,8 @@ import { scaled } from "./scale.ts";
 const surrogates = { from: 0xd800, count: 0x800 };
 
 /**
- * Generates any Unicode character, for the `unit` option. Avoids fast-check's own "binary" unit, which builds
- * and retains a table of all 1.1 million characters in each worker.
+ * Generates any Unicode character, for the `unit` option. This replaces fast-check's own "binary" unit. That
+ * unit builds and retains a table of all 1.1 million characters in each worker.
  */
 export const anyCharacter: fc.Arbitrary<string> = fc
   .integer({ min: 0, max: 0x10ffff - surrogates.count })

@@ -1,7 +1,7 @@
 /**
  * Scales the iteration counts of randomized tests (random operations, hostile inputs, generated histories,
- * simulation seeds). Each test specifies its count for the deep run, `npm run test:deep`, which sets
- * `TEST_SCALE=20`. `npm test` uses a scale of 1, so it runs one twentieth of that count.
+ * simulation seeds). Each test specifies its count for the deep run (`npm run test:deep`, `TEST_SCALE=20`).
+ * `npm test` uses a scale of 1, so it runs one twentieth of that count.
  */
 const deepScale = 20;
 const given = process.env["TEST_SCALE"] ?? "1";

@@ -1,6 +1,6 @@
 /**
- * Gives every fast-check property the same seed, so that failures are reproducible and tests do not fail at
- * random on an unrelated change. `FC_SEED` overrides the seed.
+ * Gives every fast-check property the same seed. This makes failures reproducible and prevents random
+ * failures on unrelated changes. `FC_SEED` overrides the seed.
  */
 import fc from "fast-check";
 

@@ -57,7 +57,7 @@ describe("cluster certificates", () => {
     expect(adminHash).toMatch(/^[0-9a-f]{64}$/);
   });
 
-  it("are reissued when the hosts change, when a member is added, and in the last third of their lifetime", () => {
+  it("are reissued when the cluster changes or two thirds of their lifetime has passed", () => {
     renewCertificates(folder, members, { now });
     const [n1, n2] = members as [MemberNames, MemberNames];
     const moved = { ...n1, hosts: ["127.0.0.1", "n1.example"] };
@@ -266,7 +266,7 @@ describe("certificate reloading", () => {
 
   beforeEach(() => void logged.splice(0));
 
-  it("loads valid files, but keeps the old certificates and logs once if the files are invalid", () => {
+  it("loads valid files, but logs invalid files once and keeps the old certificates", () => {
     renewCertificates(folder, members, { now });
     const reloader = startReloader();
     const first = reloader.current;

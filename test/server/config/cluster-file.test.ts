@@ -136,7 +136,7 @@ describe("a valid cluster file", () => {
     expect(parse(decodeConfigFile(bytesOf(base))).config).toEqual(parse(base).config);
   });
 
-  test("may use empty sections, comments, YAML anchors and JSON syntax", () => {
+  test("may use optional YAML syntax", () => {
     expect(problemsOf(`${base}timing:\nnode: {}\n# end\n`)).toEqual([]);
     expect(problemsOf(`${base}timing: { tickMs: &t 100, heartbeatMs: *t }\n`)).not.toEqual([]);
     expect(parse(`${base}timing: { tickMs: &t 50, heartbeatMs: *t }\n`).config.timing.heartbeatMs).toBe(50);
@@ -167,7 +167,7 @@ describe("a valid cluster file", () => {
   });
 });
 
-describe("a cluster file error reports the position, the problem and the fix", () => {
+describe("cluster file errors", () => {
   const cases: readonly (readonly [name: string, text: string, problems: readonly RegExp[]])[] = [
     [
       "an empty file",
@@ -370,7 +370,7 @@ describe("a cluster file error reports the position, the problem and the fix", (
     ],
   ];
 
-  test.each(cases)("%s", (_name, text, problems) => {
+  test.each(cases)("report the position, the problem and the fix: %s", (_name, text, problems) => {
     const found = problemsOf(text);
 
     for (const problem of problems)
@@ -380,7 +380,7 @@ describe("a cluster file error reports the position, the problem and the fix", (
       ).toBe(true);
   });
 
-  test("reports all errors in file order", () => {
+  test("are all reported in file order", () => {
     const text = `clusterName: a b\nmembers:\n  - { id: n1, peer: x, http: 127.0.0.1:1 }\nnode: { a: 1 }\ntiming:\n  tickMs: x\n`;
 
     const lines = problemsOf(text).map((line) => line.split(": ")[0]);

@@ -82,7 +82,7 @@ describe("session metrics", () => {
     expect(valuesOf(counted.counts.sessionsEnded)).toEqual({ closed: 1, killed: 1, expired: 1 });
   });
 
-  it("ignore duplicate commands, and count a session as expired even if another session's close command triggered the expiry", () => {
+  it("ignore duplicate commands, and count an expiry triggered by another session's close", () => {
     const counted = new CountedMachine();
     counted.run((bench) => bench.open("s"));
     counted.run((bench) => bench.open("s"));
@@ -98,7 +98,7 @@ describe("session metrics", () => {
 });
 
 describe("claim metrics", () => {
-  it("measure wait and hold durations in cluster time, and count each ended claim under exactly one reason", () => {
+  it("measure waits and holds in cluster time, and count one end reason per claim", () => {
     const counted = new CountedMachine();
     for (const id of ["s", "t", "u"]) counted.run((bench) => bench.open(id, { ttlMs: 60_000 }));
     counted.run((bench) => bench.acquire("s", "c1"));
@@ -141,7 +141,7 @@ describe("claim metrics", () => {
 });
 
 describe("log replay at startup", () => {
-  it("is not counted in metrics, but replayed sessions and holds are counted when they end later", () => {
+  it("is not counted, but the later ends of replayed sessions and holds are", () => {
     const counted = new CountedMachine();
     counted.counts.noteStart({ index: counted.bench.state.revision + 3, term: 1 }, 0);
     counted.run((bench) => bench.open("s", { ttlMs: 2_000 }));

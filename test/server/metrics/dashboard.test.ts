@@ -1,5 +1,5 @@
 /**
- * Tests that the dashboard and alerts in docs/deploy/monitoring query only published metrics, have
+ * Tests the dashboard and alerts in docs/deploy/monitoring. They must query only published metrics, have
  * descriptions, and link to existing pages.
  */
 import { existsSync, readFileSync } from "node:fs";
@@ -26,7 +26,7 @@ describe("the PromQL checker", () => {
       expect(validatePromql(expr), expr).toEqual([]);
   });
 
-  it("rejects unknown metrics, labels, codes and functions, and sums of replicated counters", () => {
+  it("rejects unknown identifiers and sums of replicated counters", () => {
     for (const [expr, error] of [
       ["sum(holdfast_raft_is_dreaming)", "holdfast_raft_is_dreaming is not a known metric"],
       ["rate(holdfast_raft_term_bucket[5m])", "holdfast_raft_term_bucket is not a known metric"],

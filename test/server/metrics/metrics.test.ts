@@ -1,5 +1,6 @@
 /**
- * Tests that the catalog, the docs pages and the published metrics agree, and that the values are correct.
+ * Tests that metric values are correct. Also checks that the catalog, the docs pages and the published
+ * metrics agree.
  */
 
 import { readFileSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
- * A minimal PromQL checker. Validates metric names, labels and error codes against the catalog, and all other
- * identifiers against the list of functions that we use. It is not a parser, so a syntactically invalid query
+ * A minimal PromQL checker. Metric names, labels and error codes must be in the catalog. Any other identifier
+ * must be on the list of functions that we use. The checker is not a parser, so a syntactically invalid query
  * may pass.
  */
 import { errorCodes } from "../../../src/api/errors.ts";

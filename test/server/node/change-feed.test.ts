@@ -90,7 +90,7 @@ describe("the change history", () => {
     expect(machine.feed.list.map(({ state }) => state)).toEqual(["held", "ended"]);
   });
 
-  it("keeps the newest changes within its size limits, and tracks the revision after which it is complete", () => {
+  it("keeps the newest changes that fit, and tracks where its complete history starts", () => {
     const machine = new RecordingMachine({ count: 100, bytes: 1_000_000 });
     const begin = machine.feed.completeAfter;
     const all: number[] = [];

@@ -1,6 +1,6 @@
 /**
- * Tests divergence detection when members reach different states after applying the same entries. Checks
- * which members detect the divergence and which must stop.
+ * Tests divergence detection: which members detect a divergence, and which must stop. Members diverge when
+ * they apply the same entries but reach different states.
  */
 import { describe, expect, it } from "vitest";
 import type { Tally } from "../../../src/core/codec/message.ts";
@@ -48,7 +48,7 @@ describe("the divergence check", () => {
     expect(applied(installed, spanEntries + 1, 2 * spanEntries)?.index).toBe(2 * spanEntries);
   });
 
-  it("marks this node as diverged if a quorum disagrees, regardless of the order in which the hashes arrive", () => {
+  it("marks this node as diverged if a quorum disagrees, in any hash arrival order", () => {
     for (const isFirst of [true, false]) {
       const check = new DivergenceCheck("n1");
       const right = differing(applied(new DivergenceCheck("n2"), 1, spanEntries));
@@ -67,7 +67,7 @@ describe("the divergence check", () => {
     }
   });
 
-  it("does not mark this node as diverged if only one member disagrees, or if two do but also disagree with each other", () => {
+  it("does not mark this node as diverged unless the dissenters form a quorum with one hash", () => {
     const check = new DivergenceCheck("n1");
     const own = applied(check, 1, spanEntries);
 
@@ -99,7 +99,7 @@ describe("the divergence check", () => {
     expect(check.compare(spanEntries, joint)).toMatchObject({ isAstray: true });
   });
 
-  it("resumes comparing hashes with a lagging member once that member catches up, and ignores removed members", () => {
+  it("resumes for a lagging member after it catches up, and ignores removed members", () => {
     const check = new DivergenceCheck("n1");
     for (let span = 1; span <= 20; span++)
       check.noteReported("n2", { kind: "tally", index: span * spanEntries, hash: 1 });

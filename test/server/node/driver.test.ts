@@ -39,7 +39,7 @@ describe("cluster bootstrap", () => {
 });
 
 describe("a cluster restored from a backup", () => {
-  it("bootstraps again before running any command, keeps its settings, and raises the fencing token to a value derived from the wall clock", () => {
+  it("first bootstraps again, with the same settings and a fencing token raised from the wall clock", () => {
     const old = new DriverFixture({ settings: { lockDelayMs: 77 } }).lead();
     const state = old.node.staleView().state as LockState;
     Object.assign(state, { clusterId: "the old one", fence: 5 });
@@ -97,7 +97,7 @@ describe("proposal batching", () => {
     for (const { reply } of renewals) expect(reply).toMatchObject({ outcome: { kind: "renewed" } });
   });
 
-  it("frequent renewals are batched into one entry every five ticks, unless a session has an ended claim that has not been reported", () => {
+  it("frequent renewals share one entry every five ticks, unless a session has an unreported ended claim", () => {
     const fixture = new DriverFixture().lead();
     for (const id of ["s", "t", "u"]) fixture.open(id);
     fixture.propose({
@@ -253,8 +253,8 @@ function retryAndDisconnect(fixture: DriverFixture): void {
 }
 
 /**
- * Sets up session `s` with the claim `waits` queued behind the session's own hold. The disconnect grace
- * period is one second.
+ * Sets up session `s` with a waiting claim, `waits`. The claim is queued behind the session's own hold. The
+ * disconnect grace period is one second.
  */
 function leaderWithWaiter(): DriverFixture {
   const fixture = new DriverFixture({ settings: { disconnectGraceMs: 1_000 } }).lead();
@@ -302,8 +302,8 @@ describe("client disconnects", () => {
       metadata: [],
       cancelOnDisconnect: true,
     });
-    // The client sends a request, loses its connection and sends another request, all before the first
-    // request is applied.
+    // The client sends a request, loses its connection and sends another request. All of this happens before
+    // the first request is applied.
     fixture.node.propose(claim("c1", false), () => fixture.node.abandon("c1"));
     const again = fixture.propose(claim("c2", false));
     fixture.settle();
@@ -358,7 +358,7 @@ describe("client disconnects", () => {
     expect(fixture.claimState("c")).toBe("held");
   });
 
-  it("a grant that was still uncommitted in the log when the leader took over is kept", () => {
+  it("a grant is kept if it was still uncommitted when the leader took over", () => {
     const fixture = new DriverFixture(three).winElection();
     fixture.open("s", 60_000);
     fixture.commit();
@@ -372,7 +372,7 @@ describe("client disconnects", () => {
     expect(fixture.claimState("c")).toBe("held");
   });
 
-  it("a retry of an abandoned grant gets claim-ended, however many entries are applied before the retry", () => {
+  it("a retry of an abandoned grant gets claim-ended, regardless of the number of intervening entries", () => {
     const fixture = new DriverFixture({ queuedProposals: 20_000, logBytes: 1 << 30 }).lead();
     fixture.open("s", 60_000_000);
     fixture.settle();
@@ -380,8 +380,8 @@ describe("client disconnects", () => {
     fixture.acquire("s", "c", 0, () => fixture.node.abandon("c"));
     fixture.settle();
     const retry = fixture.acquire("s", "c");
-    // A hold that is not accessed for this long is moved to packed storage, so the response must not be built
-    // from the hold's old record.
+    // The response must not be built from the hold's old record. After this many entries without an access, a
+    // hold is moved to packed storage.
     for (let i = 0; i < 12_000; i++)
       fixture.node.propose({ kind: "release", sessionId: "s", claimId: `x${i}` }, () => undefined);
     fixture.resumeDisk();
@@ -555,7 +555,7 @@ describe("the lock machine version", () => {
     expect(fixture.kinds()).not.toContain("raise-version");
   });
 
-  it("stops a node that does not support it, before that node applies any entry at the new version", () => {
+  it("stops an older node before the node applies any entry at an unsupported version", () => {
     const newer = new DriverFixture({ knownVersion: 2 }).lead();
     newer.pass(tickMs);
     const entries = newer.applied.map(({ entry }) => entry);
@@ -567,7 +567,7 @@ describe("the lock machine version", () => {
     expect(older.node.staleView().state.revision).toBe(entries.length - 1);
   });
 
-  it("is not raised on an older member that receives its own removal and a later version increase in one message", () => {
+  it("is not raised on an older member whose removal precedes the increase in the same message", () => {
     const newer = new DriverFixture({ knownVersion: 2 }).lead();
     newer.pass(tickMs);
     const log = newer.applied.map(({ entry }) => entry);
@@ -756,7 +756,7 @@ describe("a follower's count of missing entries", () => {
   const previous = { prevLogIndex: 0, prevLogTerm: 0, prevLogChain: 0 };
   const missing = ({ node }: DriverFixture): number => node.status().missing;
 
-  it("includes entries that peers had applied when they connected, even before the leader reports them", () => {
+  it("includes entries that peers had applied at connection time, even before the leader's report", () => {
     const follower = new DriverFixture(three);
     const fields = { connected: true, lastContactMs: 0, knownVersion: 1 };
     follower.peers = [{ name: "n2", member: "n2@1", ...fields, revision: 25 }];
@@ -1042,7 +1042,7 @@ describe("driver limits", () => {
     expect(fixture.claimState("d")).toBe("ended");
   });
 
-  it("a full log recovers by taking an early snapshot, first appending a no-op if there are no new entries", () => {
+  it("a full log recovers with an early snapshot, preceded by a no-op if no entries are new", () => {
     const steps: (() => void)[] = [];
     const files = new MemoryFolder().open({ later: (step) => steps.push(step) });
     const fixture = new DriverFixture({ logBytes: 1_000, snapshotFiles: files }).lead();
@@ -1085,7 +1085,7 @@ describe("driver limits", () => {
     for (const { reply } of [...boxes, later, renewed]) expect(reply?.kind).toBe("applied");
   });
 
-  it("a follower that is fetching a snapshot delays compaction only while the log is below half its size limit", () => {
+  it("a follower's snapshot fetch delays compaction only while the log is under half full", () => {
     const boundaries = (logBytes: number): readonly number[] => {
       const folder = new MemoryFolder();
       const files = folder.open({ later: (step) => steps.push(step) });

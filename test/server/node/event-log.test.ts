@@ -52,7 +52,7 @@ describe("the event log", () => {
     expect(new LogRecorder().of({ kind: "mismatch", member: "n2@1", next: 3 })).toEqual([]);
   });
 
-  it("logs why an election started (once, not per attempt) and how long the cluster had no leader", () => {
+  it("logs an election's cause once across all attempts, and the time without a leader", () => {
     const recorder = new LogRecorder();
     const campaign = { kind: "campaign", phase: "pre-vote", term: 3, reason: "timeout" } as const;
     recorder.quietMs = 1_200.4;

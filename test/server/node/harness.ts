@@ -121,7 +121,10 @@ export class DriverFixture {
     });
   }
 
-  /** Runs deferred turns and, unless the disk is slow, completes writes until nothing is pending. */
+  /**
+   * Runs deferred turns and completes writes until nothing is pending. Writes are not completed while the
+   * disk is slow.
+   */
   settle(): void {
     for (let i = 0; i < 1_000; i++) {
       const turns = this.#turns;
@@ -265,9 +268,7 @@ export class DriverFixture {
     return this.propose({ kind: "release", sessionId, claimId });
   }
 
-  /**
-   * Opens session `s`, which holds the lock with claim `c` and also waits for the same lock with claim `d`.
-   */
+  /** Opens session `s` with two claims on the same lock. Claim `c` holds the lock, and claim `d` waits. */
   contend(ttlMs = 6_000): void {
     this.open("s", ttlMs);
     this.acquire("s", "c");

@@ -77,7 +77,7 @@ describe.each([
     ]);
   });
 
-  it("runs child processes in sequence and delivers all of a child's messages before reporting its exit", async () => {
+  it("runs children in sequence and reports each exit after that child's last message", async () => {
     const one = starter();
     for (const words of ["first", "second", "third"]) {
       const { messages, ends, pid } = run(one);

@@ -6,8 +6,8 @@ import {
 } from "../../../src/server/node/reachability-log.ts";
 
 /**
- * Returns a function that keeps the cluster in a given state for `ms`, runs the check once per second, and
- * returns the logged lines.
+ * Returns a function that keeps the cluster in a given state for `ms` and returns the logged lines. The check
+ * runs once per second during that time.
  */
 function watch() {
   let nowMs = 0;

@@ -1,6 +1,6 @@
 /**
- * Tests that the snapshot process lowers its CPU priority where allowed, and that a node tolerates a failure
- * to spawn the process.
+ * Tests that the snapshot process lowers its CPU priority where allowed. Also tests that a node tolerates a
+ * failure to spawn the process.
  */
 import { expect, it } from "vitest";
 import { noMembers } from "../../../src/core/raft/configuration.ts";
@@ -34,7 +34,7 @@ it("the snapshot process keeps a priority that is already lower", () => {
   expect(priorityChanges(77, 15)).toEqual([["/proc/77/autogroup", "10"]]);
 });
 
-it("the snapshot process's priority is left unchanged if lowering it is not permitted or the process has no PID", () => {
+it("the snapshot process keeps its priority if it has no PID or the change is not permitted", () => {
   expect(priorityChanges(77, 0, true)).toEqual([]);
   expect(priorityChanges(undefined, 0)).toEqual([]);
 });

@@ -431,7 +431,7 @@ class Member {
 }
 
 describe("the snapshot manager", () => {
-  it("takes one snapshot at a time, whenever enough of the log has been applied since the last snapshot", () => {
+  it("takes one snapshot at a time, each after enough new entries are applied", () => {
     const member = new Member(4_000);
     member.apply(20);
     expect(member.kinds()).toEqual([]);
@@ -473,8 +473,8 @@ describe("the snapshot manager", () => {
     expect(responses).toEqual([undefined, undefined, undefined]);
     member.disk.settle();
 
-    // The second and third requests arrived while the first snapshot was being taken, and each needs a later
-    // index than the request before it.
+    // The second and third requests arrived during the first snapshot. Each needs a later index than the
+    // previous request.
     expect(member.taken).toEqual([boundaryAt(20), boundaryAt(50), boundaryAt(60)]);
     expect(responses).toEqual([20, 50, 60].map((index) => ({ kind: "made", index })));
     request();
@@ -556,7 +556,7 @@ describe("the snapshot manager", () => {
     });
   });
 
-  it("marks subsequent snapshots as overdue if two intervals' worth of entries arrived while one was being taken", () => {
+  it("marks later snapshots as overdue after two intervals' worth of entries arrive during one snapshot", () => {
     const orders: (boolean | undefined)[] = [];
     let end: ((made: SnapshotJobResult) => void) | undefined;
     const maker: SnapshotMaker = {
@@ -583,7 +583,7 @@ describe("the snapshot manager", () => {
     expect(orders).toEqual([false, false, false, ...Array.from({ length: 16 }, () => true), false]);
   });
 
-  it("keeps a snapshot that a backup is reading until the snapshot has gone unread for a while", () => {
+  it("keeps a snapshot until a backup has stopped reading it for a while", () => {
     const member = new Member(4_000);
     for (const index of [50, 100, 150]) member.disk.make(0, index);
     member.restart();
@@ -628,7 +628,7 @@ describe("the snapshot manager", () => {
 describe("a snapshot transfer", () => {
   const last = boundaryAt(entries.length);
 
-  /** A sender that has the snapshot and a receiver that is offered it. `pass` delivers their messages. */
+  /** A sender and a receiver for one snapshot transfer. `pass` delivers their messages. */
   class Pair {
     readonly from = new Member();
     readonly to = new Member();
@@ -656,7 +656,8 @@ describe("a snapshot transfer", () => {
     }
 
     /**
-     * Offers the snapshot on each heartbeat until the receiver has it, for at most `heartbeats` heartbeats.
+     * Offers the snapshot on each heartbeat until the receiver has the snapshot. Gives up after `heartbeats`
+     * heartbeats.
      */
     run(heartbeats = 100): void {
       for (let i = 0; i < heartbeats && this.to.fetched.length === 0; i++) {
@@ -810,7 +811,7 @@ describe("a snapshot transfer", () => {
     expect(pair.to.fetched).toEqual([]);
   });
 
-  it("tolerates requests for a missing snapshot or for data past the end of the file, and ignores unsolicited parts", () => {
+  it("tolerates requests for nonexistent data and ignores unsolicited parts", () => {
     const { from, to } = pair;
     from.snapshots.handleRequest("n2@1", { kind: "snapshot-request", index: last.index, offset: 1e9 });
     from.snapshots.handleRequest("n2@1", { kind: "snapshot-request", index: 5, offset: 0 });

@@ -152,7 +152,7 @@ describe("the anchor", () => {
     expect(() => openAnchorFile(path)).toThrow(DamageError);
   });
 
-  test("is reported as a newer format, not as damaged, if it has a newer format number and a valid CRC", async () => {
+  test("is not reported as damaged if it has a newer format number and a valid CRC", async () => {
     await written(3);
     const bytes = readFileSync(path);
     bytes.writeUInt16LE(2, 4);

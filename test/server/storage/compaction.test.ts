@@ -117,7 +117,7 @@ describe("a store that compacted 32 MiB of log", () => {
     expect(infoLog.match(/Manual compaction at level-0/g)).toHaveLength(2);
   });
 
-  test("reclaims space at the next snapshot from entries that an older version deleted but never compacted", async () => {
+  test("reclaims an older version's deleted but uncompacted entries at the next snapshot", async () => {
     const { storage } = await bootstrapAt(path);
     const last = await fill(storage, 32);
     const [next] = entriesAfter(last, { count: 1, term: 1 });

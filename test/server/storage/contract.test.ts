@@ -192,7 +192,7 @@ test.each([
   temporary.remove();
 });
 
-test("if two records are corrupt, opening the store reports the one that precedes the log entries and stops reading", async () => {
+test("opening a store with two corrupt records stops at the record before the log entries", async () => {
   const temporary = temporaryDirectory();
   const path = join(temporary.path, "data");
   const { storage } = await bootstrapAt(path);
@@ -200,8 +200,8 @@ test("if two records are corrupt, opening the store reports the one that precede
   await mustWrite(storage, { hardState: hardState(4, "n1@a"), entries });
   await storage.close();
   const db = await openDatabase(join(path, "store"), false);
-  // Place the unknown key after the three possible metadata records, so that it is found while the log is
-  // being read.
+  // Make the unknown key turn up while the log is being read. To do so, place the key after the three
+  // possible metadata records.
   const newest = boundaryOf(entries[9]);
   await db.put(startKey, encodeStart({ boundary: emptyBoundary, last: newest }));
   await db.put(Uint8Array.of(0, 9), Uint8Array.of(1));
@@ -252,8 +252,8 @@ function clearFilters(store: string): number {
       return byte < 0x80 ? byte : byte - 0x80 + 0x80 * varint();
     };
     const [offset, size] = [varint(), varint()];
-    // The filter block ends with a 4-byte offset per 2 KiB of table, 4 bytes that locate those offsets, and
-    // one more byte.
+    // The filter block's trailer has three parts: one 4-byte offset per 2 KiB of table, the 4-byte position
+    // of those offsets, and one more byte.
     bytes.fill(0, offset, offset + bytes.readUInt32LE(offset + size - 5) - 1);
     writeFileSync(join(store, name), bytes);
   }

@@ -212,7 +212,7 @@ export function storageContract(name: string, createHarness: () => StorageHarnes
       await third.close();
     });
 
-    test("a log can be compacted up to its last entry, and a single step can write an entry and record a snapshot that covers it", async () => {
+    test("a log can be fully compacted, and one step can both write and snapshot an entry", async () => {
       const all = entriesAfter(undefined, { count: 9, term: 1 });
       const first = await harness.open();
       await mustWrite(first, { hardState: hardState(1), entries: all.slice(0, 4) });
@@ -293,7 +293,7 @@ export function storageContract(name: string, createHarness: () => StorageHarnes
       await second.close();
     });
 
-    test("a crash preserves every acknowledged step, and preserves an unacknowledged step either completely or not at all", async () => {
+    test("a crash preserves every acknowledged step and never leaves a partial step", async () => {
       const first = await harness.open();
       const reported = entriesAfter(undefined, { count: 4, term: 1 });
       const pending = entriesAfter(reported.at(-1), { count: 3, term: 1 });

@@ -1,11 +1,11 @@
 /**
- * Corruption tests on a real data directory, one fault at a time: every byte of every file is flipped, and
+ * Corruption tests on a real data directory, one fault at a time. Every byte of every file is flipped, and
  * every file is truncated, zeroed, removed or rolled back. Outside the deep run, only a sample of the bytes
  * is tested.
  *
- * Opening the directory must either fail or restore exactly what was acknowledged. If the anchor lags the
- * store, as it can just before a crash, opening may instead restore the exact state of an earlier step, as
- * long as that step is no older than the anchor. Any other state is a test failure.
+ * Opening the directory must either fail or restore exactly what was acknowledged. There is one exception:
+ * the anchor may lag the store just before a crash. Opening may then restore the exact state of an earlier
+ * step, but no step older than the anchor. Any other state is a test failure.
  */
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -69,8 +69,8 @@ interface Result {
   readonly damage: Case;
   readonly outcome: Outcome;
   /**
-   * The outcome of opening the same copy a second time, to check that a failure persists. Of the cases whose
-   * first open succeeded, only one in eight is reopened.
+   * The outcome of opening the same copy again, which shows whether a failure persists. After a successful
+   * first open, only one case in eight is reopened.
    */
   readonly again: Outcome | undefined;
 }
@@ -192,8 +192,8 @@ function sweep(base: string, file: string, op: Case["op"], stride: number): read
 }
 
 /**
- * Runs the cases in one child process, or in two if there are many cases. If a child dies, it is restarted
- * and resumes with the case after the one that killed it.
+ * Runs the cases in one child process, or in two if there are many cases. A child that dies is restarted and
+ * skips the fatal case.
  */
 async function run(cases: readonly Case[]): Promise<readonly Result[]> {
   const file = join(root, "cases.json");
@@ -252,8 +252,8 @@ function runChild(args: readonly string[]): Promise<ChildEnd> {
 }
 
 /**
- * Returns the results that violate the guarantee, given the oldest step that opening the directory may
- * restore.
+ * Returns the results that violate the guarantee. `oldestStep` is the oldest step that opening the directory
+ * may restore.
  */
 function violations(results: readonly Result[], oldestStep: number): readonly Result[] {
   const isAllowed = (outcome: Outcome): boolean => {
@@ -290,12 +290,12 @@ function report(name: string, results: readonly Result[]): void {
   process.stdout.write(`damage table, ${name}: ${results.length} cases: ${parts.join(", ")}\n`);
 }
 
-describe("after a clean shutdown, opening fails or restores exactly the acknowledged state", {
+describe("after a clean shutdown", {
   timeout: 240_000,
 }, () => {
   const last = 36;
 
-  test("with any byte of any file flipped", async () => {
+  test("opening fails or restores the acknowledged state if any byte of any file is flipped", async () => {
     // Two regions are only sampled: the padding between the anchor's slots, and LevelDB's info log, which
     // LevelDB never reads.
     const isSampled = (file: string, at: number): boolean =>
@@ -310,7 +310,7 @@ describe("after a clean shutdown, opening fails or restores exactly the acknowle
     expect(violations(results, last)).toEqual([]);
   });
 
-  test("with any file truncated, partly zeroed, extended or removed", async () => {
+  test("opening fails or restores the acknowledged state if any file is damaged or missing", async () => {
     const cases = filesOf(closed).flatMap((file): readonly Case[] => [
       ...sweep(closed, file, "truncate", 11),
       ...sweep(closed, file, "zero-tail", 17),
@@ -329,7 +329,7 @@ describe("after a clean shutdown, opening fails or restores exactly the acknowle
     expect(grown.map(({ outcome }) => outcome.kind)).toEqual(["opened"]);
   });
 
-  test("with a directory emptied, removed or replaced by an older copy", async () => {
+  test("opening fails or restores the acknowledged state if a directory is lost or rolled back", async () => {
     const cases: Case[] = [
       { base: closed, file: "store", op: "empty" },
       { base: closed, file: "store", op: "remove" },
@@ -353,7 +353,7 @@ describe("after a clean shutdown, opening fails or restores exactly the acknowle
     expect(violations(results, last)).toEqual([]);
   });
 
-  test("with only the anchor rolled back, which is harmless", async () => {
+  test("rolling back only the anchor is harmless", async () => {
     const cases = [14, 22].map(
       (i): Case => ({ base: closed, file: "anchor", op: "replace", from: join(root, `anchor-${i}`) }),
     );
@@ -366,7 +366,7 @@ describe("after a clean shutdown, opening fails or restores exactly the acknowle
   });
 });
 
-describe("after a crash with a lagging anchor, corruption loses at most the steps beyond the anchor", {
+describe("after a crash with a lagging anchor", {
   timeout: 240_000,
 }, () => {
   const last = 36;
@@ -378,7 +378,7 @@ describe("after a crash with a lagging anchor, corruption loses at most the step
     );
   }
 
-  test("with the write-ahead log flipped, truncated or zeroed at any byte", async () => {
+  test("write-ahead log damage at any byte loses at most the steps beyond the anchor", async () => {
     const wal = walOf(crashed);
     const cases = [
       ...sweep(crashed, wal, "flip", 1),
@@ -395,7 +395,7 @@ describe("after a crash with a lagging anchor, corruption loses at most the step
     expect(flips.every(({ outcome }) => outcome.kind === "opened" && outcome.step >= last - 1)).toBe(true);
   });
 
-  test("with the last batch torn at any point, which drops only that batch", async () => {
+  test("tearing the last batch at any point loses only that batch", async () => {
     const wal = walOf(crashed);
     const size = readFileSync(join(crashed, wal)).length;
     const cases = [1, 7, 20, 40].flatMap((bytes): readonly Case[] => [

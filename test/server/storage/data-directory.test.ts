@@ -288,7 +288,7 @@ describe("a data directory initialized from a backup", () => {
     await again.close();
   });
 
-  test("must be bound at the backup's index, and a directory without a backup cannot be bound at that index", async () => {
+  test("must be bound at the backup's index, which is invalid without a backup", async () => {
     initDataDirectory({ path, ...expected, backup: backup() });
     const opened = await openNew();
     await expect(opened.bind(bootstrapParamsOf(opened.identity))).rejects.toThrow(
@@ -309,12 +309,12 @@ describe("a data directory initialized from a backup", () => {
   });
 });
 
-describe("opening a data directory rejects", () => {
-  test("a path that does not exist", async () => {
+describe("opening an unusable data directory", () => {
+  test("fails if the path does not exist", async () => {
     await expectRejection("missing", { exitCode: 73, text: /holdfast init/ });
   });
 
-  test("an empty directory, without initializing it", async () => {
+  test("fails if the directory is empty, and does not initialize it", async () => {
     mkdirSync(path);
 
     await expectRejection("missing", { exitCode: 73, text: /unmounted/ });
@@ -322,25 +322,25 @@ describe("opening a data directory rejects", () => {
     expect(readdirSync(path)).toEqual([]);
   });
 
-  test("a regular file", async () => {
+  test("fails if the path is a regular file", async () => {
     writeFileSync(path, "");
 
     await expectRejection("unusable", { exitCode: 73 });
   });
 
-  test("the directory of another node", async () => {
+  test("fails if it belongs to another node", async () => {
     await withHistory();
 
     await expectRejection("wrong-node", { exitCode: 78, expect: { ...expected, name: "n2" } });
   });
 
-  test("the directory of another cluster", async () => {
+  test("fails if it belongs to another cluster", async () => {
     await withHistory();
 
     await expectRejection("wrong-cluster", { exitCode: 78, expect: { ...expected, clusterName: "prod" } });
   });
 
-  test("a directory that this process already has open, whether new or bootstrapped", async () => {
+  test("fails if this process already has it open, whether new or bootstrapped", async () => {
     initDataDirectory({ path, ...expected });
     const opened = await openNew();
     await expectRejection("in-use", { exitCode: 73 });
@@ -355,7 +355,7 @@ describe("opening a data directory rejects", () => {
     await again.close();
   });
 
-  test("a directory that another process has open", async () => {
+  test("fails if another process has it open", async () => {
     const { storage } = await bootstrapAt(path);
     const script = `
       import { openDataDirectory } from ${JSON.stringify(join(process.cwd(), "dist/server/storage/data-directory.js"))};
@@ -368,7 +368,7 @@ describe("opening a data directory rejects", () => {
     await storage.close();
   });
 
-  test("an identity in a newer format", async () => {
+  test("fails if the identity has a newer format", async () => {
     await withHistory();
     const identity = readIdentity(path) as Identity;
     writeFileSync(join(path, "identity.json"), withFormat(encodeIdentity(identity), 3));
@@ -376,7 +376,7 @@ describe("opening a data directory rejects", () => {
     await expectRejection("newer-format", { exitCode: 78 });
   });
 
-  test("an entry in a newer format, without marking the directory as damaged", async () => {
+  test("fails if an entry has a newer format, but does not mark the directory as damaged", async () => {
     await withHistory();
     const db = await openDatabase(join(path, "store"), false);
     const bytes = (await db.get(entryKey(4)))?.slice() as Uint8Array;
@@ -393,7 +393,7 @@ describe("opening a data directory rejects", () => {
     expect(existsSync(join(path, rejectionFileName))).toBe(false);
   });
 
-  test("a missing or corrupt identity file", async () => {
+  test("fails if the identity file is missing or corrupt", async () => {
     await withHistory();
     writeFileSync(join(path, "identity.json"), "{}");
     await expectRejection("damaged", { exitCode: 70 });
@@ -403,14 +403,14 @@ describe("opening a data directory rejects", () => {
     await expectRejection("damaged", { exitCode: 70, text: /identity\.json is missing/ });
   });
 
-  test.each(["anchor", "store"])("a bootstrapped directory whose %s is missing", async (part) => {
+  test.each(["anchor", "store"])("fails if its %s is missing after bootstrap", async (part) => {
     await withHistory();
     rmSync(join(path, part), { recursive: true });
 
     await expectRejection("lost", { exitCode: 70, text: /Never just delete/ });
   });
 
-  test("a bootstrapped directory whose store is empty", async () => {
+  test("fails if its store is empty after bootstrap", async () => {
     await withHistory();
     rmSync(join(path, "store"), { recursive: true });
     mkdirSync(join(path, "store"));
@@ -418,7 +418,7 @@ describe("opening a data directory rejects", () => {
     await expectRejection("lost", { exitCode: 70 });
   });
 
-  test("a store that is older than the anchor, even after the anchor is deleted", async () => {
+  test("fails if the store is older than the anchor, even after the anchor is deleted", async () => {
     await withHistory();
     cpSync(join(path, "store"), join(temporary.path, "old"), { recursive: true });
     const storage = await reopenAt(path);
@@ -436,7 +436,7 @@ describe("opening a data directory rejects", () => {
     expect(readFileSync(join(path, rejectionFileName), "utf8")).toContain("step 4");
   });
 
-  test("an anchor with a newer term or vote than the store", async () => {
+  test("fails if the anchor has a newer term or vote than the store", async () => {
     await withHistory();
     const opened = openAnchorFile(join(path, "anchor"));
     opened.close();
@@ -450,7 +450,7 @@ describe("opening a data directory rejects", () => {
     }
   });
 
-  test("a store or anchor copied from another node", async () => {
+  test("fails if the store or anchor was copied from another node", async () => {
     await withHistory();
     const other = join(temporary.path, "other");
     await (await bootstrapAt(other)).storage.close();
@@ -486,7 +486,7 @@ describe("opening a data directory", () => {
     await again.close();
   });
 
-  test("ignores an obsolete write-ahead log that reappears after a power loss, even if corrupt", async () => {
+  test("ignores an obsolete write-ahead log left by a power loss, even a corrupt one", async () => {
     await withHistory();
     const store = join(path, "store");
     const isLog = (name: string): boolean => name.endsWith(".log");

@@ -86,8 +86,8 @@ test.each([64, 200])(
 
 test("a failed anchor write is reported as a storage error", async () => {
   const limited = `ulimit -f 8; exec "$0" "$@"`;
-  // The second slot lies beyond the 4,096-byte file size limit, so one of two writes fails: the one made
-  // while opening the storage, or the next one.
+  // A write fails either while the storage opens or on the next write. The reason is that the second slot
+  // lies beyond the 4,096-byte file size limit.
   const child = spawnSync("sh", ["-c", limited, process.execPath, script, path], { encoding: "utf8" });
 
   const lines = child.stdout.trim().split("\n");

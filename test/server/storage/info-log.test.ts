@@ -1,6 +1,6 @@
 /**
- * Tests reading the errors that LevelDB wrote to its info log while opening the store, even when other
- * processes try to open the same store at the same time.
+ * Tests reading the errors that LevelDB logged while opening the store. Reading the info log must work even
+ * when other processes try to open the store concurrently.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,7 +26,7 @@ beforeEach(async () => {
 
 afterEach(() => temporary.remove());
 
-test("finds errors in LevelDB's info log after another process rotated the log by trying to open the store", async () => {
+test("finds errors in LevelDB's info log after another process's open attempt rotated it", async () => {
   const db = await openDatabase(store, false);
   expect(readComplaints(store, [])).toEqual([]);
   writeFileSync(join(store, "LOG"), `${complaint}\n`, { flag: "a" });

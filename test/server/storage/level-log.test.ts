@@ -40,8 +40,8 @@ describe("the LevelDB write-ahead log scan", () => {
   });
 
   test("handles any amount of padding at the end of a block", async () => {
-    // The value size is one block minus the record header, the batch header, the operation's tag, key and
-    // length fields, and `left`.
+    // The value fills one block except for `left` bytes and the overhead. The overhead is the record header,
+    // the batch header, and the operation's tag, key and length fields.
     for (let left = 0; left < 16; left++) {
       const bytes = await logOf([32768 - 7 - 12 - 1 - 1 - 5 - 3 - left, 50, 60]);
 
@@ -106,7 +106,7 @@ describe("the LevelDB write-ahead log scan", () => {
     );
   });
 
-  test("reads the live log number from a manifest edit, or returns undefined if the number is absent or malformed", () => {
+  test("reads the live log number from a manifest edit, or returns undefined without a valid one", () => {
     const edit = (...bytes: number[]): number | undefined => logNumberOf(Uint8Array.from(bytes));
     const table = [7, 0, 5, 0x80, 1, 2, 97, 98, 1, 99];
 

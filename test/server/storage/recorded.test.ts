@@ -1,8 +1,8 @@
 /**
- * Compatibility tests on recorded data that all later versions must read: an initial member's directory (with
- * snapshots, a membership change and later entries), a removed member's directory, and a backup. Never
- * regenerate `test/compat/fixtures/recorded-1`; add a new directory for each new format. `recorded-2` has
- * format 3 snapshots.
+ * Compatibility tests on recorded data that all later versions must read. The data consists of an initial
+ * member's directory, a removed member's directory and a backup. The initial member's directory has
+ * snapshots, a membership change and later entries. Never regenerate `test/compat/fixtures/recorded-1`; add a
+ * new directory for each new format. `recorded-2` has format 3 snapshots.
  */
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";

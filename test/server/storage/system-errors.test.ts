@@ -1,6 +1,6 @@
 /**
- * Tests that an operating system error at startup is not mistaken for corruption, so the data can still be
- * opened at the next startup.
+ * Tests that an operating system error at startup is not mistaken for corruption. The next startup must still
+ * be able to open the data.
  */
 import {
   appendFileSync,
@@ -115,7 +115,7 @@ describe("storage error classification", () => {
     });
   };
 
-  test("classifies the directory as unusable, not damaged, for every errno, and reports the errno's name", () => {
+  test("reports every errno by name and treats the directory as unusable, not damaged", () => {
     for (const [name, errno] of Object.entries(constants.errno)) {
       const error = asDirectoryError("data", systemError(errno));
 

@@ -135,7 +135,7 @@ describe("bootstrap after disk loss", () => {
     expect(beside).toMatchObject({ kind: "refuse", refusal: { code: "reinitialised" } });
   });
 
-  it("a wiped majority cannot form a cluster: the wiped nodes wait for the surviving member, which rejects them", () => {
+  it("a wiped majority waits for the surviving member and is rejected instead of forming a cluster", () => {
     const last = helloOf(bootstrappedIdentity("n1", three));
 
     expect(decideWiped("n2", wiped("n3"))).toMatchObject({ kind: "waiting", missing: ["n1"] });

@@ -47,7 +47,7 @@ const atBootstrapped: HelloContext = {
 const atNew: HelloContext = { ...atBootstrapped, identity: newIdentity("n1") };
 
 /**
- * Returns the context of a member whose newest committed configuration, at index 8, lists these initial
+ * Returns a member's context. Its newest committed configuration is at index 8 and lists the given initial
  * members.
  */
 const atLater = (...names: string[]): HelloContext => ({ ...atBootstrapped, known: knownOf(8, ...names) });
@@ -267,7 +267,7 @@ describe("HELLO validation", () => {
 
   it.each([
     [["n1", "n3"], "it was removed", "--id n2"],
-    // If it rejoined under its old name, the removed member would displace its own replacement.
+    // The removed member would displace its own replacement by rejoining under the old name.
     [["n1", "n2"], "another node has replaced it as n2", "--id NEW-NAME"],
   ])("tells a removed member how to rejoin when the members are %j", (members, why, command) => {
     const verdict = checkHello(helloOf(joinedIdentity("n2", three, 7, "c")), atLater(...members));
@@ -301,7 +301,7 @@ describe("HELLO encoding", () => {
     }
   });
 
-  it("decodes only the protocol range if the two sides share no protocol version, regardless of the remaining bytes", () => {
+  it("decodes only the protocol range and ignores the rest if no protocol version is shared", () => {
     const bytes = packr.pack(["holdfast-peer", 4, 7, { future: true }.future]);
 
     expect(decodeHello(bytes)).toEqual({ protocolMin: 4, protocolMax: 7 });
@@ -491,7 +491,7 @@ describe("a rejection received from a peer", () => {
     expect(weight.classify({ ...alone, from: "n2", code: "other-incarnation" })).toBe("warn");
   });
 
-  it("is final in all other cases only if a majority of peers agree and no leader is known", () => {
+  it("is otherwise final only with a majority of peers and no known leader", () => {
     const weight = new RejectionPolicy();
     const soft = { ...alone, others: ["n2", "n3", "n4", "n5"] };
 

@@ -87,7 +87,7 @@ const helloOfN3 = (): Uint8Array => {
   return frame(1, encodeHello(helloOf(bootstrappedIdentity("n3", three), { digest })));
 };
 
-describe("the peer port closes the connection, logs the reason and keeps serving after receiving", () => {
+describe("invalid input on the peer port", () => {
   it.each<[string, () => Uint8Array]>([
     ["an HTTP request", () => Buffer.from("GET / HTTP/1.1\r\nHost: x\r\n\r\n")],
     ["zeros", () => new Uint8Array(64)],
@@ -98,7 +98,7 @@ describe("the peer port closes the connection, logs the reason and keeps serving
     ["a malformed HELLO", () => frame(1, Uint8Array.of(0x90))],
     ["a Raft message before HELLO", () => frame(6, Uint8Array.of(0x92, 10, 1))],
     ["a ping before HELLO", () => frame(3, new Uint8Array(12))],
-  ])("%s", async (_name, bytes) => {
+  ])("is logged and closes only its own connection: %s", async (_name, bytes) => {
     const attacker = await attack(bytes());
 
     await until(() => attacker.isClosed);
@@ -116,7 +116,7 @@ describe("the peer port closes the connection, logs the reason and keeps serving
     ["a pong of the wrong size", () => frame(4, new Uint8Array(0))],
     ["a malformed rejection", () => frame(2, new Uint8Array(3))],
     ["a frame over the size limit for members", () => header(framePayloadBytesMax + 1)],
-  ])("a valid HELLO followed by %s", async (_name, bytes) => {
+  ])("is logged and closes only its own connection after a valid HELLO: %s", async (_name, bytes) => {
     const attacker = await attack(helloOfN3());
     await until(() => attacker.got.length > 0);
 
@@ -127,7 +127,7 @@ describe("the peer port closes the connection, logs the reason and keeps serving
     await expectServing();
   });
 
-  it("50 connections with 3,000 random bytes each", async () => {
+  it("does not stop the port when 50 connections each send 3,000 random bytes", async () => {
     const prng = createPrng(7);
     const garbage = Array.from({ length: 50 }, () => Uint8Array.from({ length: 3000 }, () => prng.uint32()));
 
@@ -138,8 +138,8 @@ describe("the peer port closes the connection, logs the reason and keeps serving
   });
 });
 
-describe("the peer port keeps serving members despite", () => {
-  it("truncated, missing and trickled HELLOs, which all time out", async () => {
+describe("the peer port", () => {
+  it("times out incomplete HELLOs and keeps serving members", async () => {
     const truncated = await attack(helloOfN3().subarray(0, 40));
     const silent = await attack();
     const slow = await attack();
@@ -155,7 +155,7 @@ describe("the peer port keeps serving members despite", () => {
     await expectServing();
   });
 
-  it("a half-closed connection", async () => {
+  it("keeps serving members despite a half-closed connection", async () => {
     const attacker = await attack(helloOfN3());
     await until(() => attacker.got.length > 0);
 
@@ -165,7 +165,7 @@ describe("the peer port keeps serving members despite", () => {
     await expectServing();
   });
 
-  it("200 silent connections, which time out and do not block a new member", async () => {
+  it("times out 200 silent connections without blocking a new member", async () => {
     const crowd: Attacker[] = [];
     for (let i = 0; i < 200; i++) crowd.push(await attack());
 
@@ -176,7 +176,7 @@ describe("the peer port keeps serving members despite", () => {
     await until(() => crowd.every(({ isClosed }) => isClosed));
   });
 
-  it("a flood of silent connections, of which only the newest 64 are kept", async () => {
+  it("keeps only the newest 64 silent connections during a flood", async () => {
     await n1.transport.close();
     n2.lost.length = 0;
     n1 = await startMember(bootstrappedIdentity("n1", three), members, {
@@ -193,7 +193,7 @@ describe("the peer port keeps serving members despite", () => {
     await expectServing();
   });
 
-  it("a node that is rejected repeatedly, which is logged only once", async () => {
+  it("logs a repeatedly rejected node only once", async () => {
     const wrong = (): Uint8Array => {
       return frame(
         1,
@@ -211,7 +211,7 @@ describe("the peer port keeps serving members despite", () => {
     await expectServing();
   });
 
-  it("a peer that sends a flood of pings and never reads", async () => {
+  it("keeps serving members while a peer floods it with pings and never reads", async () => {
     const attacker = await attack(helloOfN3());
     await until(() => attacker.got.length > 0);
     attacker.socket.pause();

@@ -1,6 +1,6 @@
 /**
- * Shared helpers for transport tests: identities, free ports, a member that records its events, and a way to
- * wait for a condition instead of sleeping.
+ * Shared helpers for transport tests. They provide identities, free ports and a member that records its
+ * events. Tests can also wait for a condition instead of sleeping.
  */
 import { createServer, type Server, type Socket } from "node:net";
 import type { Identity, Roster } from "../../../src/base/identity.ts";
@@ -46,8 +46,8 @@ export const bootstrappedIdentity = (name: string, names: readonly string[], dig
 });
 
 /**
- * Returns the identity of a node that was added to the cluster of `initialMembers` by the configuration at
- * index `since`.
+ * Returns the identity of a node that joined the cluster of `initialMembers`. The configuration at index
+ * `since` added the node.
  */
 export const joinedIdentity = (
   name: string,
@@ -92,8 +92,8 @@ export function helloOf(identity: Identity, more: Partial<Hello> = {}): Hello {
 }
 
 /**
- * Returns addresses whose ports were free a moment ago. The ports are all bound at the same time, which
- * ensures that they differ, and are then released.
+ * Returns addresses whose ports were free a moment ago. To get distinct ports, the function binds all of them
+ * at once before releasing them.
  */
 export async function freeAddresses(names: readonly string[]): Promise<MemberAddress[]> {
   const servers = await Promise.all(names.map(() => listenOn(0)));

@@ -83,7 +83,7 @@ const establish = (dial: Dial): Connection => {
 };
 
 describe("detecting a peer's process exit", () => {
-  it("reports the peer as lost if a connection attempt that began after the connection closed is refused", () => {
+  it("reports the peer as lost if an attempt started after the disconnect is refused", () => {
     peer.dial();
     const first = establish(last());
 
@@ -120,7 +120,7 @@ describe("detecting a peer's process exit", () => {
     expect(lost).toEqual([]);
   });
 
-  it("ignores a refused connection attempt that began while an inbound connection was still open", () => {
+  it("ignores a refused attempt started while an inbound connection was open", () => {
     peer.dial();
     const out = establish(last());
     const inbound = connection("in");
@@ -175,7 +175,7 @@ describe("a peer with several addresses", () => {
     expect(addresses).toEqual(["h:1", "other:2", "other:2"]);
   });
 
-  it("is probed at its last working address, and only that address determines whether the peer is reported as lost", () => {
+  it("is probed and reported as lost based only on its last working address", () => {
     peer.setAddresses(["h:1", "other:2"]);
     fail(last(), "ECONNREFUSED");
     vi.advanceTimersByTime(20);
@@ -223,7 +223,7 @@ describe("dialing a peer", () => {
     expect(pauses).toEqual([10, 20, 40, 80, 160, 250, 250, 250, 250, 250]);
   });
 
-  it("happens immediately after a stable connection drops, an inbound connection opens, or a probe is requested", () => {
+  it("happens immediately after a stable connection drops, on an inbound connection or on a probe", () => {
     peer.dial();
     peer.closed(establish(last()));
     expect(dials).toHaveLength(2);

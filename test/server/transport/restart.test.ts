@@ -1,6 +1,6 @@
 /**
- * Tests the step number that a restarted node reports before it starts serving. A peer that was connected to
- * the node before the restart would treat a lower step as a rollback and reject the node.
+ * Tests the step number that a restarted node reports before it starts serving. A previously connected peer
+ * would treat a lower step as a rollback and reject the node.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -138,7 +138,7 @@ describe("peer messages", () => {
     expect(n2.refusals).toEqual([]);
   });
 
-  it("from the same event loop turn are sent in one write, and the newest are dropped when the queue is full", async () => {
+  it("share one write per event loop turn, and a full queue drops the newest", async () => {
     const writes: Buffer[] = [];
     let finishWrite: (() => void) | undefined;
     const socket = new Duplex({
@@ -352,7 +352,7 @@ describe("a leader is not reported as lost", () => {
     alive.kill();
   });
 
-  it("when it accepts and immediately closes connections, as happens when it runs out of file descriptors", async () => {
+  it("when it accepts and immediately closes connections, as if out of file descriptors", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const starved = await startFakeMember(members, "n2");
@@ -516,7 +516,7 @@ describe("membership changes over TCP", () => {
       since,
     });
 
-  it("a joiner is listed while it waits, binds to the cluster when it is added, and then exchanges messages", async () => {
+  it("a waiting joiner is listed, and becomes a connected member once added", async () => {
     const members = await freeAddresses(all);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members);
@@ -597,7 +597,7 @@ describe("membership changes over TCP", () => {
     await until(() => isConnected(n1, "n4"));
   });
 
-  it("a replacement at the old member's address receives none of that member's messages and is not treated as a duplicate", async () => {
+  it("a replacement at the old address gets none of the old member's messages and is not a duplicate", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const wiped = `n2@${incarnationOf("n2", "b")}`;
@@ -628,7 +628,7 @@ describe("membership changes over TCP", () => {
     ]);
   });
 
-  it("another incarnation at a member's address is logged, unless it may be a replacement", async () => {
+  it("another incarnation at a member's address is logged, except for a possible replacement", async () => {
     const members = await freeAddresses(names);
     let refused = 0;
     const n2 = await startMember(joinedIdentity("n2", names, 4), members, {
@@ -744,7 +744,7 @@ describe("peer rejections", () => {
     expect(n1.refusals).toEqual([]);
   });
 
-  it("stop a node that runs on a copied directory if the copy is behind the last step that the original node reported while connected", async () => {
+  it("stop a node on a copied directory that is behind the original's last reported step", async () => {
     const members = await freeAddresses(names);
     let step = 50;
     const n1 = await startMember(founded("n1"), members);
@@ -761,7 +761,7 @@ describe("peer rejections", () => {
     expect(older.refusals[0]).toMatchObject({ code: "rolled-back", exitCode: 70 });
   });
 
-  it("stop a second process that runs on a copied data directory while the first process is still running", async () => {
+  it("stop a second process on a copied data directory while the first is running", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members);
@@ -779,7 +779,7 @@ describe("peer rejections", () => {
     expect(n1.lost).toEqual([]);
   });
 
-  it("stop a member of another cluster only if a majority rejects it and it has no known leader", async () => {
+  it("stop a member of another cluster only with a majority and no known leader", async () => {
     const three = ["n1", "n2", "n3"];
     const members = await freeAddresses(three);
     const other = { clusterId: "d".repeat(32) };

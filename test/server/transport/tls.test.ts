@@ -103,7 +103,7 @@ describe("members using TLS", () => {
   });
 });
 
-describe("a member that requires TLS rejects", () => {
+describe("a member that requires TLS", () => {
   const wrong = {
     "a client without a certificate": [{}, /^certificate: it presented no certificate/],
     "a certificate from another CA": [
@@ -165,7 +165,7 @@ describe("a member that requires TLS rejects", () => {
     ],
   } as const;
 
-  it.each(Object.entries(wrong))("%s", async (_what, [shown, expected, name]) => {
+  it.each(Object.entries(wrong))("rejects %s", async (_what, [shown, expected, name]) => {
     const [address] = await freeAddresses(["n1"]);
     const member = await start("n1", [address as MemberAddress]);
     const options = "certificate" in shown ? { cert: shown.certificate, key: shown.key } : {};
@@ -175,7 +175,7 @@ describe("a member that requires TLS rejects", () => {
     expect(member.refusals).toEqual([]);
   });
 
-  it("a plaintext member, which logs the reason and keeps running", async () => {
+  it("rejects a plaintext member, which logs the reason and keeps running", async () => {
     const addresses = await freeAddresses(names);
     const n1 = await start("n1", addresses);
     const n2 = await startMember(bootstrappedIdentity("n2", names), addresses);
@@ -187,7 +187,7 @@ describe("a member that requires TLS rejects", () => {
     expect([n1.refusals, n2.refusals]).toEqual([[], []]);
   });
 
-  it("TLS 1.2", async () => {
+  it("rejects TLS 1.2", async () => {
     const [address] = await freeAddresses(["n1"]);
     const { notices } = await start("n1", [address as MemberAddress]);
     const { host, port } = address as MemberAddress;
@@ -199,7 +199,7 @@ describe("a member that requires TLS rejects", () => {
     await until(() => notices.some((text) => /TLS handshake with .* failed/.test(text)));
   });
 
-  it("a connection that never starts the handshake", async () => {
+  it("rejects a connection that never starts the handshake", async () => {
     const [address] = await freeAddresses(["n1"]);
     await start("n1", [address as MemberAddress], { timing: { aliveWithinMs: 50, handshakeTimeoutMs: 100 } });
     const socket = connectPlain((address as MemberAddress).port, "127.0.0.1");

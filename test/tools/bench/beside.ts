@@ -1,7 +1,7 @@
 /**
- * Benchmarks another system in the same run. The `--beside` command for that system is started once, keeps
- * its servers warm, and runs one measurement window per request. The benchmark and the command exchange JSON
- * lines, as described in `npm run bench -- --help`. The command stops its servers when its stdin closes. The
+ * Benchmarks another system in the same run, through that system's `--beside` command. The command is started
+ * once and keeps its servers warm until its stdin closes, then stops them. Each request runs one measurement
+ * window. The benchmark and the command exchange JSON lines, as described in `npm run bench -- --help`. The
  * command runs in its own process group, so that leftover processes can be killed.
  */
 import { type ChildProcess, spawn } from "node:child_process";

@@ -14,7 +14,7 @@ const gap = 14;
 
 /**
  * Returns an SVG, or undefined if there is nothing to compare. Redis is omitted, because its bars would dwarf
- * the others.
+ * the other systems' bars.
  */
 export function chartOf(result: BenchResult): string | undefined {
   const groups = comparisonsOf(result)

@@ -1,6 +1,6 @@
 /**
- * The cluster under test: real processes that sync every write to the configured disk. If a node exits
- * unexpectedly, any promise that is waiting on the cluster rejects.
+ * The cluster under test: real processes that sync every write to the configured disk. An unexpected node
+ * exit rejects every promise that is waiting on the cluster.
  */
 import { appendFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

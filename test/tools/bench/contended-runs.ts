@@ -1,7 +1,7 @@
 /**
  * W2 and W3: library clients contend for one lock, or for the permits of one semaphore. Each workload gets a
- * fresh cluster. Each round has two windows: in the first, each client has its own connection, and in the
- * second, all callers share one client.
+ * fresh cluster, and each round has two windows. In the first window, each client has its own connection. In
+ * the second, all callers share one client.
  */
 import type { BesideWindows } from "./beside.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";

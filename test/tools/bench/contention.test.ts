@@ -1,7 +1,4 @@
-/**
- * Tests the statistics that the load process collects for a contended lock, and the safety violations that it
- * detects.
- */
+/** Tests how the load process collects statistics and detects safety violations for a contended lock. */
 import { describe, expect, it } from "vitest";
 import { runContended } from "./load/contended.ts";
 import { Contention } from "./load/contention.ts";
@@ -86,9 +83,9 @@ function libraryOf(state = "healthy"): Library {
 
 const spec = { library: "", endpoint: "127.0.0.1:1", warmupMs: 0, windowMs: 0, prefix: "test" };
 
-describe("the benchmark's load process fails", () => {
+describe("the benchmark's load process", () => {
   it.each(["each", "one"] as const)(
-    "when two clients hold the lock at the same time (connections: %s)",
+    "fails when two clients hold the lock at the same time (connections: %s)",
     async (connections) => {
       const contended = { ...spec, work: "contended", clients: 2, connections } as const;
 
@@ -96,13 +93,13 @@ describe("the benchmark's load process fails", () => {
     },
   );
 
-  it("when a semaphore has more holders than permits", async () => {
+  it("fails when a semaphore has more holders than permits", async () => {
     const contended = { ...spec, work: "contended", clients: 6, connections: "one", permits: 5 } as const;
 
     await expect(runContended(contended, libraryOf(), () => {})).rejects.toThrow("6 holders");
   });
 
-  it("when an idle session is not renewed in time", async () => {
+  it("fails when an idle session is not renewed in time", async () => {
     const idle = { ...spec, work: "idle", sessions: 3, ttlMs: 30_000 } as const;
 
     await expect(runIdle(idle, libraryOf("jeopardy"), () => {})).rejects.toThrow("3 of 3 sessions");

@@ -74,8 +74,8 @@ function benchmarksPage(results: readonly NamedResult[]): string {
 }
 
 /**
- * Omits rows that were already reported for an earlier run, because figures from different runs are not
- * comparable. Returns nothing if the run measured no other system.
+ * Omits rows already reported for an earlier run. Figures from different runs are not comparable. Returns
+ * nothing if the run measured no other system.
  */
 function formatComparison(
   name: string,

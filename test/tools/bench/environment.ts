@@ -1,6 +1,6 @@
 /**
- * Collects the environment details that are recorded with each result: the machine, the commit, and the
- * disk's actual sync latency, measured in the directory that the servers use.
+ * Collects the environment details for each result: the machine, the commit and the disk's actual sync
+ * latency. The latency is measured in the servers' directory.
  */
 import { spawnSync } from "node:child_process";
 import {
@@ -32,8 +32,8 @@ export function machine(): Machine {
 }
 
 /**
- * Describes the git checkout in `root`. Untracked files and the generated benchmark pages are ignored when
- * deciding whether the checkout is dirty.
+ * Describes the git checkout in `root`. Untracked files and the generated benchmark pages do not make the
+ * checkout dirty.
  */
 export function checkout(root: string): Pick<BenchResult, "version" | "commit" | "isDirty"> {
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };

@@ -1,6 +1,6 @@
 /**
- * Checks that the longest event loop pause reported for a window excludes earlier pauses, regardless of when
- * the metrics were scraped. Uses a fake clock.
+ * Checks that a window's longest event loop pause excludes pauses from before the window. This must hold
+ * regardless of when the metrics were scraped. Uses a fake clock.
  */
 import { afterEach, expect, it, vi } from "vitest";
 import { createMetrics } from "../../../src/server/metrics/metrics.ts";
@@ -23,8 +23,8 @@ function node() {
   /** Simulates an event loop pause of `lateMs`. */
   const turn = (lateMs: number): void => metrics.noteTick({ lateMs, isLate: false });
   /**
-   * Simulates a window of `seconds` in which the longest pause is `longestMs`, and returns the pause that is
-   * reported for that window.
+   * Simulates a window of `seconds` with a longest pause of `longestMs`. Returns the pause reported for that
+   * window.
    */
   const windowOf = async (longestMs: number, seconds = 40): Promise<number> => {
     await resetEventLoopDelay(scrape, wait);

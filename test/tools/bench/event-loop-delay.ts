@@ -1,6 +1,6 @@
 /**
  * Reads a node's maximum event loop delay from its metrics (`docs/operations/monitoring.md`). The metric
- * covers two windows: the current one, which began at an earlier scrape, and the one before it.
+ * covers the current window and the previous window. The current window began at an earlier scrape.
  */
 import { pause } from "./spec.ts";
 

@@ -117,7 +117,7 @@ async function recoverNode(
   else node.signal("SIGCONT");
   await cluster.ready(node);
   await cluster.leader();
-  // Every node now knows the leader and has caught up with the leader's log. Let the cluster settle, so that
-  // the next fault does not overlap this recovery.
+  // Let the cluster settle, so that the next fault does not overlap this recovery. Every node already knows
+  // the leader and has caught up with the leader's log.
   await pause(500);
 }

@@ -28,7 +28,7 @@ describe("the benchmark's HTTP response parser", () => {
     expect(statusesOf(Array.from(stream, (byte) => Buffer.from([byte])))).toEqual(expected);
   });
 
-  it("parses the same responses wherever the stream is split in two", () => {
+  it("parses the same responses for every split of the stream into two chunks", () => {
     for (let cut = 1; cut < stream.length; cut++)
       expect(statusesOf([stream.subarray(0, cut), stream.subarray(cut)])).toEqual(expected);
   });

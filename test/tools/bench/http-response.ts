@@ -1,7 +1,7 @@
 /**
  * A minimal HTTP/1.1 response parser that does no I/O. It must be lightweight because the load generator
- * shares the CPU with the servers under test. Supports only what Holdfast sends (bodies with Content-Length),
- * and throws ResponseError for anything else instead of guessing where a response ends.
+ * shares the CPU with the servers under test. Supports only what Holdfast sends: bodies with Content-Length.
+ * For anything else, the parser throws ResponseError instead of guessing where the response ends.
  */
 
 /**

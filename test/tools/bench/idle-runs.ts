@@ -1,5 +1,5 @@
 /**
- * W7: measures the cost of idle sessions that only send keep-alives, compared with the same cluster without
+ * W7: measures the cost of idle sessions that only send keep-alives. The baseline is the same cluster without
  * sessions.
  */
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";

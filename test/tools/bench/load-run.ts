@@ -1,7 +1,7 @@
 /**
  * Runs one load process against a cluster and measures the servers' resource usage during the measurement
  * window. The load process signals when the window opens and closes. The servers are sampled at those two
- * points, which takes well under a millisecond.
+ * points. Sampling takes well under a millisecond.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";

@@ -125,7 +125,8 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
 
   progress.begin();
   const disk = await measureDisk(data, diskMs);
-  // W7 runs before the long workloads so that it fails early if the open file limit is too low.
+  // W7 fails if the open file limit is too low. Run W7 before the long workloads, so that this failure comes
+  // early.
   const idle = hasIdle ? await runIdleWindows(options, clusterOptions, progress) : undefined;
   const watched = hasWatchers ? await runWatchWindows(options, clusterOptions, progress) : undefined;
   const crowds = hasCrowd ? [...(await runCrowds(options, clusterOptions, progress))] : undefined;
@@ -173,7 +174,7 @@ function formatCommand(args: readonly string[]): string {
   return args.map((arg) => arg.replace(/^((?:--beside=)?[\w.-]+)=.*[/ ].*$/, "$1=…")).join(" ");
 }
 
-/** Rounds to five significant digits, which exceeds the measurement precision and keeps the file small. */
+/** Rounds to five significant digits to keep the file small. The measurements are less precise than that. */
 function rounded(_key: string, value: unknown): unknown {
   return typeof value === "number" && !Number.isInteger(value) ? Number(value.toPrecision(5)) : value;
 }

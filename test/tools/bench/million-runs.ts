@@ -1,8 +1,8 @@
 /**
  * W5: the cluster holds a million locks. Measures a follower's startup time with 100,000 log entries to
  * replay after its snapshot. Also measures the leader's longest event loop pause under load, with and without
- * a snapshot in progress. The pause is measured first with all nodes running on this machine, then with only
- * the leader and the clients running.
+ * a snapshot in progress. The first pause measurement runs all nodes on this machine. The second runs only
+ * the leader and the clients.
  */
 
 import type { ClusterNode } from "../../e2e/cluster.ts";
@@ -27,8 +27,8 @@ const warmupMs = 2_000;
 const entriesBehind = 100_000;
 const starts = 7;
 /**
- * Returns the number of single-node rounds, in which only the leader's own snapshot affects the measurement.
- * The number is odd, so that the median is a measured value.
+ * Returns the number of single-node rounds. In these rounds, only the leader's own snapshot affects the
+ * measurement. The number is odd, so that the median is a measured value.
  */
 function roundsAlone(rounds: number): number {
   return 2 * rounds - 1;

@@ -1,7 +1,7 @@
 /**
  * Runs W1a and produces its CPU profile breakdown. Starts, warms up, measures and destroys the clusters. Each
- * client count gets a fresh cluster, so that memory usage is not affected by the log entries from earlier
- * measurements.
+ * client count gets a fresh cluster. Otherwise, log entries from earlier measurements would affect memory
+ * usage.
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -21,9 +21,7 @@ export interface PairsPlan {
   readonly windowMs: number;
 }
 
-/**
- * The client count at which the other transports are also measured, and at which the CPU profile is taken.
- */
+/** The client count used for the CPU profile and for measuring the other transports. */
 export const fetchClients = 64;
 const otherTransports = (clients: number): readonly Via[] =>
   clients === fetchClients ? ["redis", "redis-shared", "fetch", "library"] : [];
@@ -81,8 +79,8 @@ export async function runPairsWindows(
         );
       }
     }
-    // The other transports run last, because they write enough to trigger snapshots, which would disturb any
-    // later windows.
+    // The other transports run last, because they write enough to trigger snapshots. A snapshot would disturb
+    // any later windows.
     for (let round = 1; round <= plan.rounds; round++)
       for (const via of otherTransports(clients)) {
         progress.begin();
@@ -140,7 +138,9 @@ async function measureWindow(
   return { via, clients, round, windowMs, ...figuresOf(pairs, usage) };
 }
 
-/** Throws if the load process exited successfully without a result, which would be a bug in the benchmark. */
+/**
+ * Throws if the load process exited successfully without a result. Such an exit is a bug in the benchmark.
+ */
 export function figuresOf(
   result: PairsResult | undefined,
   usage: Usage,

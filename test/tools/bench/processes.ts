@@ -1,7 +1,7 @@
 /**
- * Reads the CPU time and memory usage of processes from /proc. On systems without /proc (anything but Linux)
- * every reading is undefined, and the result file records that. Also tracks the cleanup actions that must run
- * no matter how the benchmark exits. Stops only the processes that were registered for cleanup.
+ * Reads the CPU time and memory usage of processes from /proc. Only Linux has /proc. On other systems, every
+ * reading is undefined and is recorded as such in the result file. This module also tracks the cleanup
+ * actions that must run on every kind of exit. It stops only processes that were registered for cleanup.
  */
 import { readdirSync, readFileSync } from "node:fs";
 

@@ -25,7 +25,7 @@ const profile = {
   timeDeltas: [100, 10, 20, 30, 40, 50, 60, 70],
 };
 
-it("a CPU profile summary groups self time by file, and assigns each native function to a bucket by its name or else by its caller", () => {
+it("a CPU profile summary groups self time by file, and native functions by name or else by caller", () => {
   const times = bucketTimes(profile, { fromMicros: 0, toMicros: 10_000 });
 
   expect(Object.fromEntries(times)).toEqual({

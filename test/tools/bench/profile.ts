@@ -1,7 +1,7 @@
 /**
- * Aggregates a V8 CPU profile by component. Each sample counts as self time of the running function, and is
- * assigned to a bucket based on that function's file. A native function has no file, so its bucket is chosen
- * by name, falling back to its caller's bucket. This module does no I/O.
+ * Aggregates a V8 CPU profile by component. Each sample counts as self time of the running function. The
+ * function's file determines the bucket. A native function has no file, so its name determines the bucket,
+ * with the caller's bucket as the fallback. This module does no I/O.
  */
 
 /** The `.cpuprofile` fields that this module uses. Times are in microseconds on the monotonic clock. */

@@ -1,7 +1,7 @@
 /**
- * A `--beside` command that runs `redis-server` with every write synced, under the same load as Holdfast's
- * Redis listener. The argument selects the connection mode: `redis` for one connection per client, or
- * `redis-shared` for a single shared one.
+ * A `--beside` command that runs `redis-server` with every write synced. The load is the same as for
+ * Holdfast's Redis listener. The argument selects the connection mode: `redis` for one connection per client,
+ * or `redis-shared` for a single shared connection.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -29,7 +29,7 @@ describe("a benchmark client's request script", () => {
     expect(script.acquireAgain()).toEqual(script.acquireAgain());
   });
 
-  it("rejects an acquire response that is not a grant, belongs to another claim, or has a stale fencing token", () => {
+  it("accepts an acquire response only if it grants the requested claim with a fresh fencing token", () => {
     const script = new ClientScript("bench-1", 0);
     script.acquire();
     script.checkAcquired(held("bench-1-0-1", 7));

@@ -1,6 +1,6 @@
 /**
- * The JSON result file of one benchmark run, which is the only input to docs/reference/benchmarks.md. An
- * absent field was not measured or is unavailable on that system. A "pair" is one acquire-release cycle.
+ * The JSON result file of one benchmark run. Result files are the only input to docs/reference/benchmarks.md.
+ * An absent field was not measured or is unavailable on that system. A "pair" is one acquire-release cycle.
  */
 import type { Connections, ContendedResult, PairsResult, Via } from "./spec.ts";
 import type { Distribution } from "./stats.ts";
@@ -189,8 +189,8 @@ export interface CrowdResult {
   /** The number of clients that were disconnected. */
   readonly cutOff: number;
   /**
-   * The time after the leader was killed until half of the disconnected clients had renewed their leases, and
-   * until all of them had.
+   * The times until half, and until all, of the disconnected clients had renewed their leases. Both are
+   * measured from when the leader was killed.
    */
   readonly halfBackMs?: number;
   readonly lastBackMs?: number;
@@ -212,7 +212,7 @@ export interface MillionResult {
 /** Two consecutive windows of equal length. */
 export interface MillionRound {
   readonly without: MillionWindow;
-  /** The window in which the leader took a snapshot, which finished before the window closed. */
+  /** The window in which the leader took a snapshot. The snapshot finished before the window closed. */
   readonly during: MillionWindow;
   readonly snapshot: { readonly ms: number; readonly bytes: number };
 }

@@ -1,6 +1,6 @@
 /**
- * The protocol between the benchmark and its load processes: the workload is passed as JSON in the last
- * argument, and events come back as JSON lines on stdout. Contains only types and the shared clock.
+ * The protocol between the benchmark and its load processes. The workload is passed as JSON in the last
+ * argument. Events come back as JSON lines on stdout. This module contains only types and the shared clock.
  */
 import type { Distribution } from "./stats.ts";
 
@@ -57,8 +57,8 @@ export interface ContendedSpec {
   readonly endpoint: string;
   readonly clients: number;
   /**
-   * The capacity of the semaphore, from which each client acquires one permit. If absent, an exclusive lock
-   * is used.
+   * The capacity of the semaphore. Each client acquires one permit. If this field is absent, an exclusive
+   * lock is used.
    */
   readonly permits?: number;
   readonly warmupMs: number;
@@ -136,10 +136,7 @@ export interface FailoverResult {
 export interface ContendedResult extends PairsResult {
   /** Locks only: the time from one holder's `release` call to the next holder's grant. */
   readonly handOffMs?: Distribution;
-  /**
-   * The longest wait for a single grant. A wait that was still pending when the window closed is measured up
-   * to that point.
-   */
+  /** The longest wait for a single grant. A pending wait is measured up to the end of the window. */
   readonly longestWaitMs: number;
   /** The minimum and maximum number of grants per client. */
   readonly grantsMin: number;
@@ -154,8 +151,8 @@ export interface CrowdOutcome {
   /** The time from the first connection until all clients held their lock. */
   readonly openedMs: number;
   /**
-   * For each client that reconnected in time, the time of its first lease renewal after reconnecting
-   * (`hostClockMs`).
+   * The time (`hostClockMs`) of each client's first lease renewal after reconnecting. Includes only clients
+   * that reconnected in time.
    */
   readonly backAtMs: readonly number[];
   /** The number of clients whose lease expired or whose session the cluster ended. */

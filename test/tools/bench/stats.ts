@@ -12,9 +12,9 @@ export interface Distribution {
 }
 
 /**
- * Returns the nearest-rank percentile: the smallest sample such that at least the fraction `share` (0 to 1)
- * of all samples are less than or equal to it. The result is always a measured value. `sorted` must be
- * ascending and non-empty.
+ * Returns the nearest-rank percentile for `share`, a fraction from 0 to 1. The result is always a measured
+ * value: the smallest sample that is greater than or equal to at least that fraction of the samples. `sorted`
+ * must be ascending and non-empty.
  */
 export function percentile(sorted: readonly number[] | Float64Array, share: number): number {
   const rank = Math.min(sorted.length, Math.max(1, Math.ceil(share * sorted.length)));
@@ -53,8 +53,8 @@ export interface Gap {
 
 /**
  * Returns the longest event-free interval that ends later than `after`. The interval from the last event to
- * `until` also counts, so that a client that never recovers is not reported with a short gap. Times are in
- * milliseconds, may be in any order, and are clamped to `until`.
+ * `until` also counts. Otherwise, a client that never recovers could be reported with a short gap. Times are
+ * in milliseconds, may be in any order, and are clamped to `until`.
  */
 export function longestGap(
   times: readonly number[],
@@ -92,7 +92,7 @@ export function pairRows<
   });
 }
 
-/** Returns `ours / theirs` for each pair in which both values are known and `theirs` is not zero. */
+/** Returns `ours / theirs` for each pair. Skips a pair if either value is unknown or `theirs` is zero. */
 export function ratios<A, B>(
   pairs: readonly Pairing<A, B>[],
   ofOurs: (row: A) => number | undefined,

@@ -1,7 +1,7 @@
 /**
- * Pure functions that summarize a result for the docs. They produce the first table in
- * docs/reference/benchmarks.md (one row per usage pattern and one column per system) and the headline figures
- * that the README quotes.
+ * Pure functions that summarize a result for the docs. They produce the README's headline figures and the
+ * first table in docs/reference/benchmarks.md. That table has one row per usage pattern and one column per
+ * system.
  */
 import type { BenchResult, BesideResult, BesideRow } from "./result.ts";
 import { median, pairRows, ratios } from "./stats.ts";
@@ -20,7 +20,7 @@ interface OwnRow {
   readonly pairsPerSecond: number;
 }
 
-/** Returns true for Redis, which is measured as a single node that stores each lock on only one disk. */
+/** Returns true for Redis. It is measured as a single node, so each lock is stored on only one disk. */
 export function isUnreplicated(name: string): boolean {
   return name.startsWith("Redis");
 }
@@ -47,8 +47,8 @@ export function summaryOf(result: BenchResult, leftOut: ReadonlySet<string> = ne
 }
 
 /**
- * For each usage pattern, returns each other system's throughput as a fraction of Holdfast's throughput in
- * the preceding window.
+ * Returns each other system's relative throughput for each usage pattern. The baseline is Holdfast's
+ * throughput in the preceding window.
  */
 export function comparisonsOf(result: BenchResult): readonly {
   readonly title: string;
@@ -99,8 +99,8 @@ function contendedLines({ contended = [] }: BenchResult): readonly Line[] {
 }
 
 /**
- * Returns the README's headline figures and the version that was measured, or undefined if the run lacks any
- * of them.
+ * Returns the README's headline figures and the measured version. Returns undefined if the run lacks any of
+ * the figures.
  */
 export function headlinesOf(result: BenchResult): string | undefined {
   const many = pairLines(result).find(({ ours }) => ours[0]?.clients === 64);
@@ -126,8 +126,8 @@ export function headlinesOf(result: BenchResult): string | undefined {
 }
 
 /**
- * Returns two figures: Holdfast's throughput as a multiple of the other system's in the paired windows, and
- * the other system's own throughput.
+ * Returns the ratio of Holdfast's throughput to the other system's in the paired windows. Also returns the
+ * other system's own throughput.
  */
 function compare(
   { ours, workload }: Line,

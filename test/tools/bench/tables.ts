@@ -210,10 +210,7 @@ function ratioSections(result: BenchResult, other: BesideResult): readonly Secti
 
 type RatedRow = Omit<WindowRow, "via">;
 
-/**
- * Divides the throughput of each Holdfast window by that of the other system's window that immediately
- * followed it.
- */
+/** Divides the throughput of each Holdfast window by the other system's throughput in the next window. */
 function ratioSection(
   { isQuick }: BenchResult,
   other: BesideResult,
@@ -292,8 +289,8 @@ function spread(values: readonly number[]): readonly string[] {
 }
 
 /**
- * Describes the CPU time without profiler overhead, using the unprofiled windows that have the same client
- * count as the breakdown.
+ * Describes the CPU time without profiler overhead. Uses the unprofiled windows with the same client count as
+ * the breakdown.
  */
 function formatCpuTime({ windows, breakdown }: BenchResult): string {
   const rows = windows.filter(({ via, clients }) => via === "net" && clients === breakdown?.clients);

@@ -1,6 +1,6 @@
 /**
- * W9: measures the overhead that watchers add to the leader when they follow all changes. The baseline is the
- * same load without watchers.
+ * W9: measures the leader's overhead from watchers that follow all changes. The baseline is the same load
+ * without watchers.
  */
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { runLoad } from "./load-run.ts";

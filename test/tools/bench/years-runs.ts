@@ -1,7 +1,7 @@
 /**
- * W6: millions of acquires and releases on one node. Measures whether the data directory stays within its
- * size bound, and whether the last 10% of the operations run as fast as the first 10%. Reveals within minutes
- * problems that would take years to appear on a lightly loaded cluster.
+ * W6: millions of acquires and releases on one node. This reveals within minutes problems that would take
+ * years to appear on a lightly loaded cluster. Measures whether the data directory stays within its size
+ * bound. Also compares the speed of the last 10% of the operations with the first 10%.
  */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";

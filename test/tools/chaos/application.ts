@@ -1,7 +1,7 @@
 /**
- * An application that exercises the whole public client API, and does work under its locks for as long as the
- * library reports them as held. It restarts repeatedly, and each incarnation either shuts down cleanly or is
- * killed mid-operation.
+ * An application that exercises the whole public client API. It works under a lock for as long as the library
+ * reports the lock as held. The application restarts repeatedly. Each incarnation either shuts down cleanly
+ * or is killed mid-operation.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import {

@@ -20,7 +20,7 @@ function paused(name: string): readonly Use[] {
   return uses;
 }
 
-it("a fenced resource rejects a stale fencing token, whereas an unfenced resource accepts it and the checker reports a violation", () => {
+it("a stale fencing token is rejected by a fenced resource, but causes a violation on an unfenced resource", () => {
   const unguarded = paused(unfencedName);
   const guarded = paused("guarded");
   const spec = { lockDelayMs: 200, semaphores: [["pool", 4]] as const };

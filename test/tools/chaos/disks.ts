@@ -1,7 +1,7 @@
 /**
- * Gives each member a dedicated disk: an ext4 image on a loop device, which can fill up or lose power without
- * affecting the rest of the machine. Probes whether the machine supports this, and reports the reason if it
- * does not. Unmounts only the disks that it mounted.
+ * Gives each member a dedicated disk: an ext4 image on a loop device. The disk can fill up or lose power
+ * without affecting the rest of the machine. This module probes whether the machine supports such disks and,
+ * if not, reports why. It unmounts only the disks that it mounted.
  */
 import { spawnSync } from "node:child_process";
 import {
@@ -146,7 +146,9 @@ export function unmountStale(path: string): void {
   run("umount", [path]);
 }
 
-/** FS_IOC_SHUTDOWN with "no log flush" (2), which discards unwritten journal data, as a power cut does. */
+/**
+ * FS_IOC_SHUTDOWN with "no log flush" (2). Like a power cut, this request discards unwritten journal data.
+ */
 const shutdownRequest = 0x8004587d;
 const cutters: readonly ((path: string) => boolean)[] = [
   (path) => succeeds("xfs_io", ["-x", "-c", "shutdown", path]),

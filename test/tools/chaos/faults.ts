@@ -371,8 +371,8 @@ async function flip(
     if (!wasReady) await pause(30);
   }
   if (member.isUp) {
-    // The checkers decide whether the node behaves correctly. The copy of its directory taken before the
-    // corruption is now stale and must never be restored.
+    // The checkers decide whether the node behaves correctly. Never restore the copy of the directory from
+    // before the corruption, because that copy is now stale.
     member.isDamaged = true;
     rmSync(kept, { recursive: true, force: true });
     if (!wasReady) reportViolation(`${member.id} with ${what} neither exited nor became ready`);

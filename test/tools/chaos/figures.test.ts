@@ -31,8 +31,8 @@ function figures(responseTimes: readonly (number | undefined)[]) {
 }
 
 it("chaos run statistics count every operation completed before the first fault, including the warm-up", () => {
-  // A run waits until its clients have counted enough operations. That count includes the warm-up, because
-  // the clients count from the moment they start.
+  // The count includes the warm-up, because the clients count from the moment they start. A run waits until
+  // its clients have counted enough operations.
   expect(figures([400, 900, 1_500, 2_999, 3_500, undefined])).toMatchObject({
     operations: 6,
     unknown: 1,

@@ -14,8 +14,8 @@ export interface Figures {
   readonly perSecondDuring: number;
   readonly safeSeconds: number;
   /**
-   * The longest gap between two consecutive responses across all clients, from the start of the first fault
-   * until the last fault healed.
+   * The longest gap between two consecutive responses across all clients. Covers the period from the start of
+   * the first fault until the last fault healed.
    */
   readonly longestOutageMs: number;
   readonly recoveryMs: number | undefined;

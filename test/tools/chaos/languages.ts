@@ -1,6 +1,6 @@
 /**
- * Runs applications that use the Python and Go clients and contend for the same locks while nodes fail. Each
- * application communicates with the controller in JSON lines, as described in `drivers/driver.py`.
+ * Runs applications that use the Python and Go clients. The applications contend for the same locks while
+ * nodes fail. Each communicates with the controller in JSON lines, as described in `drivers/driver.py`.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";

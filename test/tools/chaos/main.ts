@@ -63,8 +63,7 @@ interface RunSummary {
 }
 
 /**
- * The run fails if more than this fraction of its faults are indeterminate, because such a run has not tested
- * what it claims to test.
+ * The run fails if more than this fraction of its faults are indeterminate. Such a run has tested too little.
  */
 const indeterminateShareMax = 0.15;
 
@@ -165,8 +164,8 @@ class ChaosSession {
   }
 
   /**
-   * Prints the summary. Every kind of fault must have been injected, unless this machine does not support
-   * that kind or the run had fewer faults than there are kinds.
+   * Prints the summary. Every kind of fault that this machine supports must have been injected. A run with
+   * fewer faults than there are kinds is exempt.
    */
   #close(): number {
     const abilities = probeDisks();

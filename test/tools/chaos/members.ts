@@ -1,8 +1,8 @@
 /**
- * A cluster under chaos testing. Each member is a real process with its own cluster file, in which the other
- * members' addresses point at proxies, so that every directed link can be cut. The initial members compare
- * addresses during bootstrap, so they bootstrap with a common cluster file and then restart with their own
- * files. Every process exit is checked against what the current fault expects.
+ * A cluster under chaos testing. Each member is a real process with its own cluster file. That file routes
+ * the other members' addresses through proxies, so that every directed link can be cut. The initial members
+ * bootstrap with a common cluster file, because bootstrap compares addresses. They then restart with their
+ * own files. Every process exit is checked against what the current fault expects.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -41,8 +41,8 @@ export class Member {
   readonly node: ClusterNode;
   readonly disk: Disk | undefined;
   /**
-   * The reason that the member permanently left this run, if it did. Once this is set, the member's behavior
-   * is ignored.
+   * The reason that the member permanently left this run, or undefined. The member's behavior is ignored
+   * after it has left.
    */
   outBecause: string | undefined;
   /** True if the member started despite a corrupted directory. It may detect the corruption later. */
@@ -130,7 +130,7 @@ export class Member {
 /**
  * Classifies a process exit. A member with a corrupted directory may detect the corruption at any time, and
  * is then excluded from the run. An expected exit takes precedence over detected corruption. For example, a
- * power cut produces the same exit code as corruption, but the member is restarted after a power cut.
+ * power cut produces the same exit code as corruption, but must lead to a restart.
  */
 export function classifyExit(
   exit: Exit,
@@ -141,8 +141,8 @@ export function classifyExit(
 }
 
 /**
- * Returns true if the exit indicates untrustworthy storage (70), an unusable directory (73), a directory that
- * is not allowed to join the cluster (78), or an abort in LevelDB.
+ * Returns true if the exit indicates a storage problem. This means untrustworthy storage (70), an unusable
+ * directory (73), a directory barred from the cluster (78), or an abort in LevelDB.
  */
 export function isStorageRejection({ code, signal }: Exit): boolean {
   return code === 70 || code === 73 || code === 78 || signal === "SIGABRT";
@@ -248,8 +248,8 @@ export class Members {
       })),
       timing,
       settings: { disconnectGraceMs: 3_000 },
-      // With frequent snapshots, a member that was down for a few seconds must catch up by installing a
-      // snapshot. Clients are not redirected away from the node that they connect to.
+      // Frequent snapshots force a member to install a snapshot after a few seconds of downtime. Clients are
+      // not redirected away from the node that they connect to.
       node: { snapshotEveryBytes: 65_536, redirectedClients: 0 },
       listen: { http: `127.0.0.1:${self.httpPort}`, peer: `127.0.0.1:${self.peerPort}` },
     };

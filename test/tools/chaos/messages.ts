@@ -32,7 +32,10 @@ export interface WorkloadSpec extends ApplicationSpec {
 
 export type ToWorkload =
   | { readonly kind: "begin"; readonly spec: WorkloadSpec }
-  /** Acquire the lock, pause this process between the lease check and the write, and write when resumed. */
+  /**
+   * Acquire the lock, then pause this process between the lease check and the write. Perform the write when
+   * resumed.
+   */
   | { readonly kind: "sleep"; readonly name: string; readonly client: string }
   /** Acquire the lock once it is available, use it, and release it. */
   | { readonly kind: "rival"; readonly name: string; readonly client: string }

@@ -1,8 +1,8 @@
 /**
- * Simulates one cluster's network, with a proxy for each ordered pair of members and a proxy in front of each
- * member's API. A link is directed and belongs to a pair of members, not to a connection: cutting a → b
- * blocks traffic from a to b on every connection between them, regardless of which side dialed. The network
- * does not interpret the traffic.
+ * Simulates one cluster's network. There is one proxy per ordered pair of members, and one in front of each
+ * member's API. A link is directed and belongs to a pair of members, not to a connection. Cutting a → b
+ * blocks traffic from a to b on every connection, regardless of which side dialed. The network does not
+ * interpret the traffic.
  */
 import { createProxy, type Flow, type Proxy, Valve } from "./proxy.ts";
 

@@ -90,7 +90,7 @@ it("the chaos proxy forwards both data and TCP half-close in each direction", as
   expect(near.read()).toBe("back too");
 });
 
-it("the chaos proxy can drop data in one direction of a connection while data keeps flowing in the other", async () => {
+it("the chaos proxy can drop data in only one direction of a connection", async () => {
   const { near, far, up, proxy } = await openProxied();
 
   up.apply({ passes: "swallow" });
@@ -131,7 +131,7 @@ it("the chaos proxy delivers held data complete and in order once the link heals
   await until(() => far.read() === all);
 });
 
-it("when link faults overlap, the most severe effect applies, and each fault can be undone separately", async () => {
+it("overlapping link faults apply the most severe effect and can be undone separately", async () => {
   const valve = new Valve();
 
   const slow = valve.apply({ delayMs: 20, bytesPerSecond: 1_000 });
@@ -216,7 +216,7 @@ it("resetting the chaos proxy closes both ends of a connection with ECONNRESET",
   expect(proxy.connections).toBe(0);
 });
 
-it("cutting the link from one member to another blocks that direction on both connections between them, and nothing else", async () => {
+it("cutting a directed link blocks only that direction, on both connections between the two members", async () => {
   const [a, b, c] = await Promise.all([listening(), listening(), listening()]);
   const portsOf = (id: string, { port }: { readonly port: number }) => ({
     id,
@@ -251,7 +251,7 @@ it("cutting the link from one member to another blocks that direction on both co
   expect(ba.near.read()).toBe("");
 });
 
-it("the chaos proxy leaks no socket when it resets a connection whose FIN it has just forwarded", async () => {
+it("the chaos proxy leaks no socket when resetting a connection right after forwarding a FIN", async () => {
   const sockets = (): number =>
     process.getActiveResourcesInfo().filter((what) => what === "TCPSocketWrap").length;
   // Sockets that earlier tests in this process left open.

@@ -1,8 +1,8 @@
 /**
  * A TCP proxy that injects link faults without root privileges. In either direction, data can be forwarded,
- * delayed, throttled, held or dropped. The proxy never alters or reorders data. It also never resumes a
- * stream that has lost data: such a connection is reset as soon as the link heals, as TCP would reset it.
- * Unlike in a real partition, new connections over a cut link are still accepted, but they receive nothing.
+ * delayed, throttled, held or dropped. The proxy never alters or reorders data. A stream that has lost data
+ * is never resumed. As with TCP, its connection is reset as soon as the link heals. Unlike in a real
+ * partition, new connections over a cut link are still accepted, but they receive nothing.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 
@@ -73,7 +73,10 @@ export interface Proxy {
   readonly address: string;
   /** The number of open connections. */
   readonly connections: number;
-  /** While the target is down, the proxy refuses connections too, unless the link to the target is cut. */
+  /**
+   * While the target is down, the proxy also refuses connections. The exception is when the link to the
+   * target is cut.
+   */
   setTargetUp(isUp: boolean): void;
   /** Resets every connection. */
   reset(): void;
@@ -201,7 +204,7 @@ class Pair {
     });
   }
 
-  /** Called when one side closes. The other side is notified only if the link toward it is not cut. */
+  /** Called when one side closes. The other side is notified, unless the link toward that side is cut. */
   #lost(side: Socket): void {
     if (this.isOver) return;
     const { up, down } = this.#options;
@@ -221,8 +224,9 @@ class Pair {
     for (const pipe of this.#pipes) pipe.stop();
     for (const socket of [this.#near, this.#far]) {
       if (socket === undefined || socket.destroyed) continue;
-      // A socket that is still connecting has nothing to reset. Resetting a socket with a pending FIN fails
-      // with EINVAL, after which Node never closes the socket and spins forever at process exit.
+      // Do not reset a socket that is still connecting or has a pending FIN. A connecting socket has nothing
+      // to reset. With a pending FIN, the reset fails with EINVAL. Node then never closes the socket and
+      // spins forever at process exit.
       if (socket.connecting || (socket.writableEnded && !socket.writableFinished)) socket.destroy();
       else socket.resetAndDestroy();
     }

@@ -138,8 +138,8 @@ export class RecordedClient {
   }
 
   /**
-   * Uses the lock's fencing token to read the resource, or to write a value derived from `read`. Returns
-   * undefined if the resource rejects the token.
+   * Accesses the resource with the lock's fencing token. The access is either a read or a write of a value
+   * derived from `read`. Returns undefined if the resource rejects the token.
    */
   use(
     { fence }: Lock,

@@ -29,7 +29,7 @@ export interface RunOptions {
   readonly kinds: readonly FaultKind[];
   readonly abilities: DiskCapabilities;
   readonly progress: (line: string) => void;
-  /** Returns true once a signal has been received, after which no more faults should be injected. */
+  /** Returns true once a signal has been received. No more faults should be injected after that. */
   readonly isStopping: () => boolean;
   /** Registers a function that tears the run down. Returns a function that unregisters it. */
   readonly onOpen: (end: () => Promise<void>) => () => void;
@@ -71,9 +71,7 @@ export interface RunResult extends RunArtifacts {
 }
 
 const floors = { operationsBefore: 800, perSecondDuring: 20, unknownShareMax: 0.2 };
-/**
- * Throughput during quorum-safe faults is meaningful only if those faults lasted at least this long in total.
- */
+/** The minimum total duration of quorum-safe faults for a meaningful throughput measurement. */
 const safeSecondsMin = 8;
 const waitMsMax = 2_500;
 /** Twice the longest election timeout, plus time for a loaded machine to start processes. */
@@ -186,8 +184,8 @@ class Run {
   // ---- before the faults
 
   /**
-   * Control experiment: without fencing, a stale write must succeed and the checkers must detect it. With
-   * fencing, the write must be rejected.
+   * Control experiment. Without fencing, a stale write must succeed and the checkers must detect that write.
+   * With fencing, the write must be rejected.
    */
   async #control(workers: Workers): Promise<void> {
     const [open, guarded] = await Promise.all([
@@ -286,7 +284,8 @@ class Run {
   }
 
   /**
-   * Waits until all abandoned sessions should have expired, so that the checkers can flag any that have not.
+   * Waits until all abandoned sessions should have expired. The checkers can then flag any session that is
+   * still alive.
    */
   async #aftermath(): Promise<void> {
     if (this.#options.isStopping()) return;
@@ -404,8 +403,8 @@ class Run {
         ? { client: one.client, from: one.sentAt, to: ends.get(one.sessionId) ?? 0 }
         : [],
     );
-    // A killed application receives no responses, and the outcome of an aborted acquire is determined by the
-    // response to the corresponding release.
+    // Skip killed applications, which receive no responses. Also skip aborted acquires, because the response
+    // to the corresponding release determines their outcome.
     const open = sent.filter(
       (one) =>
         one.respondedAt === undefined &&

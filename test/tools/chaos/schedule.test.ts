@@ -24,7 +24,7 @@ it("a fault schedule is determined by its seed, and differs between seeds", () =
   expect(scheduleOf(8)).not.toEqual(scheduleOf(7));
 });
 
-it("a fault schedule that is long enough includes every required kind of fault", () => {
+it("a fault schedule with enough faults includes every required kind", () => {
   for (let seed = 0; seed < 50; seed++) {
     const kinds = new Set(allFaults(scheduleOf(seed, 3, faultKinds.length)).map(({ kind }) => kind));
     expect(kinds.size).toBe(faultKinds.length);
@@ -66,7 +66,7 @@ it("quorum-safe faults never take down more members than the cluster tolerates, 
   }
 });
 
-it("a fault schedule injects at most two faults at a time, and does sometimes inject two", () => {
+it("the peak number of concurrent faults in a schedule is two", () => {
   const sizes = Array.from({ length: 20 }, (_, seed) =>
     scheduleOf(seed).map(({ faults }) => faults.length),
   ).flat();

@@ -1,8 +1,8 @@
 /**
  * Plans a run's faults (order, duration, severity and victims) from one seed, before anything runs. Each
- * fault has its own random stream, so removing one fault does not change the others. Planning is pure and
- * cannot know which member will be the leader at injection time, so victims are only preferences (the leader,
- * or a member by position).
+ * fault has its own random stream, so removing one fault does not change the others. Victims are only
+ * preferences: the leader, or a member by position. Planning is pure and cannot know the leader at injection
+ * time.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 
@@ -79,7 +79,7 @@ export function createSchedule(options: ScheduleOptions): readonly Strike[] {
   return inStrikes(planned, options);
 }
 
-/** Returns the kinds that run number `part` must include, so that all `parts` runs together cover `kinds`. */
+/** Returns the fault kinds required in run number `part`. Together, all `parts` runs cover `kinds`. */
 export function shareOfKinds(
   kinds: readonly FaultKind[],
   { seed, part, parts }: { readonly seed: number; readonly part: number; readonly parts: number },

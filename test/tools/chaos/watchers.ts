@@ -1,7 +1,7 @@
 /**
- * Two watchers that follow all changes. Each watcher fails over when the member that it reads from dies, so
- * the two usually read from different members. At the end, both must have received the same changes, exactly
- * once and in order, except for changes that every member had already discarded.
+ * Two watchers that follow all changes. They usually read from different members, because each fails over
+ * when its member dies. At the end, both watchers must have received the same changes, exactly once and in
+ * order. Changes that every member had already discarded are exempt.
  */
 import type { ChangeView, MissedChanges } from "../../../src/index.ts";
 import { createHoldfast } from "../../../src/index.ts";

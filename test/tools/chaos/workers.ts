@@ -1,6 +1,7 @@
 /**
- * Manages the client processes for the controller: starts them, hosts the resource that their locks protect,
- * resumes the paused writers, and assembles the history. Kills only the processes that it forked.
+ * Manages the client processes for the controller. This module starts the processes, hosts the lock-protected
+ * resource, resumes the paused writers, and assembles the history. It kills only the processes that it
+ * forked.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -138,8 +139,8 @@ export class Workers {
   }
 
   /**
-   * Makes a client acquire a lock, pause for longer than its TTL while another client takes over the lock,
-   * and write when resumed.
+   * Makes a client acquire a lock and pause for longer than its TTL. Another client takes over the lock in
+   * the meantime. The first client writes when resumed.
    */
   async pauseClient(name: string): Promise<PauseResult> {
     const sleeper = this.#sleepers.find(({ isBusy }) => !isBusy);

@@ -1,8 +1,7 @@
 /**
- * A client process that runs applications against the cluster and, on request, acts as the paused writer or
+ * A client process that runs applications against the cluster. On request, it acts as the paused writer or
  * that writer's rival. The controller forks this process and communicates with it over IPC. The process exits
- * when the IPC channel closes. Clients run outside the controller process so that SIGSTOP can pause a client
- * without pausing the controller.
+ * when the IPC channel closes. A separate process lets SIGSTOP pause a client without pausing the controller.
  */
 import type { FencedAccess } from "../check/resource.ts";
 import { HistoryWriter } from "../check/writer.ts";

@@ -1,6 +1,6 @@
 /**
- * Checks client-side lease validity (Guarantees §11 I10): no two clients consider conflicting holds valid at
- * the same time, and the total number of permits that clients believe they hold never exceeds the capacity.
+ * Checks client-side lease validity (Guarantees §11 I10). No two clients may consider conflicting holds valid
+ * at the same time. The permits that clients believe they hold must never total more than the capacity.
  * Checks the recorded intervals, not how a client computed them.
  */
 

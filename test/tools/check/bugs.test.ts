@@ -3,9 +3,7 @@ import { checkHistory } from "./all.ts";
 import { generateHistory } from "./generate.ts";
 import type { Bug } from "./service.ts";
 
-/**
- * Maps each bug seeded into the model service to the rules that the bug must violate within a few histories.
- */
+/** Maps each of the model service's seeded bugs to the rules that it must violate within a few histories. */
 const rulesFor: Readonly<Record<Bug, readonly string[]>> = {
   "readers do not exclude writers": ["I1-exclusion"],
   "lock-delay is skipped": ["I8-lock-delay"],

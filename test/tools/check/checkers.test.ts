@@ -136,7 +136,7 @@ describe("history checkers", () => {
     expect(checkHistory(not)).toStrictEqual([]);
   });
 
-  it("report a holder that is still listed after it released the lock, in both the revision-based and the timestamp-based checks", () => {
+  it("report a holder still listed after its release, using both revisions and timestamps", () => {
     const history = historyOf([
       open(1, "a", 1),
       acquire(2, "a", 2),
@@ -202,7 +202,7 @@ describe("history checkers", () => {
     expect(rulesOf(historyOf([], { uses: [exclusive, { ...use, fence: 4 }] }))).toStrictEqual(["I11-fenced"]);
   });
 
-  it("report an abandoned session that outlives its expiry bound, but only if the cluster was healthy", () => {
+  it("report an abandoned session's late expiry only in a healthy cluster", () => {
     const abandoned = [{ sessionId: "a", at: 25 }];
     const bound = 25 + latestExpiryMs(6_000, 0.1);
     const shownAt = (sentAt: number): Operation => ({
@@ -220,7 +220,7 @@ describe("history checkers", () => {
     expect(rulesOf(historyOf([...operations, shownAt(bound + 1)], { abandoned, healthy }))).toStrictEqual([]);
   });
 
-  it("report an unpolled claim that outlives its grace period, but only if the cluster was healthy", () => {
+  it("report an unpolled claim's late cancellation only in a healthy cluster", () => {
     const waiting = {
       ...getLock(4, 3, ["a-1"]),
       kind: "look-claim",

@@ -1,8 +1,8 @@
 /**
  * Checks that a claim ID identifies exactly one claim (Guarantees §3, I9, I4). All responses about a claim
- * agree on its fencing token, end revision and end reason. An ended claim never becomes live again, and a
- * claim reported as held is never canceled. Each fencing token belongs to one claim. Conflicts between claims
- * are not checked here.
+ * agree on its fencing token, end revision and end reason. An ended claim never becomes live again. A claim
+ * reported as held is never cancelled. Each fencing token belongs to one claim. Conflicts between claims are
+ * not checked here.
  */
 
 import type { Checker, Finding } from "./history.ts";
@@ -65,9 +65,9 @@ function heldButRejected(claim: ClaimHistory, ended: readonly ClaimObservation[]
 }
 
 /**
- * The server may cancel an unresponsive client's hold only if no response to an acquire or a read has
- * reported the claim as held. Listing the claim as a blocker in another claim's rejection does not count as
- * reporting it.
+ * The server may cancel an unresponsive client's hold only if the hold was never reported. A report is an
+ * acquire or read response that shows the claim as held. Listing the claim as a blocker in another claim's
+ * rejection does not count.
  */
 function canceledAfterReported(claim: ClaimHistory, ended: readonly ClaimObservation[]): readonly Finding[] {
   const cancelled = ended.find(({ reason }) => reason === "cancelled");

@@ -1,9 +1,9 @@
 /**
- * Checks that sessions expire neither early nor late (Guarantees §1 rules 2, 5 and 6, §2). An expiry is early
- * if it is reported before the lease from the last acknowledged renewal could have run out on any clock. An
- * expiry is late if an abandoned session still appears as a holder, waiter or blocker after the cluster has
- * been healthy for longer than any grace period. The lateness check skips sessions that may still be renewed,
- * and periods in which the cluster was not continuously healthy.
+ * Checks that sessions expire neither early nor late (Guarantees §1 rules 2, 5 and 6, §2). An early expiry is
+ * one reported while the last acknowledged lease is still valid on every clock. A late expiry leaves an
+ * abandoned session visible as a holder, waiter or blocker. Lateness counts only after the cluster has been
+ * continuously healthy for longer than any grace period. The lateness check skips sessions that may still be
+ * renewed.
  */
 
 import type { Acquire, Checker, Finding, History, Operation } from "./history.ts";
@@ -22,11 +22,11 @@ export const checkExpiry: Checker = (history) => {
 };
 
 /**
- * Returns how long a session may outlive its last renewal in a healthy cluster, in milliseconds. The bound is
- * the sum of one TTL, one TTL of failover grace, a quarter TTL that may be lost in a leader change, and half
- * a TTL for the election that ends the outage (a TTL is at least four election timeouts). The sum is scaled
- * for a clock that runs slow by `drift`. Two more seconds allow for in-flight requests, batching and a busy
- * machine.
+ * Returns how long a session may outlive its last renewal in a healthy cluster, in milliseconds. The bound
+ * starts with one TTL, plus one TTL of failover grace. A leader change may lose another quarter TTL. The
+ * election that ends the outage adds half a TTL, because a TTL is at least four election timeouts. The sum is
+ * scaled for a clock that runs slow by `drift`. Two more seconds allow for in-flight requests, batching and a
+ * busy machine.
  */
 export function latestExpiryMs(ttlMs: number, drift: number): number {
   return (2.75 * ttlMs) / (1 - drift) + 2_000;
@@ -39,7 +39,7 @@ function sessionEndedEarly({ drift }: History, session: SessionHistory): readonl
     .map(({ operation, respondedAt }) => earlyFinding(session, earliest, { operation, respondedAt }));
 }
 
-/** A claim's end reason may reveal that its session expired before any response about the session does. */
+/** A claim's end reason may be the earliest evidence that its session expired. */
 function claimsEndedEarly(history: History): readonly Finding[] {
   const { drift } = history;
   const { claims, sessions } = historyIndexOf(history);
@@ -88,8 +88,8 @@ function shownLate(history: History): readonly Finding[] {
 }
 
 /**
- * Returns the time by which an abandoned session must have expired, using the first healthy period that is
- * long enough.
+ * Returns the time by which an abandoned session must have expired. Uses the first healthy period that lasts
+ * long enough to force the expiry.
  */
 function latestEnd(
   { healthy, drift }: History,

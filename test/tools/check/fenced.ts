@@ -1,8 +1,8 @@
 /**
- * Checks the fenced resource (Guarantees §6, I11): regardless of client state, the resource must not accept a
- * stale fencing token, and no accepted write may overwrite an update that the writer has not read. The
- * checker reads the resource's own log in order. Accesses by semaphore permit holders are ignored, because
- * they have no defined order. A rejection is never a violation.
+ * Checks the fenced resource (Guarantees §6, I11). Two rules apply regardless of client state. The resource
+ * must not accept a stale fencing token. No accepted write may overwrite an update that the writer has not
+ * read. The checker reads the resource's own log in order. Accesses by semaphore permit holders are ignored,
+ * because those accesses have no defined order. A rejection is never a violation.
  */
 
 import type { Checker, Finding, Use } from "./history.ts";
@@ -17,7 +17,7 @@ export const checkFenced: Checker = (history) => {
 };
 
 /**
- * Checks tokens against the exclusive and shared high-water marks, and checks that each write is based on a
+ * Checks tokens against the exclusive and shared high-water marks. Also checks that each write is based on a
  * read of the previous write.
  */
 function checkName(uses: readonly Use[]): readonly Finding[] {

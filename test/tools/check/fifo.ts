@@ -1,7 +1,7 @@
 /**
- * Checks FIFO order as clients observe it (Guarantees §3 no barging, §4, §5; I6): if one claim was reported
- * as waiting before another claim was sent, the first claim must be granted first. No order is required
- * between claims whose requests overlapped, or between two shared claims, which are granted in one batch.
+ * Checks FIFO order as clients observe it (Guarantees §3 no barging, §4, §5; I6). A claim reported as waiting
+ * must be granted before any claim sent after that report. No order is required between claims whose requests
+ * overlapped. Shared claims are granted in one batch, so they need no order among themselves either.
  */
 
 import type { Checker, Finding, History, Mode } from "./history.ts";
@@ -51,8 +51,8 @@ function queuedAtOf({ acquires }: ClaimHistory): number | undefined {
 }
 
 /**
- * Returns a lookup function. Given a time and a mode, the function finds the lowest fencing token among the
- * claims that were sent after that time and cannot be granted together with a claim of that mode.
+ * Returns a function that looks up the lowest fencing token for a given time and mode. The lookup considers
+ * only claims sent after that time. It skips claims that can be granted together with a claim of that mode.
  */
 function earliestFences(bySendTime: readonly Granted[]): (after: number, mode: Mode) => Granted | undefined {
   const exclusiveFrom: (Granted | undefined)[] = [];
@@ -76,7 +76,10 @@ function earliestFences(bySendTime: readonly Granted[]): (after: number, mode: M
   };
 }
 
-/** Returns true if a waiter that was never granted must still have been queued when `other` was granted. */
+/**
+ * Returns true if the waiter must still have been queued when `other` was granted. Applies to a waiter that
+ * was never granted.
+ */
 function isOvertakenWithoutGrant(
   history: History,
   waiter: ClaimHistory,

@@ -55,8 +55,8 @@ const lists = [
 ] as const;
 
 /**
- * Encodes the history as JSON Lines: a header, followed by each record tagged with the name of the list that
- * it belongs to.
+ * Encodes the history as JSON Lines: a header, followed by the records. Each record is tagged with the name
+ * of its list.
  */
 export function encodeHistory(history: History): string {
   const { capacities, drift, lockDelayMs, remembered } = history;

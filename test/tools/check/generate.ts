@@ -1,7 +1,7 @@
 /**
- * Generates valid histories from a seed. The generator simulates a lock service whose clock may run slow, and
- * clients that lose responses, retry, disconnect, pause and crash. It uses no cluster and shares no code with
- * the checkers.
+ * Generates valid histories from a seed by simulating a lock service and its clients. The service's clock may
+ * run slow. The clients lose responses, retry, disconnect, pause and crash. The generator uses no cluster and
+ * shares no code with the checkers.
  */
 import type { Acquire, ClaimTarget, History, LeaseInterval, Mode, Operation, Use } from "./history.ts";
 import { type Bug, lockDelayMs, type OperationResponse, Service, ttlMs } from "./service.ts";
@@ -382,10 +382,7 @@ class World {
     });
   }
 
-  /**
-   * Either abandons the session, or pauses the client long enough that the session has expired when the
-   * client resumes.
-   */
+  /** Either abandons the session, or pauses the client until after the session has expired. */
   #crash(client: string, session: Session): void {
     if (this.#isClosing || this.#chance(0.5)) return this.#abandonSession(client, session);
     session.isOver = true;

@@ -50,8 +50,8 @@ export interface ClaimHistory {
 }
 
 /**
- * A response proving that the session was live when the request's log entry was applied. The lease of `ttlMs`
- * starts no earlier than `sentAt`.
+ * A response that proves the session was live. The proof applies to the moment the request's log entry was
+ * applied. The lease of `ttlMs` starts no earlier than `sentAt`.
  */
 export interface Renewal {
   readonly operation: Open | KeepAlive;
@@ -73,10 +73,7 @@ export interface SessionHistory {
   readonly opens: readonly Open[];
   readonly keepAlives: readonly KeepAlive[];
   readonly closes: readonly Close[];
-  /**
-   * Includes kill requests whose ref cannot be mapped to a session from any response, because those requests
-   * may target this session.
-   */
+  /** Includes kill requests whose ref appears in no response. Such requests may target this session. */
   readonly kills: readonly Kill[];
   readonly renewals: readonly Renewal[];
   /** Every response that reports the session as ended. */
@@ -138,7 +135,8 @@ export function isConflict(a: ClaimTarget, b: ClaimTarget): boolean {
 }
 
 /**
- * End reasons that start a lock-delay, because the holder may not know that it lost the lock (Guarantees §4).
+ * End reasons that start a lock-delay (Guarantees §4). In these cases, the holder may be unaware of losing
+ * the lock.
  */
 export const uncleanReasons: ReadonlySet<string> = new Set([
   "session-expired",
@@ -149,8 +147,8 @@ export const uncleanReasons: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Returns the earliest time at which the session could have expired, or -Infinity if no renewal was
- * acknowledged. A TTL starts no earlier than the renewal's send time, and is measured on a clock that runs
+ * Returns the earliest time at which the session could have expired. Returns -Infinity if no renewal was
+ * acknowledged. A TTL starts no earlier than the renewal's send time. The clock that measures the TTL runs
  * fast by at most `drift`.
  */
 export function earliestExpiry({ renewals }: SessionHistory, drift: number): number {

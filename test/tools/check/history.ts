@@ -1,8 +1,7 @@
 /**
- * A history records the requests that clients sent, the responses that they received, and the intervals in
- * which they considered their holds valid. All checkers in this directory read this format, whether the
- * history comes from the simulator or from real processes. Apart from shared clock timestamps, a history
- * contains only what a client could know. This file contains only types.
+ * A history records the clients' requests, their responses, and the intervals in which they considered their
+ * holds valid. All checkers in this directory read this format, for both simulated and real runs. Apart from
+ * shared clock timestamps, a history contains only what a client could know. This file contains only types.
  *
  * All times are milliseconds on the shared clock: true time in simulation, the host's monotonic clock for
  * real processes.
@@ -126,8 +125,8 @@ export type ObservedClaim =
     };
 
 /**
- * If a client reuses a claim ID after the first acquire got its response, the second acquire is a separate
- * operation, which must return the same claim.
+ * A client may reuse a claim ID after the first acquire got its response. The second acquire is then a
+ * separate operation and must return the same claim.
  */
 export interface Acquire extends OperationBase {
   readonly kind: "acquire";
@@ -144,8 +143,8 @@ export interface Acquire extends OperationBase {
   /** When the first "waiting" response arrived. The claim was queued by then. */
   readonly queuedAt: number | undefined;
   /**
-   * The earliest time at which the client disconnected or stopped polling, after which the server may cancel
-   * the claim. Undefined if the client never did so, or if it requested that the claim stay queued.
+   * The earliest time at which the client disconnected or stopped polling. From then on, the server may
+   * cancel the claim. Undefined if the client did neither, or asked to keep the claim queued.
    */
   readonly leftAt: number | undefined;
   readonly response:
@@ -310,16 +309,16 @@ export interface JobCall {
   readonly key: string | number;
   readonly calledAt: number;
   /**
-   * True if the cluster's version was too old for one of the call's requests, so the call fell back to the
-   * rules from before version 9.
+   * True if the call fell back to the rules from before version 9. The fallback happens when the cluster's
+   * version is too old for one of the call's requests.
    */
   readonly isLegacy: boolean;
   /** When the job started, and when it returned without an error. */
   readonly workAt?: number;
   readonly succeededAt?: number;
   /**
-   * Absent if the caller does not know whether it wrote the note. `failed` means that it did not write the
-   * note.
+   * Absent if the caller does not know whether it wrote the note. `failed` means that the caller did not
+   * write the note.
    */
   readonly end?:
     | { readonly kind: "recorded" | "failed"; readonly at: number }
@@ -347,8 +346,8 @@ export interface History {
 }
 
 /**
- * A violation found in a history. `rule` is a name such as `I1-exclusion`, which the rule's checker exports
- * and documents.
+ * A violation found in a history. `rule` is a name such as `I1-exclusion`. Each checker exports and documents
+ * its rule names.
  */
 export interface Finding {
   readonly rule: string;

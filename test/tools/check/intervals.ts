@@ -1,7 +1,7 @@
 /**
  * Represents each hold as the revision interval that responses prove. The interval runs from the grant to the
- * end of the hold or, if the end is unknown, to the last revision at which the hold is known to be live.
- * Computes lower and upper bounds only.
+ * end of the hold. If the end is unknown, the interval stops at the hold's last known live revision. Computes
+ * lower and upper bounds only.
  */
 
 import type { History, KeepAlive, Shrink } from "./history.ts";
@@ -84,8 +84,9 @@ export function wasNeverHeld({ observations }: ClaimHistory): boolean {
 }
 
 /**
- * Returns bounds on the number of permits that the claim held at a revision: the number requested, minus the
- * number that shrink requests released or may have released.
+ * Returns bounds on the number of permits that the claim held at a revision. Both bounds start from the
+ * requested number. The upper bound subtracts permits that shrink requests definitely released. The lower
+ * bound also subtracts permits that may have been released.
  */
 export function keptAt(
   claim: ClaimHistory,
@@ -162,10 +163,10 @@ function lastWaiting(observations: readonly ClaimObservation[]): number {
 }
 
 /**
- * Returns the highest revision at which renewals prove that the hold was live. A renewal response lists every
- * hold that ended, except holds that the session itself ended. So if the response omits this hold and no
- * release was sent, the hold was live at the renewal's revision. That revision is higher than any revision
- * returned before the renewal was sent.
+ * Returns the highest revision at which renewals prove that the hold was live. A renewal proves this if its
+ * response omits the hold and no release was sent. The reason is that the response lists every ended hold,
+ * except holds that the session itself ended. The renewal's revision is higher than any revision returned
+ * before the renewal was sent.
  */
 function provenByRenewals(
   history: History,
@@ -190,8 +191,8 @@ function provenByRenewals(
 }
 
 /**
- * Returns true if every `seen` value sent so far is the revision of a recorded response that did not list the
- * claim.
+ * Returns true if every `seen` value sent so far is backed by a recorded response. That response must have
+ * the same revision and must not list the claim.
  */
 function isSeenBacked({ sentAt }: KeepAlive, { claimId }: ClaimHistory, all: readonly KeepAlive[]): boolean {
   const seen = all

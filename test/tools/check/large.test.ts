@@ -7,8 +7,8 @@ import { budgetRule, linearizabilityRule } from "./linearizability.ts";
 import { type Mutation, mutations } from "./mutate.ts";
 
 /**
- * The checkers must reach a verdict within their work budget on histories of these sizes, whether the history
- * is valid or not.
+ * History sizes at which the checkers must reach a verdict within their work budget. This applies to both
+ * valid and invalid histories.
  */
 const sizes: readonly Omit<HistoryRecipe, "seed">[] = [
   { clients: 200, operations: scaled(3_000, 600), isOneLock: true },

@@ -1,9 +1,9 @@
 /**
- * Checks each resource for linearizability using timestamps only, so a server that reports wrong revisions
- * cannot hide a violation. Each operation becomes a step that takes effect between its request and its
- * response, and `search.ts` searches for a valid order. If a claim ends without a request from its client
- * (through expiry, max-hold, kill or disconnect), that event becomes a separate step. This step lies between
- * the earliest time at which the claim could have ended and the first response that reports it as ended
+ * Checks each resource for linearizability. The check uses only timestamps, so a server cannot hide a
+ * violation by reporting wrong revisions. Each operation becomes a step that takes effect between its request
+ * and its response. `search.ts` searches for a valid order of the steps. A claim may also end without a
+ * request from its client, through expiry, max-hold, kill or disconnect. Such an end becomes a separate step.
+ * That step lies between the claim's earliest possible end and the first response that reports the end
  * (Guarantees §1 rules 2 and 9, §2, §3).
  */
 
@@ -118,7 +118,7 @@ function claimSteps(history: History, claim: ClaimHistory): readonly Derived[] {
   ];
 }
 
-/** Error codes that are returned only if no earlier attempt of the same request created a claim. */
+/** Error codes that prove that no earlier attempt of the same request created a claim. */
 const definite = new Set([
   "already-held",
   "already-waiting",

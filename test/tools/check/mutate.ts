@@ -1,6 +1,7 @@
 /**
- * Mutations for testing the checkers. Each one makes a valid history invalid in one specific way. A mutation
- * searches for a point where its change is certain to violate a rule, and returns undefined if there is none.
+ * Mutations for testing the checkers. Each mutation makes a valid history invalid in one specific way. It
+ * searches for a point where the change is certain to violate a rule. Without such a point, the mutation
+ * returns undefined.
  */
 
 import { latestExpiryMs } from "./expiry.ts";
@@ -24,7 +25,7 @@ export interface Mutation {
   readonly name: string;
   /** Every mutated history violates at least one of these rules. */
   readonly rules: readonly string[];
-  /** The checker that must be the only one to detect this mutation in at least some histories. */
+  /** In at least some histories, only this checker must detect the mutation. */
   readonly soleDetector?: string;
   readonly mutate: (history: History, random: () => number) => History | undefined;
 }
@@ -406,8 +407,8 @@ function growByShrink(history: History, random: () => number): History | undefin
 // ---- order and identity -----------------------------------------------------------------------------------
 
 /**
- * Takes two granted claims and rewrites the later one, so that it appears to have been queued before the
- * earlier one was requested.
+ * Takes two granted claims and rewrites the later claim. It then appears to have been queued before the
+ * earlier claim was requested.
  */
 function overtake(history: History, random: () => number): History | undefined {
   const first = pick(heldAcquires(history), random);

@@ -77,7 +77,7 @@ describe("history checkers on mutated histories", () => {
     }
   });
 
-  it("are all necessary: each one detects at least one mutation that no other checker detects", () => {
+  it("are all necessary: each is the sole detector of at least one mutation", () => {
     expect(mutations.length * wanted).toBeGreaterThan(scaled(1_000));
     const soleDetectors = new Set(
       mutations.flatMap(({ soleDetector }) => (soleDetector === undefined ? [] : [soleDetector])),

@@ -9,7 +9,7 @@ const found = (...records: readonly (readonly [fence: number, how: NoteRecord["h
   return checkNotes(history).length;
 };
 
-it("the note checker requires each grant to return the last written note, regardless of the order of the records", () => {
+it("the note checker requires each grant to return the last written note, in any record order", () => {
   expect(found([2, "seen", "x"], [1, "seen", ""], [1, "written", "x"])).toBe(0);
   expect(found([1, "written", "x"], [2, "seen", ""])).toBe(1);
   expect(found([1, "written", "x"], [1, "written", "y"], [2, "seen", "x"])).toBe(1);

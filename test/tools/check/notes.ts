@@ -1,7 +1,7 @@
 /**
- * Checks lock notes (Guarantees §4): each grant returns the last note written by an earlier holder, so no
- * note is lost and no note is written after its writer's hold has ended. If the outcome of a write is
- * unknown, both the old and the new value are allowed until a grant reveals which one is current.
+ * Checks lock notes (Guarantees §4). Each grant must return the last note written by an earlier holder. This
+ * rules out lost notes and writes after the writer's hold has ended. After a write with an unknown outcome,
+ * both the old and the new value are allowed. A later grant reveals which value is current.
  */
 
 import type { Checker, Finding, NoteRecord } from "./history.ts";

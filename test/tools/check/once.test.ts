@@ -28,13 +28,13 @@ const skipped = (at: number, key: Key, note = String(key)): JobCall =>
 const legacy = (job: JobCall): JobCall => ({ ...job, isLegacy: true });
 
 describe("the run-once job checker", () => {
-  it("reports a job that runs again with a recorded key, even after a different key was recorded or when the runs overlap", () => {
+  it("reports a rerun of a recorded key, even after another key or in overlapping runs", () => {
     expect(rulesOf(recorded(0, "a"), recorded(10, "b"), skipped(20, "a", "b"))).toEqual([]);
     expect(rulesOf(recorded(0, "a"), recorded(10, "b"), failed(20, "a"))).toEqual([rerunRule]);
     expect(rulesOf(recorded(0, "a"), recorded(2, "a"))).toEqual([rerunRule]);
   });
 
-  it("allows failed or unconfirmed work to run again until a skipped call proves that the work was recorded", () => {
+  it("allows failed or unconfirmed work to rerun until a skipped call proves it was recorded", () => {
     expect(rulesOf(failed(0, "a"), unconfirmed(10, "a"), recorded(20, "a"))).toEqual([]);
     expect(rulesOf(unconfirmed(0, "a"), skipped(10, "a"), recorded(20, "a"))).toEqual([rerunRule]);
   });

@@ -1,8 +1,8 @@
 /**
- * Checks run-once jobs (docs/reference/run.md, "Run a job once"): a job with a recorded key never runs again,
- * the recorded number never decreases, and a job is skipped only if it has already succeeded. A job may run
- * again if its caller received no confirmation. Assumes that no lock is used with more keys than it can
- * store, and that each lock is used either for keys or for numbers.
+ * Checks run-once jobs (docs/reference/run.md, "Run a job once"). A job with a recorded key never runs again.
+ * The recorded number never decreases. A job is skipped only if it has already succeeded. A job may run again
+ * if its caller received no confirmation. The checker assumes that each lock is used either for keys or for
+ * numbers. It also assumes that a lock's keys never exceed its storage limit.
  */
 
 import type { Checker, Finding, JobCall } from "./history.ts";
@@ -28,8 +28,8 @@ export const checkOnce: Checker = ({ jobs = [] }) =>
 
 function proofOf(call: JobCall): readonly Proof[] {
   const { key, workAt, end } = call;
-  // A confirmed call held the lock exclusively from checking the note until recording its result, so no other
-  // work may start in that interval either.
+  // No other work may start between a confirmed call's note check and the recording of its result. The call
+  // held the lock exclusively throughout that interval.
   if (end?.kind === "recorded" && workAt !== undefined) return [{ call, value: key, at: workAt }];
   if (end?.kind === "skipped") return [{ call, value: skippedFor(key, end.note), at: end.at }];
   return [];
@@ -68,9 +68,9 @@ function covers(recorded: JobCall["key"], key: JobCall["key"]): boolean {
 }
 
 /**
- * Below version 9, a lock remembers only its last key, and a write cannot specify which note it replaces.
- * Recording a new key therefore erases the previous key, and a write that got no response may take effect at
- * any later time and erase a key or a number.
+ * Below version 9, a write can erase a recorded value in two ways. First, a lock remembers only its last key,
+ * so recording a new key erases the previous key. Second, a write cannot specify which note it replaces. A
+ * write without a response may therefore erase a key or a number at any later time.
  */
 function mayHaveErased(legacy: JobCall, proof: Proof, later: JobCall): boolean {
   const { key, calledAt, end } = legacy;

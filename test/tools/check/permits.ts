@@ -1,7 +1,7 @@
 /**
- * Checks semaphores (Guarantees §5, I2): held permits never exceed the capacity at any revision, no claim
- * holds more than it requested or regains permits, and released permits never reappear. Counts only what
- * responses prove.
+ * Checks semaphores (Guarantees §5, I2). Held permits never exceed the capacity at any revision. No claim
+ * regains permits or holds more than it requested. Released permits never reappear. The checker counts only
+ * what responses prove.
  */
 
 import type { Checker, Finding, GetResourceOperation, History } from "./history.ts";
@@ -19,10 +19,7 @@ export const checkPermits: Checker = (history) => [
   ...[...historyIndexOf(history).claims.values()].flatMap(growth),
 ];
 
-/**
- * At each grant, checks that the granted permits plus all permits that are definitely held do not exceed the
- * capacity.
- */
+/** Checks the capacity at each grant, counting the granted permits and all definitely held permits. */
 function sums(history: History, name: string, capacity: number): readonly Finding[] {
   const intervals = intervalsOf(history);
   const held = historyIndexOf(history)
@@ -76,7 +73,7 @@ function shownSum(
 }
 
 /**
- * Checks that a claim's permit count never increases and never exceeds the requested count, and that later
+ * Checks that a claim's permit count never increases or exceeds the requested count. Also checks that later
  * requests see a completed shrink.
  */
 function growth(claim: ClaimHistory): readonly Finding[] {

@@ -199,9 +199,9 @@ function corrupted(steps: readonly Step[], int: (below: number) => number): read
 // ---- a hard case ------------------------------------------------------------------------------------------
 
 /**
- * Builds a case that resembles the aftermath of an outage: single-permit holders whose end steps are all
- * pending, unobserved grants, and rejections that list no blockers. These are followed by large grants, each
- * of which requires many holders to have ended. There is one more large grant than the capacity allows.
+ * Builds a case that resembles the aftermath of an outage. It starts with single-permit holders, unobserved
+ * grants, and rejections that list no blockers. The holders' end steps are all pending. Large grants follow,
+ * and each requires many holders to have ended. There is one more large grant than the capacity allows.
  */
 function hardCase(holders: number, unobserved: number): readonly Step[] {
   const want = (permits: number): Grant["want"] => ({ mode: "permits", permits, least: permits });
@@ -276,11 +276,11 @@ describe("the linearizability search", () => {
     expect(result.kind).toBe("out-of-budget");
   });
 
-  it("tries each set of ended holds once, instead of trying every order in which they could end", () => {
+  it("tries each set of ended holds once, not once per ordering", () => {
     expect(search(hardCase(12, 20), { capacity: 12, workMax: 1_000_000 }).kind).toBe("refuted");
   });
 
-  it("counts all work against its budget, so that the search stops on a hard case instead of running for minutes", () => {
+  it("counts all work against its budget and stops promptly on a hard case", () => {
     expect(search(hardCase(16, 10), { capacity: 16, workMax: 1_000_000 }).kind).toBe("out-of-budget");
   });
 });

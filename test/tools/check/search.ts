@@ -1,9 +1,9 @@
 /**
- * Just-in-time linearization of the steps on one resource (Lowe, "Testing for linearizability", 2017). Sweeps
- * through time and keeps every possible state. When a step ends, extends each state only as far as that step
- * requires. A pending read that matches is applied immediately, which is safe because it changes nothing. If
- * no state remains, no valid order exists. The search is independent of sessions, responses and revisions.
- * Exceeding the work budget counts as a failure.
+ * Just-in-time linearization of the steps on one resource (Lowe, "Testing for linearizability", 2017). The
+ * search sweeps through time and keeps every possible state. When a step ends, each state is extended only as
+ * far as that step requires. A matching pending read is applied immediately. This is safe because a read
+ * changes nothing. If no state remains, no valid order exists. The search is independent of sessions,
+ * responses and revisions. Exceeding the work budget counts as a failure.
  */
 import { unreachable } from "../../../src/base/assert.ts";
 import type { Mode } from "./history.ts";
@@ -20,16 +20,16 @@ interface TimeRange {
   /** The earliest time at which the step can take effect. */
   readonly from: number;
   /**
-   * The latest time at which the step can take effect. If this is Infinity, the step need not take effect at
-   * all, unless it is marked as certain.
+   * The latest time at which the step can take effect. Infinity makes the step optional, unless the step is
+   * marked as certain.
    */
   readonly to: number;
 }
 
 export type Step =
   /**
-   * Either a grant that certainly happened, with its fencing token if known, or an unobserved grant that may
-   * never have happened.
+   * A certain or an unobserved grant. A certain grant definitely happened, and has its fencing token if
+   * known. An unobserved grant may never have happened.
    */
   | (TimeRange & {
       readonly kind: "grant";
@@ -215,8 +215,8 @@ class Search {
   }
 
   /**
-   * An unobserved grant cannot take effect after its own end step, so reads that depend on the grant must be
-   * resolved now.
+   * Reads that depend on an unobserved grant must be resolved before the grant's end step. The grant cannot
+   * take effect after that step.
    */
   #isLastChance(configuration: Configuration, step: Step): boolean {
     if (step.kind !== "end" || configuration.unread.length === 0) return false;
@@ -259,8 +259,8 @@ class Search {
         const surplus = holders.find(({ claimId }) => !goal.holders.includes(claimId));
         const missing = goal.holders.find((claimId) => !holders.some((holder) => holder.claimId === claimId));
         const wanted = missing === undefined ? undefined : this.#grantOf.get(missing);
-        // A read may have to observe the surplus holder together with a new grant before that holder ends, so
-        // try both orders.
+        // Try both orders. A read may have to observe the surplus holder and a new grant together, before
+        // that holder ends.
         const ended = surplus === undefined ? [] : this.#ended(configuration, surplus);
         return wanted === undefined ? ended : [...ended, ...this.#nextGrants(configuration, wanted)];
       }
@@ -270,9 +270,9 @@ class Search {
   }
 
   /**
-   * Returns the states that result from each possible next grant, together with the end steps that the grant
-   * requires. Fencing tokens increase, so the next certain grant has either the lowest remaining token or an
-   * unknown token.
+   * Returns the state after each possible next grant, including the end steps that the grant requires.
+   * Fencing tokens increase, so the next certain grant has either the lowest remaining token or an unknown
+   * token.
    */
   #nextGrants(configuration: Configuration, wanted: Grant | undefined): readonly Configuration[] {
     const { taken, lastFence } = configuration;
@@ -321,9 +321,9 @@ class Search {
   }
 
   /**
-   * Returns one unobserved grant per equivalence class. Grants whose end steps are pending differ only in how
-   * long they can last, so it is enough to try the grant that must end first. Another grant can take its
-   * place after it ends.
+   * Returns one unobserved grant per equivalence class: the grant that must end first. Trying that grant is
+   * enough, because another grant can replace it afterward. Grants with pending end steps differ only in how
+   * long they can last.
    */
   #unobservedGrants(taken: ReadonlySet<Grant>): readonly Grant[] {
     this.#spend(this.#grants.size);
@@ -348,10 +348,7 @@ class Search {
     });
   }
 
-  /**
-   * Returns the state that results from each minimal set of end steps that frees enough capacity for the
-   * grant.
-   */
+  /** Returns one state for each minimal set of end steps that frees enough capacity for the grant. */
   #freeCapacity(configuration: Configuration, grant: Grant): readonly Configuration[] {
     if (this.#hasCapacity(configuration.holders, grant.want)) return [configuration];
     const blockers =
@@ -367,8 +364,9 @@ class Search {
   }
 
   /**
-   * Many different sets of holders can free enough permits. States that differ only in the order in which the
-   * holders ended are explored once, unless they matched different reads along the way.
+   * Many different sets of holders can free enough permits. Each set is explored once, regardless of the
+   * order in which its holders ended. Orders that matched different reads along the way are explored
+   * separately.
    */
   #freePermits(configuration: Configuration, grant: Grant): readonly Configuration[] {
     const freedStates: Configuration[] = [];
@@ -431,8 +429,8 @@ class Search {
   }
 
   /**
-   * Uses the upper bound on each holder's permits, so that a rejection fails the check only if it is
-   * definitely unjustified.
+   * Uses the upper bound on each holder's permits. As a result, only a definitely unjustified rejection fails
+   * the check.
    */
   #isFree(holders: readonly Grant[], want: StepDemand): boolean {
     if (want.mode !== "permits") return this.#hasCapacity(holders, want);
@@ -486,7 +484,7 @@ interface Event {
 function eventsOf(steps: readonly Step[]): readonly Event[] {
   const events: Event[] = [];
   for (const step of steps) {
-    // A step that starts after its deadline can never take effect, so the history is found to be invalid at
+    // A step that starts after its deadline can never take effect. The search then rejects the history at
     // that step's end event.
     if (step.from < Infinity) events.push({ at: step.from, step, isEnd: false });
     if (step.to < Infinity) events.push({ at: step.to, step, isEnd: true });

@@ -11,8 +11,8 @@ export function originalClaimId(claimId: string): string {
 }
 
 /**
- * The reason recorded for a rejection that was caused by another resource of the same claim. Such a rejection
- * implies nothing about this resource.
+ * The reason recorded when another resource of the same claim caused the rejection. Such a rejection implies
+ * nothing about this resource.
  */
 const elsewhere = "elsewhere";
 

@@ -1,7 +1,7 @@
 /**
- * Detects responses that are never valid (Guarantees §1 rule 1, §2, §3, §4): a live session reported as
- * ended, a claim or session that ended without a cause, an impossible error code, or a grant during
- * lock-delay (I8). Uses only timestamps and requests, never revisions.
+ * Detects responses that are never valid (Guarantees §1 rule 1, §2, §3, §4). Such a response reports a live
+ * session as ended, or shows a claim or session ending without a cause. Impossible error codes and grants
+ * during lock-delay (I8) are also invalid. Uses only timestamps and requests, never revisions.
  */
 
 import type { Acquire, Checker, Finding, History, Operation, Release } from "./history.ts";
@@ -41,9 +41,7 @@ const tombstoneMs = 3_600_000;
 
 // ---- sessions ---------------------------------------------------------------------------------------------
 
-/**
- * Detects a session that was reported as ended, but was reported as live in the response to a later request.
- */
+/** Detects a session that is reported as ended and then, in response to a later request, as live. */
 function resurrections({ drift }: History, session: SessionHistory): readonly Finding[] {
   const end = session.ends.find(({ reason }) => reason !== "unknown");
   if (end === undefined) return [];
@@ -73,9 +71,7 @@ function endsWithoutCause(session: SessionHistory): readonly Finding[] {
   });
 }
 
-/**
- * Detects a session that is reported as unknown at a time when the server is still required to remember it.
- */
+/** Detects a session reported as unknown while the server must still remember it. */
 function forgotten({ drift }: History, session: SessionHistory): readonly Finding[] {
   return session.ends.flatMap(({ reason, operation, respondedAt }): readonly Finding[] => {
     if (reason !== "unknown") return [];
@@ -121,8 +117,8 @@ function causeless(history: History, claim: ClaimHistory): readonly Finding[] {
 const lostReasons = new Set(["session-expired", "session-killed", "max-hold", "revoked", "forced"]);
 
 /**
- * A release response indicates whether the caller's work may have run unprotected: the result is "lost" if
- * and only if the hold ended uncleanly.
+ * A release must return "lost" if and only if the hold ended uncleanly. This result tells the caller whether
+ * its work may have run unprotected.
  */
 function releases(claim: ClaimHistory): readonly Finding[] {
   const wasHeld = claim.observations.some(({ as, fence }) => as === "held" || fence !== undefined);
@@ -261,9 +257,9 @@ function isSameRequest(a: Acquire, b: Acquire): boolean {
 // ---- lock-delay -------------------------------------------------------------------------------------------
 
 /**
- * After a hold ends uncleanly, no conflicting claim may be granted during the lock-delay. Compares the
- * earliest time at which the hold could have ended with the first response that reports the next grant.
- * Applies only to locks, because a semaphore may have free permits while its lost permits are in lock-delay.
+ * After a hold ends uncleanly, no conflicting claim may be granted during the lock-delay. Compares the hold's
+ * earliest possible end with the first response that reports the next grant. Applies only to locks, because a
+ * semaphore may have free permits while its lost permits are in lock-delay.
  */
 function delays(history: History, claims: readonly ClaimHistory[]): readonly Finding[] {
   const granted = claims.filter(({ fence, asked }) => fence !== undefined && asked?.mode !== "permits");
@@ -285,8 +281,8 @@ function delays(history: History, claims: readonly ClaimHistory[]): readonly Fin
 }
 
 /**
- * The lock-delay starts when the hold ends. After a kill or a max-hold expiry, the lock also stays
- * unavailable until the lease expires or the client acknowledges the end of the hold.
+ * The lock-delay starts when the hold ends. A kill or a max-hold expiry adds a second condition. The lock
+ * then stays unavailable until the lease expires or the client acknowledges the end of the hold.
  */
 function earliestFree(history: History, claim: ClaimHistory): number {
   const reason = endOf(claim)?.reason;

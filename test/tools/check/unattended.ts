@@ -1,17 +1,17 @@
 /**
- * Checks that a waiting claim is canceled once its client stops polling, even if the session stays live.
- * Otherwise the claim could be granted with no client to release it, and its permits would leak. Ignores
- * claims that were granted (a new leader cannot know whether the client was notified) and periods in which
- * the cluster was not continuously healthy.
+ * Checks that a waiting claim is cancelled once its client stops polling, even if the session stays live.
+ * Otherwise the claim could be granted with no client to release it, and its permits would leak. Granted
+ * claims are ignored, because a new leader cannot know whether the client was notified. Only periods in which
+ * the cluster was continuously healthy count.
  */
 import type { Checker, History, Operation } from "./history.ts";
 
 export const unattendedRule = "L11-never-unattended";
 
 /**
- * Returns how long an unpolled claim may stay queued in a healthy cluster, in milliseconds: its grace period
- * on a clock that is slow by `drift`, plus two seconds for the last in-flight request, batching and a busy
- * machine.
+ * Returns how long an unpolled claim may stay queued in a healthy cluster, in milliseconds. The bound is the
+ * grace period, scaled for a clock that is slow by `drift`. Two more seconds allow for the last in-flight
+ * request, batching and a busy machine.
  */
 export function latestCancelMs(graceMs: number, drift: number): number {
   return graceMs / (1 - drift) + 2_000;
@@ -31,8 +31,8 @@ export const checkUnattended: Checker = (history) => {
 };
 
 /**
- * Returns the time by which each claim must have been canceled, using the first healthy period that is long
- * enough.
+ * Returns the time by which each claim must have been cancelled. Uses the first healthy period that lasts
+ * long enough to force the cancellation.
  */
 function boundsOf({ unattended, healthy, drift }: History): ReadonlyMap<string, number> {
   return new Map(

@@ -39,7 +39,7 @@ describe("generated valid histories", () => {
     );
   });
 
-  it("are checked against rules with unique names, so each rule belongs to exactly one checker", () => {
+  it("are checked against rules that each have a unique name and a single checker", () => {
     const rules = checkers.flatMap((checker) => checker.rules);
 
     expect(new Set(rules).size).toBe(rules.length);

@@ -1,9 +1,9 @@
 /**
  * The main checker, which checks linearizability using revisions. Every response includes its log index, so
- * the log order is a candidate linearization that only needs to be verified. That order must agree with real
- * time, and all responses must agree on one state per resource and revision (Guarantees §1 rule 1, §3–§6, I1,
- * I2, I3, I5). A wrong revision violates one of these two conditions, so the checker does not have to trust
- * the server. Responses without a meaningful revision are ignored.
+ * the log order is a candidate linearization. The checker only needs to verify two conditions (Guarantees §1
+ * rule 1, §3–§6, I1, I2, I3, I5). First, the log order must agree with real time. Second, all responses must
+ * agree on one state per resource and revision. The checker does not have to trust the server, because a
+ * wrong revision violates one of these conditions. Responses without a meaningful revision are ignored.
  */
 
 import type { Acquire, Checker, Finding, GetResourceOperation, History, Operation } from "./history.ts";
@@ -40,8 +40,8 @@ export const checkWitness: Checker = (history) => {
 // ---- real time --------------------------------------------------------------------------------------------
 
 /**
- * Checks that a response's revision is at least as high as that of every response received before the request
- * was sent.
+ * Checks that revisions never go backward in real time. Each response is compared with all responses received
+ * before its request was sent.
  */
 function realTime(history: History): readonly Finding[] {
   const { floorBefore } = historyIndexOf(history);
@@ -58,8 +58,8 @@ function realTime(history: History): readonly Finding[] {
 }
 
 /**
- * Checks that a request took effect after every revision that was returned before the request was sent, and
- * no later than the revision in its own response.
+ * Checks the revision at which a request took effect. It must be higher than every revision returned before
+ * the request was sent. It must not exceed the revision in the request's own response.
  */
 function ownEntries(history: History, { claim, grantFrom, grantTo }: Interval): readonly Finding[] {
   const { floorBefore } = historyIndexOf(history);
@@ -90,8 +90,8 @@ function ownEntries(history: History, { claim, grantFrom, grantTo }: Interval): 
 // ---- one claim --------------------------------------------------------------------------------------------
 
 /**
- * Checks that a claim is held only between its grant and its end, and is not granted after its session has
- * ended.
+ * Checks that a claim is held only between its grant and its end. Also checks that no claim is granted after
+ * its session has ended.
  */
 function contradictions(history: History, interval: Interval): readonly Finding[] {
   const { claim, grantFrom, grantTo, endTo, provenTo, wasHeld } = interval;
@@ -225,8 +225,8 @@ function reads(history: History, operation: Operation): readonly Finding[] {
 }
 
 /**
- * Checks that a read lists every claim that must be held at the read's revision, and no claim that cannot be
- * held at that revision.
+ * Checks the holders that a read lists at its revision. The list must include every definitely held claim and
+ * exclude every claim that cannot be held.
  */
 function checkResourceRead(
   history: History,
@@ -276,8 +276,8 @@ function checkResourceRead(
 // ---- rejections -------------------------------------------------------------------------------------------
 
 /**
- * Checks that a rejected try-lock could have been blocked at one or more of the revisions at which it may
- * have been applied.
+ * Checks that a try-lock's rejection is justified. The try-lock may have been applied at any revision in a
+ * range. Blocking must have been possible at one or more of those revisions.
  */
 function rejections(history: History, operation: Operation): readonly Finding[] {
   if (operation.kind !== "acquire" || operation.response?.kind !== "refused") return [];

@@ -24,8 +24,8 @@ import { type Budget, costs, type Scope } from "./scope.ts";
 export type Row = Int32Array;
 
 /**
- * Receives a successor state. `violation` is the invariant that the step violates, and `text` describes the
- * step if descriptions were requested. `row` is reused after the call.
+ * Receives a successor state. `violation` is the invariant that the step violates. `text` describes the step
+ * if descriptions were requested. `row` is reused after the call.
  */
 export type Visit = (row: Row, violation: string | undefined, text: string) => void;
 
@@ -259,7 +259,7 @@ export class Cluster {
   }
 
   /**
-   * Returns the canonical representative of all rows that differ from this row only in member IDs. The
+   * Returns the row's canonical form. Rows that differ only in member IDs have the same canonical form. The
    * returned buffer is reused.
    */
   canonical(row: Row): Row {

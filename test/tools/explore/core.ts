@@ -33,8 +33,8 @@ export interface Member {
 }
 
 /**
- * The current tick, which is constant. Timer ages are set explicitly where they matter, so any timer may fire
- * at any moment. This over-approximates real timing.
+ * The current tick, which is constant. Any timer may fire at any moment, because timer ages are set
+ * explicitly as needed. This over-approximates real timing.
  */
 export const now = 100;
 
@@ -138,8 +138,8 @@ export function normalizeMember(member: Member, { budget }: Scope): void {
   Object.assign(leading, {
     sinceTick: now,
     majorityProgressTick: now,
-    // This field affects only the time at which the leader last made progress. That time is irrelevant,
-    // because the explorer lets a leader step down at any point.
+    // This field is irrelevant, because the explorer lets a leader step down at any point. The field affects
+    // only the time of the leader's last progress.
     majorityIndex: 0,
     // These fields affect only the time of the next heartbeat.
     heartbeatElapsed: 0,
@@ -157,7 +157,7 @@ export function normalizeMember(member: Member, { budget }: Scope): void {
 }
 
 /**
- * Snapshots at the same index are identical on all members, so the chain hash of the last entry determines
- * the configuration.
+ * The chain hash of a snapshot's last entry determines its configuration, because snapshots at the same index
+ * are identical on all members.
  */
 export type SnapshotConfigurations = Map<number, ConfigurationAt>;

@@ -1,8 +1,8 @@
 /**
- * The explorer acts as the host of each Raft core, so the real driver must satisfy the explorer's assumptions
- * about a host. This test runs the driver in the simulator and observes every call that the driver makes to
- * the core. In addition, the explorer and the simulator both use `test/core/raft/promises.ts` to check that
- * no message is sent before the write that it depends on.
+ * Tests that the real driver satisfies the explorer's assumptions about a host. The explorer itself acts as
+ * the host of each Raft core. This test runs the driver in the simulator and observes every driver call to
+ * the core. In addition, no message may be sent before the write that it depends on. The explorer and the
+ * simulator both check that rule with `test/core/raft/promises.ts`.
  */
 import { afterEach, expect, it } from "vitest";
 import { Raft } from "../../../src/core/raft/raft.ts";

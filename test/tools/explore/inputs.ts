@@ -50,8 +50,8 @@ const write: ApplyEvent = (member, { post, snapshots }) => {
 };
 
 /**
- * Makes the member reject attempts to replace its leader until time advances, as if the member had just
- * started or had just heard from the leader.
+ * Makes the member reject attempts to replace its leader until time advances. This simulates a member that
+ * has just started or just heard from the leader.
  */
 export function stickToLeader({ core: state }: Member): void {
   if (state.leader === undefined) state.ticks = 0;
@@ -185,9 +185,9 @@ export function inputsOf(
 }
 
 /**
- * A variant of how an input is processed. With `isHeld`, the host collects the core's output in its next
- * turn, so other inputs can be processed first (src/server/node/driver.ts). With `isSticky`, the member
- * rejects attempts to replace its leader. With `isQuick`, a write that starts now completes immediately.
+ * A variant of how an input is processed. With `isHeld`, the host collects the core's output in its next turn
+ * (src/server/node/driver.ts). Other inputs can then be processed first. With `isSticky`, the member rejects
+ * attempts to replace its leader. With `isQuick`, a write that starts now completes immediately.
  */
 export interface InputVariant {
   readonly isSticky: boolean;
@@ -216,9 +216,9 @@ export function inputVariantsOf({ budget, isDiskSlow }: Scope): readonly InputVa
 }
 
 /**
- * Maps events to their core methods. After one of these events, as after a message, the host may process
- * other inputs before it collects the core's output. After any other event, the host collects the output
- * immediately. `driver.test.ts` checks this against the real driver.
+ * Maps deferrable events to their core methods. After such an event or a message, the host may process other
+ * inputs before collecting the core's output. After any other event, the host collects the output
+ * immediately. `driver.test.ts` checks this rule against the real driver.
  */
 export const canWait: Partial<Record<EventName, keyof Raft>> = {
   lostLeader: "leaderLost",

@@ -1,7 +1,7 @@
 /**
- * The invariants that span members (Raft Fig. 3.2): there is at most one leader per term, every leader has
- * all previously committed entries, and each committed index has exactly one entry, which is persisted on a
- * quorum.
+ * The invariants that span members (Raft Fig. 3.2). There is at most one leader per term. Every leader has
+ * all previously committed entries. Each committed index has exactly one entry, and that entry is persisted
+ * on a quorum.
  */
 import { isQuorum } from "../../../src/core/raft/configuration.ts";
 import type { LogIndex, Term } from "../../../src/core/raft/types.ts";

@@ -1,7 +1,7 @@
 /**
- * Computes the steps of individual members. A step depends only on the member's state and the input, so the
- * core runs once per step and the result is cached. Half a million cluster states contain only a few thousand
- * distinct member states.
+ * Computes the steps of individual members. The core runs once per step and the result is cached, because a
+ * step depends only on the member's state and the input. Half a million cluster states contain only a few
+ * thousand distinct member states.
  */
 import { configurationsIn } from "../../../src/core/raft/configuration.ts";
 import type { RaftState } from "../../../src/core/raft/state.ts";

@@ -111,8 +111,8 @@ function mayRecover(alive: readonly Member[], failure: LastingFailure): boolean 
       voters.includes(hub.id) && isQuorum({ voters, outgoing: [], wished: [] }, reaches);
     return lists.length > 0 && lists.every(isEnough);
   };
-  // If a link is cut, the member that can reach a quorum may have a less up-to-date log than the members that
-  // cannot reach one. In that case, Raft cannot make progress.
+  // Raft cannot make progress if the member that can reach a quorum has a less up-to-date log than the other
+  // members. A cut link can cause this situation.
   const isNewest = ({ core: { log } }: Member): boolean =>
     alive.every((other) => isUpToDate(other.core.log, lastIndex(log), lastTerm(log)));
   return alive.some((hub) => canLead(hub) && (failure.cut === undefined || isNewest(hub)));

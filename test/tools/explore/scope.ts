@@ -6,10 +6,9 @@
 import type { MemberId } from "../../../src/core/raft/types.ts";
 
 /**
- * `overtakes`: a message arrives before an older one. `hints`: a member receives evidence that the leader's
- * process has exited, or its turn comes to campaign for leadership. `batches`: a member processes another
- * input before its output is collected. `slow`: a write does not complete immediately, unlike all other
- * writes.
+ * `overtakes`: a message arrives before an older message. `hints`: a member receives evidence that the
+ * leader's process has exited, or gets its turn to campaign. `batches`: a member processes another input
+ * before its output is collected. `slow`: a write is delayed. All other writes complete immediately.
  */
 export const costs = [
   "timeouts",
@@ -53,7 +52,7 @@ export interface Scope {
   readonly isLed: boolean;
   /**
    * If true, states that differ only in member IDs are merged. Must be false if behavior depends on the order
-   * of IDs, or if a target configuration lists specific members.
+   * of IDs. Must also be false if a target configuration lists specific members.
    */
   readonly isSymmetric: boolean;
 }

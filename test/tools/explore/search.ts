@@ -19,8 +19,8 @@ export interface ExplorationResult {
 export interface SearchOptions {
   readonly statesMax?: number;
   /**
-   * The number of states, counted from the start of the search, for which recovery is always checked. Later
-   * states are checked at a decreasing rate. 0 disables the check. Defaults to 50.
+   * The number of initial search states that always get a recovery check. Later states are checked at a
+   * decreasing rate. 0 disables the check entirely. Defaults to 50.
    */
   readonly recoveries?: number;
 }

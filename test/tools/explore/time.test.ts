@@ -1,6 +1,6 @@
 /**
- * The explorer abstracts time away: any timer may fire at any moment. Every step that a member takes under a
- * real clock must therefore be a step that the explorer also tries. This test runs a cluster on a clock and
+ * Tests that the explorer tries every step that a member takes under a real clock. This must hold because the
+ * explorer abstracts time away: any timer may fire at any moment. The test runs a cluster on a clock. It
  * looks up each step among the explorer's steps for the same member state.
  */
 import { expect, it } from "vitest";
@@ -94,8 +94,8 @@ function arrival(from: MemberId, message: Message): TimedEvent {
 }
 
 /**
- * Runs three members for a while. Returns all events, plus a separate list of the events whose result the
- * explorer does not predict.
+ * Runs three members for a while and returns all events. A separate list holds the events with a result that
+ * the explorer did not predict.
  */
 function runCluster(seed: number): {
   readonly happened: readonly string[];

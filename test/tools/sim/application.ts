@@ -1,6 +1,6 @@
 /**
- * A simulated application that uses the real client library (`src/clients/typescript`). It does work under
- * its locks for as long as the library reports them as held, and can crash, pause and be partitioned.
+ * A simulated application that uses the real client library (`src/clients/typescript`). It works under a lock
+ * for as long as the library reports the lock as held. The application can crash, pause and be partitioned.
  */
 import { setMaxListeners } from "node:events";
 import { HoldfastError, RefusedError } from "../../../src/clients/typescript/errors.ts";

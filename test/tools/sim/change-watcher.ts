@@ -1,7 +1,7 @@
 /**
- * Follows the change feed (`GET /v1/changes`), sending each poll to a random member, and compares each
- * response with the changes made by applied entries. The watcher has its own PRNG and bypasses the network,
- * so a seed produces the same run with or without the watcher.
+ * Follows the change feed (`GET /v1/changes`) and compares each response with the changes made by applied
+ * entries. Each poll goes to a random member. A seed produces the same run with or without the watcher,
+ * because the watcher has its own PRNG and bypasses the network.
  */
 import type { ChangesView } from "../../../src/api/types.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";

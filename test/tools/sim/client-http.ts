@@ -1,7 +1,7 @@
 /**
- * The HTTP layer of a simulated client: one connection per request, leader discovery through hints and
- * redirects, a timeout per attempt, and occasional duplicate requests that arrive much later. Retries are up
- * to the caller.
+ * The HTTP layer of a simulated client. Each request uses its own connection, and each attempt has a timeout.
+ * The leader is discovered through hints and redirects. Occasionally, a duplicate request arrives much later.
+ * Retries are up to the caller.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import type { HttpRequestSent, SimHttpResponse, SimMember } from "./member.ts";
@@ -20,8 +20,8 @@ export interface ClientHttpOptions {
   readonly recorder: Recorder;
   readonly members: readonly SimMember[];
   /**
-   * The probability that a duplicate of a request arrives up to ten seconds later, on a connection that has
-   * closed in the meantime.
+   * The probability that a duplicate of a request arrives up to ten seconds later. By then, the duplicate's
+   * connection has closed.
    */
   readonly strays: number;
   /** Returns the client's current token. */
@@ -51,8 +51,8 @@ export class ClientHttp {
   }
 
   /**
-   * Makes one attempt and returns its response, or undefined after `limitMs` on the client's clock. `goesTo`
-   * is called with the target member, unless the request uses a token other than the client's current token.
+   * Makes one attempt and returns its response. Returns undefined after `limitMs` on the client's clock.
+   * `goesTo` is called with the target member, but only if the request uses the client's current token.
    */
   attempt(
     request: HttpRequestSent,
@@ -103,8 +103,8 @@ export class ClientHttp {
   }
 
   /**
-   * Each session keeps using the token that opened it, possibly with a rotated secret, because other tokens
-   * cannot see the session.
+   * Each session keeps using the token that opened it, because other tokens cannot see the session. The
+   * token's secret may have been rotated.
    */
   #tokenFor(sent: HttpRequestSent): SimToken | undefined {
     const current = this.#o.token?.();

@@ -1,10 +1,10 @@
 /**
  * A simulated client. It opens one session after another and keeps each session alive with the real lease
  * state machine (`src/clients/typescript/lease.ts`). Its threads acquire locks, do work and release the locks
- * through the real request handlers. As the Guarantees page specifies, the client considers a hold valid from
- * the arrival of the response until the client's own deadline, which is measured from the request's *send*
- * time. The client can crash, pause, disconnect and be partitioned, and its clocks can drift and jump. All
- * its requests and responses are recorded in the history.
+ * through the real request handlers. The client considers a hold valid from the arrival of the response until
+ * the client's own deadline. That deadline is measured from the request's *send* time, as the Guarantees page
+ * specifies. The client can crash, pause, disconnect and be partitioned, and its clocks can drift and jump.
+ * All its requests and responses are recorded in the history.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { advanceElapsed, beginElapsed, type Elapsed } from "../../../src/clients/typescript/elapsed.ts";
@@ -310,8 +310,8 @@ export class SimClient implements LeaseHolder {
   }
 
   /**
-   * A suspension and a backward wall clock jump never both occur between two consecutive clock readings,
-   * because neither clock would then reveal the suspension.
+   * Never combines a suspension with a backward wall clock jump between two consecutive clock readings.
+   * Neither clock would then reveal the suspension.
    */
   suspend(ms: number): boolean {
     if (this.#setBackAt >= this.#readAt || !this.#process.suspend(ms)) return false;
@@ -560,7 +560,8 @@ export class SimClient implements LeaseHolder {
   }
 
   /**
-   * Acquires a resource that the thread does not hold yet, does some work while holding it, and releases it.
+   * Acquires a resource, does some work and releases the resource. Picks only resources that the thread does
+   * not hold yet.
    */
   *#useLock(session: Session, thread: number, held: readonly string[]): Routine {
     const { random, names } = this.#o;
@@ -687,8 +688,7 @@ export class SimClient implements LeaseHolder {
       const isPoll = sent.method === "GET";
       const acquired = isPoll && response.status === 404 ? undefined : parseAcquireResponse(response);
       if (acquired === undefined) {
-        // The server canceled and discarded the claim while it was not being polled. Resend the acquire to
-        // learn its outcome.
+        // The server cancelled and discarded the unpolled claim. Resend the acquire to learn its outcome.
         sent = first;
         continue;
       }
@@ -713,8 +713,8 @@ export class SimClient implements LeaseHolder {
       call.complete(acquired, revisionOf(response));
       this.#acquiring.delete(call);
       this.#done(label);
-      // A rejection by a node running an older version is not final, because a late duplicate of the request
-      // may arrive after the upgrade.
+      // A rejection by an older node is not final. A late duplicate of the request may arrive after the node
+      // is upgraded.
       if (acquired.kind !== "denied" || acquired.code !== "config-conflict")
         recorder.decided(claimId, acquired.kind);
       if (acquired.kind === "gone") {
@@ -934,7 +934,7 @@ export class SimClient implements LeaseHolder {
   // ---- reads and operator actions -------------------------------------------------------------------------
 
   /**
-   * Performs a linearizable read, which must reflect every response that was returned before the read started
+   * Performs a linearizable read. The read must reflect every response returned before it started
    * (`R10-stale-read`).
    */
   *#read(target: string): Routine<SimHttpResponse | undefined> {
@@ -988,8 +988,8 @@ export class SimClient implements LeaseHolder {
   }
 
   /**
-   * Marks the claims as polled while `request` runs, or indefinitely if a late duplicate of the request was
-   * sent.
+   * Marks the claims as polled while `request` runs. If a late duplicate of the request was sent, the claims
+   * stay marked indefinitely.
    */
   *#whilePolling<T>(unpolled: readonly UnpolledClaimHandle[], request: Routine<T>): Routine<T> {
     const straysBefore = this.#http.strays;

@@ -85,7 +85,7 @@ it("a write to the simulated disk is atomic across a crash, even if its bytes ar
   expect([...left].sort()).toEqual(["kept", "lost", "torn", "zeroed"]);
 });
 
-it("a flipped bit on the simulated disk either is harmless or makes opening the disk fail, and never yields wrong data", async () => {
+it("a flipped bit on the simulated disk is harmless or prevents opening, but never yields wrong data", async () => {
   let rejected = 0;
   for (let each = 0; each < 300; each++) {
     const disk = diskOf(each);
@@ -107,7 +107,7 @@ it("a flipped bit on the simulated disk either is harmless or makes opening the 
   expect(rejected).toBeGreaterThan(150);
 });
 
-it("running out of space or a failed fsync makes the simulated disk fail the current write and every later write", async () => {
+it("the simulated disk fails all writes after running out of space or failing an fsync", async () => {
   for (const fault of ["full", "sync"]) {
     const disk = diskOf(7);
     const storage = await mustOpen(disk);

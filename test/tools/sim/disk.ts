@@ -96,8 +96,8 @@ export class SimDisk {
   /** True if the in-memory mirror matches the bytes. */
   #isKnown = false;
   /**
-   * The state that the next startup must find: the durable state before the last crash, plus the in-flight
-   * step if it survived intact.
+   * The state that the next startup must find. This is the durable state before the last crash, plus any
+   * in-flight step that survived intact.
    */
   #expected: DurableLog | undefined;
 
@@ -147,14 +147,14 @@ export class SimDisk {
   }
 
   /**
-   * Returns true if the entry is durable, in the log or in a snapshot, or was durable when the disk was lost.
-   * `chainAt` returns the chain hashes of committed entries.
+   * Returns true if the entry is durable in the log or in a snapshot. For a lost disk, uses the state at the
+   * time of the loss. `chainAt` returns the chain hashes of committed entries.
    */
   holds(index: number, chainAt: (index: number) => number | undefined): boolean {
     const isLost = this.#rejection !== undefined;
     const { boundary, snapshot, entries } = isLost ? this.#lost : this.#durable;
-    // If no member has applied the revision, it is not on any disk. Handle that case first, so that two
-    // undefined hashes do not compare as equal.
+    // A revision that no member has applied is not on any disk. Handle that case first, so that two undefined
+    // hashes do not compare as equal.
     const chain = chainAt(index);
     if (chain === undefined) return false;
     if (index > boundary.index) return retainedAt({ boundary, entries }, index)?.chain === chain;
@@ -170,9 +170,7 @@ export class SimDisk {
     return retainedAt(this.#durable, index)?.chain;
   }
 
-  /**
-   * True if an attempt to open the disk has been rejected, in which case all later attempts are rejected too.
-   */
+  /** True if an attempt to open the disk has been rejected. All later attempts are then rejected too. */
   get isRejected(): boolean {
     return this.#wasRejected;
   }
@@ -449,8 +447,8 @@ export class SimDisk {
     if (this.#failsNext) {
       this.#failsNext = false;
       this.#isKnown = false;
-      // After a failed fsync, the pages are marked clean even if they were never written, so a retried fsync
-      // reports success.
+      // A retried fsync reports success. The failed fsync marks the pages as clean even if they were never
+      // written.
       if (this.#o.random.chance(0.5)) this.#log.zeroFrom(this.#synced);
       run(() => done(new Error("EIO: fdatasync failed")));
       return;

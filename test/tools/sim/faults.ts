@@ -26,7 +26,10 @@ export interface FaultWorld {
   crash(member: SimMember, downMs: number): boolean;
   /** Breaks all connections between two members and restores them immediately. */
   reset(a: SimMember, b: SimMember): void;
-  /** Returns true if this member's data may be destroyed, because a quorum of undamaged members remains. */
+  /**
+   * Returns true if this member's data may be destroyed. That requires a quorum of undamaged members to
+   * remain.
+   */
   mayLose(member: SimMember): boolean;
 }
 
@@ -112,8 +115,8 @@ export class Faults {
     const { members, redisClients, scheduler, network, recorder } = this.#world;
     const clients = [...this.#world.clients, ...this.#world.jobRunners];
     const victim = this.#victim(random);
-    // A fault intended for the leader still takes effect if it hits another member, but it is then not
-    // counted as a leader fault.
+    // A fault intended for the leader may hit another member. The fault still takes effect, but does not
+    // count as a leader fault.
     const isLeader = victim === this.#world.leader();
     const others = members.filter((member) => member !== victim);
     const names = members.map(({ name }) => name);

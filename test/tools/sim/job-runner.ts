@@ -1,8 +1,8 @@
 /**
- * A simulated host that runs jobs with the library's `once`. A job is identified by a key or a number, and
+ * A simulated host that runs jobs with the library's `once`. A job is identified by a key or a number. It
  * runs either standalone or as one of several steps that share a named holder. As with `holdfast run`, each
- * job has its own client. Only the `once` calls are recorded in the history (`check/once.ts`). The jobs'
- * locks are separate from those of all other workloads.
+ * job has its own client. Only the `once` calls are recorded in the history (`check/once.ts`). No other
+ * workload uses the jobs' locks.
  */
 import { HoldfastError, NotAcquiredError, RefusedError } from "../../../src/clients/typescript/errors.ts";
 import { createHoldfastOn, type Holdfast } from "../../../src/clients/typescript/holdfast.ts";
@@ -23,15 +23,12 @@ export interface JobRunnerOptions
 
 /** How often a new key or number becomes due. */
 const periodMs = 500;
-/**
- * The number of distinct keys that are used before keys repeat. This is lower than the number of keys that a
- * lock can store.
- */
+/** Keys repeat after this many distinct values. A lock can store more keys than this. */
 const keysMax = 300;
 
 /**
- * The named holder that concurrent steps share. The holder gets a new name after the last step, so that a
- * late release cannot affect a step that is still running.
+ * The named holder that concurrent steps share. The holder gets a new name after the last step. This prevents
+ * a late release from affecting a running step.
  */
 export class SharedHolder {
   readonly #steps = new Set<JobRunner>();

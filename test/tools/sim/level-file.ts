@@ -1,7 +1,7 @@
 /**
- * The simulated store's write-ahead log. It matches LevelDB's log format byte for byte, so that after a crash
- * it can be scanned by the same code that scans real files (`src/server/storage/level-log.ts`, which
- * documents the format). This module only appends, truncates and reads, and does not interpret the batches.
+ * The simulated store's write-ahead log. It matches LevelDB's log format byte for byte, so the production
+ * scanner can read it after a crash. The scanner, `src/server/storage/level-log.ts`, also documents the
+ * format. This module only appends, truncates and reads, and does not interpret the batches.
  */
 
 const blockBytes = 32_768;
@@ -69,8 +69,8 @@ export class LevelFile {
   }
 
   /**
-   * Zeroes the bytes from offset `at` onward but keeps the file length, like a file system that extended the
-   * file before writing the data.
+   * Zeroes the bytes from offset `at` onward but keeps the file length. This simulates a file system that
+   * extended the file before writing the data.
    */
   zeroFrom(at: number): void {
     this.#bytes.fill(0, at, this.#length);

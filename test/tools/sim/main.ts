@@ -74,8 +74,8 @@ async function main(): Promise<number> {
       until: { type: "string" },
       jobs: { type: "string", default: String(availableParallelism()) },
       /**
-       * Runs seeds for this many minutes, starting at --from. With --seeds, stops at whichever limit comes
-       * first and reports the remaining seeds as skipped.
+       * Runs seeds for this many minutes, starting at --from. With --seeds, the run stops at the first limit
+       * reached. Any remaining seeds are reported as skipped.
        */
       minutes: { type: "string" },
       /** Writes the statistics to this JSON file. */

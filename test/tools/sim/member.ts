@@ -1,6 +1,6 @@
 /**
- * One simulated member: the real driver, Raft core, lock machine, storage protocol, request handlers and
- * Redis listener, running on a simulated disk, network and clock. The member's process can crash at any side
+ * One simulated member. It runs the real driver, Raft core, lock machine, storage protocol, request handlers
+ * and Redis listener. The disk, network and clock are simulated. The member's process can crash at any side
  * effect, restart, exit on a disk error, and pause while input queues up.
  */
 
@@ -240,8 +240,8 @@ export class SimMember {
         wallMs: () => this.#wallMs(),
         defer: (turn) => scheduler.after(0, () => this.#run(boot, turn)),
         send: (to, message) => {
-          // Tally messages do not affect correctness. They never trigger an injected crash, so seeds that
-          // were recorded before tallies were introduced still replay the same way.
+          // Tally messages never trigger an injected crash. They do not affect correctness, and seeds that
+          // predate tallies must still replay the same way.
           if (message.kind !== "tally") this.#burnFuse();
           recorder.sent(this, to, message);
           this.#o.send(this, to, message);
@@ -291,8 +291,8 @@ export class SimMember {
   }
 
   /**
-   * Processes an input in the given boot of the process, either now or when the current pause ends. Catches
-   * an injected crash.
+   * Processes an input in the given boot of the process. A paused process handles the input when the pause
+   * ends. Catches an injected crash.
    */
   #run(boot: number, input: () => void): void {
     if (this.#boot !== boot) return;
@@ -532,7 +532,7 @@ export class SimMember {
   }
 
   /**
-   * Opens a Redis connection. `onData` is called during the server's turns with the server's output, or with
+   * Opens a Redis connection. `onData` receives the server's output during the server's turns. It receives
    * undefined when the server closes the connection. Returns a function that sends bytes, or undefined if the
    * process is down. A non-leader closes the connection instead of proxying.
    */

@@ -1,7 +1,7 @@
 /**
- * Acts as an operator who changes the membership while other faults are active: adds, removes or replaces
- * members, removes the leader, or picks a random configuration. A removed member is never added again. Each
- * change has its own random stream.
+ * Acts as an operator who changes the membership while other faults are active. The operator adds, removes or
+ * replaces members, removes the leader, or picks a random configuration. A removed member is never added
+ * again. Each change has its own random stream.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import type { ChangeResult, Configuration } from "../../../src/core/raft/types.ts";

@@ -1,8 +1,8 @@
 /**
  * `npm run mutants`: compiles each mutant and runs it with its seed from `mutants.json`. The mutant must
- * violate one of its expected rules. The unmodified code must pass with the same seed and plan, until a few
- * seconds past the point at which the mutant failed. Any behavior change alters the run that a seed produces,
- * so a mutant may survive its recorded seed. Such a mutant must be killed by one of the first `movedSeedsMax`
+ * violate one of its expected rules. The unmodified code must pass with the same seed and plan. That baseline
+ * run ends a few seconds after the mutant's point of failure. A mutant may survive its recorded seed, because
+ * any behavior change alters a seed's run. Such a mutant must be killed by one of the first `movedSeedsMax`
  * seeds, and is reported as moved.
  *
  * `--search` finds and records the first killing seed for every mutant. `--mend` does the same only for
@@ -27,13 +27,12 @@ const firstSeed = 2;
 /** A seed takes only seconds, even on a busy machine. A run that exceeds this limit is considered hung. */
 const seedMsMax = 600_000;
 /**
- * V8 flags for runs so short that most code is not worth optimizing. The flags save about 20% of the run
- * time.
+ * V8 flags that save about 20% of the run time. The runs are so short that most code is not worth optimizing.
  */
 const forShortRuns = ["--always-sparkplug", "--interrupt-budget=200000", "--max-semi-space-size=64"];
 /**
- * How long the unmodified code runs past the simulated time at which the mutant was killed. If the check
- * itself is wrong, the unmodified code will also fail, but possibly slightly later.
+ * How long the unmodified code keeps running after the mutant's kill time, in simulated time. A faulty check
+ * would also fail the unmodified code, but possibly slightly later.
  */
 const baselineExtraMs = 5_000;
 /** How many seeds to try for a mutant that survives its recorded seed. The median killing seed is 3. */
@@ -55,8 +54,8 @@ interface Verdict {
 }
 
 /**
- * Library clients, membership changes, Redis clients and multi-lock claims alter a run and make it longer, so
- * they are enabled only for mutants that need them.
+ * Library clients, membership changes, Redis clients and multi-lock claims are enabled only for mutants that
+ * need them. These features alter a run and make it longer.
  */
 const basis: Partial<Plan> = { programs: 0, joiners: 0, redis: 0, pipelines: 0, jobRunners: 0, several: 0 };
 
@@ -253,8 +252,8 @@ function runNode(
 // ---- results ----------------------------------------------------------------------------------------------
 
 /**
- * Saves the seeds in the order of the mutant list. Mutants that were not part of the search keep their seed,
- * and surviving mutants get no seed.
+ * Saves the seeds in the order of the mutant list. Mutants outside the search keep their seed. Surviving
+ * mutants get no seed.
  */
 function save(recorded: Kills, verdicts: readonly Verdict[]): void {
   const kills = mutants.flatMap(({ name }): [string, Kill][] => {

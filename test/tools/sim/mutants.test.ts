@@ -22,7 +22,7 @@ for (const mutant of mutants) {
   });
 }
 
-it("mutants.json covers exactly the listed mutants, each with a seed within the limit and an expected rule", () => {
+it("mutants.json has an in-range seed and an expected rule for exactly the listed mutants", () => {
   expect(Object.keys(kills).sort()).toEqual(mutants.map(({ name }) => name).sort());
   for (const { name, killedBy } of mutants) {
     expect(kills[name]?.seed, name).toBeLessThanOrEqual(seedsMax);

@@ -1,8 +1,9 @@
 /**
- * Mutants: deliberately broken variants of the product. Each is a source patch, so production code needs no
- * flags to enable bugs. The simulator must kill every mutant by reporting a violation of one of the mutant's
- * expected rules, because a checker that has never failed proves nothing. `mutants.json` records the killing
- * seeds, found by searching upward from seed 2. `npm run mutants` runs all mutants.
+ * Mutants are deliberately broken variants of the product. They test the checkers, because a checker that has
+ * never failed proves nothing. Each mutant is a source patch, so production code needs no flags to enable
+ * bugs. The simulator must kill every mutant by reporting a violation of one of the mutant's expected rules.
+ * `mutants.json` records the killing seeds, found by searching upward from seed 2. `npm run mutants` runs all
+ * mutants.
  */
 import type { Plan } from "./plan.ts";
 

@@ -73,9 +73,7 @@ function covers(hold: Claim, asked: readonly ResourceRequest[]): boolean {
   );
 }
 
-/**
- * Checks that no new claim is created for resources that the named holder already has through an older hold.
- */
+/** Checks that a named holder gets no new claim for resources that its older hold already covers. */
 function checkCovered(state: LockState, { id, asked, session, end, enqueuedRevision }: Claim): void {
   if (enqueuedRevision < state.revision || (end !== undefined && end.reason !== "refused")) return;
   // A rejection refers the process to the existing hold.

@@ -1,6 +1,6 @@
 /**
- * Tracks which resources a named holder holds, according to the responses that a pipeline's steps received. A
- * resource that one step acquires is also held by the other steps (Guarantees §9).
+ * Tracks a named holder's resources, based on the responses to a pipeline's steps. All steps hold any
+ * resource that one step acquires (Guarantees §9).
  */
 import { type Holding, type Recorder, Violation } from "./recorder.ts";
 
@@ -32,8 +32,7 @@ export class NamedHolderModel {
   }
 
   /**
-   * Responses up to this revision are out of date, because a step has since observed a lost hold or an ended
-   * session.
+   * Responses up to this revision are out of date. A step has since observed a lost hold or an ended session.
    */
   get overUpTo(): number {
     return this.#overUpTo;
@@ -75,13 +74,16 @@ export class NamedHolderModel {
       );
   }
 
-  /** Records that a step was notified that these resources had been lost as of `revision`. */
+  /** Records that a step learned of the loss of these resources as of `revision`. */
   lost(resources: readonly string[], revision: number): void {
     for (const resource of resources) this.#fences.delete(resource);
     this.#overUpTo = Math.max(this.#overUpTo, revision);
   }
 
-  /** Records that a step ended the named holder's session, or learned that it had ended by `revision`. */
+  /**
+   * Records that the named holder's session had ended by `revision`. A step either ended the session or
+   * learned of its end.
+   */
   ended(revision: number): void {
     this.lost([...this.#fences.keys()], revision);
   }

@@ -116,8 +116,7 @@ export function createSimNetwork(seed: number, scheduler: Scheduler, configured:
     },
     send(from, to, message, deliver) {
       const link = `${from}>${to}`;
-      // Tallies use their own lane, so that seeds that were recorded before tallies were introduced still
-      // replay the same way.
+      // Tallies use their own lane, so that seeds that predate tallies still replay the same way.
       const lane = message.kind === "tally" ? `${link} tallies` : link;
       const random = streamOf(lane);
       counts.sent++;

@@ -1,7 +1,7 @@
 /**
- * A step of a simulated pipeline, which is a process on its own machine. The step acquires resources as the
- * pipeline's named holder, does its work, and leaves the resources held. It releases only the permits that it
- * acquired for itself. It may give up or crash while it is waiting.
+ * A step of a simulated pipeline. Each step is a process on its own machine. The step acquires resources as
+ * the pipeline's named holder, does its work, and leaves the resources held. It releases only the permits
+ * that it acquired for itself. It may give up or crash while it is waiting.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { isUndecided, revisionOf } from "../check/responses.ts";
@@ -189,8 +189,8 @@ export class PipelineStep {
   }
 
   /**
-   * Handles the loss of the whole session. The step that notices the loss closes the session, so that the
-   * holder name can be reused.
+   * Handles the loss of the whole session. The step that notices the loss closes the session. This makes the
+   * holder name reusable.
    */
   *#handleSessionEnd(response: SimHttpResponse): Routine {
     const { createdAt } = response.body["ended"] as { readonly createdAt: string };
@@ -330,8 +330,8 @@ export class PipelineStep {
     this.#waitsFor = undefined;
     if (waited === undefined) {
       this.#o.recorder.count("a step gave its wait up");
-      // Other steps may already be using the grant, so do not release it. If the claim is still waiting, it
-      // ends once polling stops.
+      // Do not release the grant, because other steps may already be using it. A waiting claim ends once
+      // polling stops.
       if (spec.run !== undefined) yield* this.#release(claimId);
       return undefined;
     }

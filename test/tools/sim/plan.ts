@@ -1,7 +1,7 @@
 /**
  * Generates a run's parameters from its seed, for swarm testing. Each seed enables a random subset of the
- * fault classes and picks its own sizes, so that no combination of faults is always masked by another. Has no
- * side effects.
+ * fault classes and picks its own sizes. This way, no combination of faults is always masked by another
+ * combination. Has no side effects.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 
@@ -129,7 +129,7 @@ export const faultKinds = [
   // A stopped member has one bit flipped or loses all its data. Affects only a minority of the members.
   "bit-rot",
   "wipe",
-  // A client crashes, pauses past its lease, is suspended with its monotonic clock stopped, or has its wall
+  // Client faults: a crash, a pause past the lease, a suspension that stops the monotonic clock, and a wall
   // clock jump.
   "client-crash",
   "client-pause",
@@ -187,8 +187,8 @@ export function planOf(seed: number): Plan {
     ...membershipChangesOf(seed),
     isUpgraded,
     hasTokens,
-    // Library clients and job runners both run the library, which is expensive to simulate, so a seed never
-    // has both.
+    // A seed never has both library clients and job runners. Both run the library, which is expensive to
+    // simulate.
     programs: hasTokens || jobRunners > 0 ? 0 : libraryClientsOf(seed, basis.clients),
     pipelines: hasTokens ? 0 : createPrng(seed, "pipelines").pick([0, 0, 2, 3]),
     jobRunners,

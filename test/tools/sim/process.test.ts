@@ -1,4 +1,4 @@
-/** Checks that virtual time always advances, however short a simulated process's sleeps are. */
+/** Checks that virtual time always advances, even for arbitrarily short sleeps in a simulated process. */
 import { expect, it } from "vitest";
 import { ClientProcess } from "./process.ts";
 import { createScheduler } from "./scheduler.ts";
@@ -6,8 +6,8 @@ import { createScheduler } from "./scheduler.ts";
 it("a simulated sleep shorter than the resolution of virtual time still advances the clock", () => {
   const scheduler = createScheduler(() => undefined);
   const process = new ClientProcess(scheduler, { clock: 0.97, wall: 1 });
-  // After a long suspension, the process's clock reads less than true time, so it has a finer floating-point
-  // resolution.
+  // A long suspension gives the process's clock a finer floating-point resolution than true time, because the
+  // clock's value is smaller.
   process.suspend(16_000);
   scheduler.runUntil(16_477.95458752318, () => false);
   const now = (): number => process.sample().monotonicMs;

@@ -20,7 +20,7 @@ export function* until<T>(wait: Wait<T>): Routine<T> {
 }
 
 /**
- * Replaces any delay that is too small to change the current time in floating-point arithmetic. Without this
+ * The minimum delay, used when a delay is too small to change the current floating-point time. Without this
  * minimum, a loop that sleeps for the remaining time would never end.
  */
 const shortestMs = 1e-6;
@@ -47,10 +47,7 @@ export class ClientProcess {
     this.#wallRate = rates.wall;
   }
 
-  /**
-   * The rate of the faster of the two clocks, which is the maximum number of milliseconds that the process
-   * can measure per true millisecond.
-   */
+  /** The upper bound on the process's clock rate: the rate of the faster of its two clocks. */
   get fastestRate(): number {
     return Math.max(this.#clockRate, this.#wallRate);
   }

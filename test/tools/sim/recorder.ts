@@ -146,17 +146,14 @@ interface Held {
 }
 
 /**
- * The barrier left by a hold that ended uncleanly. Conflicting claims must not be granted before the barrier
- * is lifted (I8), and must be granted immediately afterward (I6).
+ * The barrier left by a hold that ended uncleanly. Conflicting claims must not be granted while the barrier
+ * is in place (I8). They must be granted as soon as the barrier is lifted (I6).
  */
 interface ExpectedBarrier extends Holding {
   readonly slots: readonly number[];
   /** The cluster time at which the lock-delay ends. */
   readonly until: number;
-  /**
-   * The hand-back, which lasts until the time in `until`, or until the session acknowledges that the hold has
-   * ended.
-   */
+  /** The hand-back. It ends at `until`, or earlier if the session acknowledges the end of the hold. */
   readonly handBack:
     | {
         readonly until: number;
@@ -165,8 +162,8 @@ interface ExpectedBarrier extends Holding {
         readonly sessionId: string;
         readonly revision: number;
         /**
-         * True if the hold was revoked from a named holder. In that case, the only confirmation that all of
-         * the holder's processes have stopped is that its session is closed.
+         * True if the hold was revoked from a named holder. Only closing the session then confirms that all
+         * of the holder's processes have stopped.
          */
         readonly isNamedHolder: boolean;
       }
@@ -229,8 +226,8 @@ export class Recorder {
   }
 
   /**
-   * For each term, the chain hashes that the term's leader has sent, by index. Covers the last entry of each
-   * append and the entry that precedes the append.
+   * The chain hashes sent by each term's leader, keyed by term and then by index. Each append contributes its
+   * last entry and the entry before the append.
    */
   readonly #shown = new Map<number, Map<number, number>>();
 
@@ -382,7 +379,7 @@ export class Recorder {
     this.count(why.startsWith("missing") ? "wiped member refused" : "damaged member refused");
   }
 
-  /** Checks that the state that a member found at startup is exactly the state that was durable before. */
+  /** Checks that a member's state at startup exactly matches its previously durable state. */
   opened(member: SimMember, stored: StoredState): void {
     const { entries, hardState } = stored;
     if (!member.disk.isExpected(stored))
@@ -399,8 +396,7 @@ export class Recorder {
     const { driver } = member;
     if (driver === undefined) throw new Error("a crashed member applied an entry");
     const state = driver.staleView().state as LockState;
-    // A restart reapplies the whole log, so entries that this member has applied before are checked less
-    // often.
+    // Check previously applied entries less often, because a restart reapplies the whole log.
     const seenUpTo = this.#seenUpTo.get(member) ?? 0;
     const every = this.#o.wholeEvery * (entry.index <= seenUpTo ? 10 : 1);
     this.#seenUpTo.set(member, Math.max(seenUpTo, entry.index));
@@ -568,11 +564,11 @@ export class Recorder {
       const isByOthers = ["max-hold", "session-killed", "revoked"].includes(end.reason);
       for (const claimed of claim.asked) {
         const mode = claimed.kind === "semaphore" ? "permits" : claimed.mode;
-        // The entry that ended the hold may have renewed the session afterward, so use the expiry time from
-        // before that entry.
+        // Use the expiry time from before the entry that ended the hold. That entry may also have renewed the
+        // session afterward.
         const until = this.#expiresAt.get(session.id) ?? 0;
-        // Such a renewal may mask a lease extension from failover grace, so the hand-back is allowed, but not
-        // required, to last longer.
+        // The hand-back may last longer, but does not have to. Such a renewal may mask a lease extension from
+        // failover grace.
         const latest = Math.max(until, this.#mayHaveMoved(session, end.revision) ? session.expiresAt : 0);
         const isNamedHolder = end.reason === "revoked" && session.id.startsWith("as.");
         const handBack = isByOthers
@@ -624,8 +620,8 @@ export class Recorder {
 
   #notePosition(state: LockState, claim: Claim): void {
     const [newer] = claim.end?.refusal?.blockedBy ?? [];
-    // A claim created by this entry had no queue position to pass on, because it was resubmitted while a
-    // newer claim was already waiting.
+    // A claim created by this entry had no queue position to pass on. It was resubmitted while a newer claim
+    // was already waiting.
     if (
       claim.end?.reason !== "superseded" ||
       newer === undefined ||
@@ -725,7 +721,10 @@ export class Recorder {
       );
   }
 
-  /** Returns true if the barrier must still be in place (`until`) or may still be in place (`latest`). */
+  /**
+   * With `by` set to `until`, returns true if the barrier must still be in place. With `latest`, returns true
+   * if it may still be in place.
+   */
   #isBarrierUp(state: LockState, { until, handBack }: ExpectedBarrier, by: "until" | "latest"): boolean {
     if (until > state.now) return true;
     if (handBack === undefined || handBack[by] <= state.now) return false;
@@ -856,8 +855,8 @@ export class Recorder {
   }
 
   /**
-   * Checks that a grant reported to a Redis client matches a committed entry, including the fencing token if
-   * one is given.
+   * Checks that a grant reported to a Redis client matches a committed entry. If a fencing token is given,
+   * that token must match too.
    */
   keyGrantReported(id: string, fence?: number): KeyHold {
     const key = this.keys.get(id);

@@ -1,9 +1,9 @@
 /**
- * A simulated application that acquires locks through the Redis protocol, as redlock does: one key with
- * `SET NX PX`, or two keys with a script. The application considers a lock valid from the arrival of the
- * reply until the lease ends. It measures the lease on its own clock, starting when the request was sent, and
- * subtracts a drift allowance. The application extends, releases and abandons locks, and may crash or pause
- * until after its lease has expired. If it gets no reply, it assumes failure and retries with a new value.
+ * A simulated application that acquires locks through the Redis protocol, as redlock does. It takes one key
+ * with `SET NX PX`, or two keys with a script. The application considers a lock valid from the arrival of the
+ * reply until the lease ends. It measures the lease on its own clock from the request's send time, minus a
+ * drift allowance. The application extends, releases and abandons locks. It may crash, or pause until after
+ * its lease has expired. If it gets no reply, it assumes failure and retries with a new value.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { keysSessionId } from "../../../src/core/locks/records.ts";
@@ -160,7 +160,7 @@ export class RedisClient implements LeaseHolder {
     }
   }
 
-  /** Checks that, when a hold is reported as ended, its client-side lease has already expired. */
+  /** Checks that a hold is reported as ended only after its client-side lease has expired. */
   #checkLeaseEnded({ names, value, untilMs }: Hold): void {
     if (this.#now() < untilMs)
       throw new Violation(
@@ -370,7 +370,7 @@ export class RedisClient implements LeaseHolder {
     recorder.count("redis lock released");
     for (const [i, call] of calls.entries()) {
       const claimRevision = recorder.keys.get(ids[i] as string)?.endedAt;
-      // Undefined if the key was acquired and released within one entry, in which case the hold never
+      // Undefined if the key was acquired and released within one entry. In that case, the hold never
       // existed.
       if (claimRevision !== undefined)
         call.complete({ kind: "ended", reason: "released", claimRevision }, undefined);

@@ -1,6 +1,6 @@
 /**
  * A simulated Redis client's connection. The client stays connected to one random member until the connection
- * breaks, and sends one pipeline of requests at a time. A timeout closes the connection, so that a late reply
+ * breaks. It sends one pipeline of requests at a time. A timeout closes the connection, so that a late reply
  * is never matched to another request.
  */
 import type { Prng } from "../../../src/base/prng.ts";

@@ -22,7 +22,7 @@ const acquire = (sessionId: string, claimId: string, more: object = {}) =>
   post("/v1/locks/x:acquire", { sessionId, claimId, onDisconnect: "keep", ...more });
 
 describe("tokens", () => {
-  it("a paused and partitioned leader does not treat a token created by its successor as unknown", () => {
+  it("a paused, partitioned leader does not reject its successor's new token as unknown", () => {
     const scene = new Scene({ hasTokens: true });
     scene.until(() => scene.state.version >= tokensVersion, 10_000);
     const before = scene.leader;
@@ -105,7 +105,7 @@ describe("sessions across repeated failovers", () => {
     expect([404, 410]).toContain(client.keepAlive(b).status);
   });
 
-  it("a session with the minimum TTL that is renewed every third of a TTL survives repeated leader pauses", () => {
+  it("a minimum-TTL session renewed three times per TTL survives repeated leader pauses", () => {
     // The client picks members at random. With this seed, the client never keeps picking the paused member
     // for a whole TTL.
     const scene = new Scene({}, 2);
@@ -152,7 +152,7 @@ describe("processes that share a named holder", () => {
     return Object.assign(one, { hangUp: () => close?.() });
   };
 
-  it("keep a grant after the requesting process disconnects, if the grant also satisfied another process's request", () => {
+  it("keep a grant shared by two requests after the original requester disconnects", () => {
     const { scene, client } = begin();
     client.request(acquire(b, "before"));
     const first = send(scene, acquire(name, "first", wait));
@@ -167,7 +167,7 @@ describe("processes that share a named holder", () => {
     expect(scene.state.claims.get("first")?.state).toBe("held");
   });
 
-  it("keep a hold that was reported only to a process that did not request it", () => {
+  it("keep a hold that was reported only to a non-requesting process", () => {
     // With this seed's disk latencies, the retry is applied in its own entry.
     const { scene } = begin(3);
     const first = send(scene, acquire(name, "first", wait));
@@ -231,7 +231,7 @@ describe("a hold that reaches its max-hold limit", () => {
     expect(pending.response?.body["state"]).toBe("held");
   });
 
-  it("is reported as ended again if a response is lost, and is handed to a waiter only after the client acknowledges the report with `seen`", () => {
+  it("is reported as ended until the client acknowledges with `seen`, and only then goes to a waiter", () => {
     const scene = new Scene();
     const holder = scene.client("holder");
     const waiter = scene.client("waiter");
@@ -340,7 +340,7 @@ describe("partial partitions", () => {
     expect(scene.count("leader elected") - before).toBeLessThanOrEqual(3);
   });
 
-  it("five nodes elect a follower as leader if it is the only node that the others can reach (quorum loss)", () => {
+  it("five nodes elect the only reachable follower as leader (quorum loss)", () => {
     const scene = new Scene({ members: 5 });
     const hub = scene.followers[0]?.name ?? "";
     const rest = names(scene).filter((name) => name !== hub);
@@ -404,8 +404,8 @@ describe("simulator seeds", () => {
       /** The plan overrides that were used. */
       plan?: Partial<Plan>;
     }[];
-    // Redis clients, library clients and job runners would alter these runs, most of which were recorded
-    // before those workloads existed.
+    // Disable Redis clients, library clients and job runners, which would alter these runs. Most of the runs
+    // were recorded before those workloads existed.
     for (const { seed, plan = {} } of shareOf(corpus))
       expect(
         (await run(seed, { plan: { redis: 0, programs: 0, jobRunners: 0, ...plan } })).violation,

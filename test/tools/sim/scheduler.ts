@@ -15,7 +15,7 @@ export interface Scheduler {
   /** Runs events until `time`. Returns false if `shouldStop` ends the run first. Promises are not awaited. */
   runUntil(time: number, shouldStop: () => boolean): boolean;
   /**
-   * Runs events until `time`. After an event that called `wake`, lets promise continuations run until they
+   * Runs events until `time`. If an event calls `wake`, promise continuations run after that event until they
    * all block.
    */
   passUntil(time: number): Promise<void>;

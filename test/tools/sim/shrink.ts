@@ -45,8 +45,8 @@ export async function shrink(
   }
 
   const fullPlan = { ...planOf(seed), ...forced };
-  // The run stopped at the failure, so this much time is enough, unless the failure occurred after the faults
-  // were healed.
+  // This much time is enough, because the run stopped at the failure. The exception is a failure that
+  // occurred after the faults were healed.
   const neededMs = Math.ceil(last.simulatedMs - fullPlan.calmMs) + 1;
   if (neededMs < fullPlan.faultyMs) await attempt({ faultyMs: neededMs }, `${neededMs} ms of faults`);
   const left = (): readonly number[] => {

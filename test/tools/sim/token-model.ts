@@ -1,5 +1,5 @@
 /**
- * Tracks the known permissions of the simulated clients' tokens, and checks that each request is accepted or
+ * Tracks the known permissions of the simulated clients' tokens. Checks that each request is accepted or
  * rejected accordingly. A token's permissions are unknown while an update is in flight.
  */
 import { matchRoute, routeOf } from "../../../src/api/routes.ts";
@@ -72,8 +72,8 @@ export class TokenModel {
 
   /**
    * Call this when a request is sent. The returned function checks the response and passes it on. An
-   * authorization failure is converted to a 503 so that the client retries, because the client may have
-   * regained its permissions by the time of the retry.
+   * authorization failure is converted to a 503 to make the client retry. By then, the client may have
+   * regained its permissions.
    */
   expect(secret: string | undefined, sent: HttpRequestSent): (response: SimHttpResponse) => SimHttpResponse {
     const before = this.#permissionsOf(secret);
@@ -111,8 +111,8 @@ function isAuthFailure({ target }: HttpRequestSent, { body }: SimHttpResponse): 
 }
 
 /**
- * Returns whether the grants permit the request, or undefined if that depends on resources that the request
- * does not name.
+ * Returns whether the grants permit the request. Returns undefined if the answer depends on resources not
+ * named in the request.
  */
 function isPermitted(grants: readonly SimGrant[], sent: HttpRequestSent): boolean | undefined {
   const { role, name } = needOf(sent);

@@ -68,8 +68,8 @@ export function perSecond({ operations, ms }: Traffic): number {
 /** Runs that miss any of these thresholds fail, even without a violation. */
 export const floors = {
   /**
-   * The minimum number of completed operations per second, before the first fault and during faults that
-   * leave a quorum available.
+   * The minimum number of completed operations per second. One minimum applies before the first fault, and
+   * the other during faults that leave a quorum available.
    */
   calmPerSecond: 200,
   quorumSafePerSecond: 20,

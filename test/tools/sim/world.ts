@@ -75,9 +75,8 @@ const clusterId = "simulated";
 /** A member's downtime during an upgrade. */
 const upgradeMs = 300;
 /**
- * The number of ended claims remembered per session if clients use free-form IDs. This exceeds the number of
- * claims that a client can create in ten seconds, the longest time by which a duplicate request can be
- * delayed.
+ * The number of ended claims remembered per session if clients use free-form IDs. A duplicate request is
+ * delayed by at most ten seconds. A client cannot create this many claims in that time.
  */
 const ownIdsRemembered = 1_024;
 
@@ -104,7 +103,7 @@ export interface RunOptions {
 class TimeLimitReached extends Error {}
 
 /**
- * How long a member may take to fetch a snapshot that the quorum depends on. With 100-byte parts, that takes
+ * The time limit for fetching a snapshot that the quorum depends on. With 100-byte parts, a fetch takes
  * seconds.
  */
 const fetchMsMax = 30_000;
@@ -472,7 +471,7 @@ export class World implements FaultWorld {
   #restart(dead: SimMember): void {
     if (dead.isUp || !mayStart(dead) || this.#isLeftBroken(dead)) return;
     dead.start();
-    // The new process's handshake has a new boot ID, which proves that the old one has exited.
+    // The new boot ID in the new process's handshake proves that the old process has exited.
     for (const other of this.members) {
       if (other === dead || this.network.isCut(dead.name, other.name)) continue;
       this.scheduler.after(1, () => other.receive((driver) => driver.leaderLost(dead.id)));
@@ -588,8 +587,8 @@ export class World implements FaultWorld {
   }
 
   /**
-   * An upper bound on the relative drift between a client clock that is slow by `drift` and a server clock
-   * that is fast by `drift`.
+   * An upper bound on the relative drift between a slow client clock and a fast server clock. Each clock is
+   * off by `drift`.
    */
   get #driftBound(): number {
     return 2.5 * this.#drift;
@@ -714,7 +713,7 @@ export class World implements FaultWorld {
   }
 
   /**
-   * Waits for a serving leader. The deadline is ten election timeouts, extended while a member fetches a
+   * Waits up to ten election timeouts for a serving leader. The deadline is extended while a member fetches a
    * snapshot that the quorum needs.
    */
   async #untilHealthy(): Promise<void> {

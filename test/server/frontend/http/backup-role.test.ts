@@ -37,7 +37,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-it("the backup role allows everything that the monitor role allows, plus backups, which are audited", async () => {
+it("the backup role adds audited backups to the monitor role's permissions", async () => {
   const forMonitor = await routesAllowedFor("monitor");
   const forBackup = await routesAllowedFor("backup");
 

@@ -1,6 +1,6 @@
 /**
- * Tests the bounds on a batch's memory use and response size: one keepalive per session, and at most one
- * session's worth of ended holds.
+ * Tests the bounds on a batch's memory use and response size. A batch allows one keepalive per session and
+ * reports at most one session's worth of ended holds.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Json, type ServerFixture, startServer, until } from "./harness.ts";
@@ -20,8 +20,8 @@ async function batch(operations: readonly object[]): Promise<readonly { status: 
 }
 
 /**
- * Opens a session with `count` holds that reached their max-hold limit and have not yet been reported as
- * ended.
+ * Opens a session with `count` ended holds. Each hold reached its max-hold limit, but its end has not been
+ * reported yet.
  */
 async function sessionWithEndedHolds(count: number): Promise<string> {
   const sessionId = await server.openSession({ ttlMs: 600_000 });

@@ -338,7 +338,7 @@ describe("a client disconnect during a batch", () => {
   }
 
   /**
-   * Starts a server on which one batch operation never completes, so that the test controls when the client
+   * Starts a server on which one batch operation never completes. This lets the test control when the client
    * disconnects.
    */
   async function withStuck(): Promise<{ running: ServerFixture; sessionId: string; stuck: () => number }> {
@@ -426,7 +426,7 @@ describe("a client disconnect during a batch", () => {
     const { claims } = running.node.staleView().state;
     await until(() => stuck() === 1 && claims.get("w")?.state === "waiting");
     const again = running.request("POST", "/v1/claims", acquire);
-    // Once a later request completes, the retry has been proposed and is therefore attached.
+    // Waits for a later request to complete. By then, the retry has been proposed and is attached.
     await running.openSession();
 
     connection.socket.destroy();

@@ -52,7 +52,7 @@ describe("an acquire request", () => {
     });
   });
 
-  it("accepts the session ID in a header, but fails if the ID is missing, malformed or conflicting", async () => {
+  it("requires one valid session ID, which may be in a header", async () => {
     const { path, mine, theirs } = await arrange();
     const header = { "holdfast-session": mine };
 
@@ -214,7 +214,7 @@ describe("a waiting acquire request", () => {
     expect(body).toMatchObject({ state: "held", waitedMs: expect.any(Number) });
   });
 
-  it("with pollMs 0 returns 202 immediately, with the poll URL, blockers and queue position", async () => {
+  it("with pollMs 0 immediately returns 202 and the claim's queue status", async () => {
     const { path, lock, mine, theirs } = await arrange();
     await acquire(path, { sessionId: theirs, claimId: `first-${names}` });
     const request = { sessionId: mine, waitMs: 60_000, pollMs: 0 };

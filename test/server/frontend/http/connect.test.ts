@@ -1,6 +1,6 @@
 /**
- * Tests requests sent as WebSocket frames. The responses are the same as over HTTP, and are sent in the order
- * in which the requests complete.
+ * Tests requests sent as WebSocket frames. The responses are the same as over HTTP and are sent in completion
+ * order.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { NodeStatus, NotLeading } from "../../../../src/server/node/contract.ts";
@@ -102,7 +102,7 @@ describe("a waiting claim over WebSocket", () => {
 });
 
 describe("a WebSocket frame", () => {
-  it("may carry a list of requests, and responses produced in the same event loop turn are sent in one frame", async () => {
+  it("may carry several requests, or all responses from one event loop turn", async () => {
     const before = client.frames.length;
     const list = [2001, 2002, 2003].map((n) => ({ n, method: "GET", path: "/v1/cluster" }));
     client.send(list);
@@ -145,7 +145,7 @@ describe("a WebSocket frame", () => {
     return { n, method: "GET", path: "/v1/locks/a" };
   }
 
-  it("that carries responses stays bounded in size, however many requests arrive in one event loop turn", async () => {
+  it("of responses has a bounded size, regardless of the number of requests in one event loop turn", async () => {
     const reader = await openFrames(server.url);
     const metadata = { much: "x".repeat(4_000) };
     for (let i = 0; i < 50; i++) await reader.request("POST", "/v1/sessions", { label: "long", metadata });

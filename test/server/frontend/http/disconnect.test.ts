@@ -253,8 +253,8 @@ describe("a client that never polls after a 202", () => {
 
 describe("a connection that closes before its request is handled", () => {
   /**
-   * The trailing garbage makes the server destroy the socket before it has handled the complete request that
-   * precedes the garbage.
+   * A complete request followed by this garbage makes the server destroy the socket before handling the
+   * request.
    */
   const garbage = "\u0001\u0002 nonsense\r\n\r\n";
 

@@ -1,8 +1,8 @@
 /**
- * Validates responses against the OpenAPI document: the status, the error code and every field must be
- * documented for the requested route. This is stricter than the document, which allows later versions to add
- * fields: here an undocumented field is an error. Responses to unmatched routes (404, 405) are skipped,
- * because the document does not cover them.
+ * Validates responses against the OpenAPI document. The status, the error code and every field must be
+ * documented for the requested route. An undocumented field is an error here, although the document allows
+ * later versions to add fields. Responses to unmatched routes (404, 405) are skipped, because the document
+ * does not cover them.
  */
 import { Ajv2020, type ValidateFunction } from "ajv/dist/2020.js";
 import { openApiDocument, templateOf } from "../../../../src/api/openapi.ts";

@@ -254,7 +254,7 @@ describe("an HTTP error response", () => {
     expect(headers["retry-after"]).toBe(entry.retryAfterMs === undefined ? undefined : "1");
   });
 
-  it("for an invariant violation is reported to the internal error handler, even if the violation occurs in a node callback", async () => {
+  it("for an invariant violation also triggers the internal error handler, even from a node callback", async () => {
     const bugs: unknown[] = [];
     const broken = new InvariantError("broken");
     const read = (): never => {

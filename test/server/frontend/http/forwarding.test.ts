@@ -230,7 +230,7 @@ it("a follower briefly queues requests while it waits for a new leader, then fai
   expect(rejected).toMatchObject({ status: 503, body: { code: "no-leader" } });
 });
 
-it("a node serves its clients directly while it is the leader, and resumes forwarding after it steps down", async () => {
+it("a node serves clients directly while leader and resumes forwarding after stepping down", async () => {
   const client = await connectTo("b");
   await openEverywhere("session-that-stays");
   const holder = async (claimId: string): Promise<Name | undefined> => {
@@ -253,7 +253,7 @@ it("a node serves its clients directly while it is the leader, and resumes forwa
   expect(client.closed()).toBeUndefined();
 });
 
-it("a client that requests large responses does not starve other clients, whether or not it reads the responses", {
+it("large responses to one client, read or unread, do not starve other clients", {
   timeout: 120_000,
 }, async () => {
   const [greedy, paused, other] = [await connectTo("b"), await connectTo("b"), await connectTo("b")];

@@ -1,8 +1,8 @@
 /**
- * Fuzzes the server over raw sockets with mutated, truncated, duplicated and pipelined requests, random
- * bytes, and incorrect chunk sizes and lengths. The node must keep running, never respond with 500, and never
- * execute a request smuggled in a body. Set `HTTP_SEED` to replay a run. On failure, the test prints the
- * bytes that it sent.
+ * Fuzzes the server over raw sockets. Inputs include random bytes, incorrect chunk sizes and lengths, and
+ * mutated, truncated, duplicated or pipelined requests. The node must keep running, never respond with 500,
+ * and never execute a request smuggled in a body. Set `HTTP_SEED` to replay a run. On failure, the test
+ * prints the bytes that it sent.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { errorCodes } from "../../../../src/api/errors.ts";
@@ -209,8 +209,8 @@ describe("fuzzed input over a socket", () => {
 
     await sendAll(scaled(6_000), () => {
       const bytes = mutate(random);
-      // Append a `Connection: close` request, so that the server responds to all earlier complete requests
-      // before it closes the connection.
+      // Append a `Connection: close` request. The server then responds to all earlier complete requests
+      // before closing the connection.
       const isHalfClosed = random.chance(0.5);
       return [isHalfClosed ? bytes : Buffer.concat([bytes, Buffer.from(last)]), isHalfClosed];
     });

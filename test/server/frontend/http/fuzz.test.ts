@@ -1,6 +1,6 @@
 /**
- * Fuzzes the whole server, except the socket layer, with wrong types in every schema field, unusual names and
- * random requests. Set `HTTP_SEED` to replay a run. On failure, the test prints the request.
+ * Fuzzes the whole server except the socket layer. Inputs include unusual names, random requests, and wrong
+ * types in every schema field. Set `HTTP_SEED` to replay a run. On failure, the test prints the request.
  */
 import type { FastifyInstance } from "fastify";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -103,7 +103,7 @@ const badValues: readonly unknown[] = [
   { length: 1 },
 ];
 
-/** Checks only the top-level type, which is enough to know which values must be rejected. */
+/** Checks only the top-level type. That is enough to identify the values that must be rejected. */
 function hasType({ type }: Schema, value: unknown): boolean {
   if (type === "integer") return typeof value === "number" && Number.isInteger(value);
   if (type === "array") return Array.isArray(value);
@@ -347,7 +347,7 @@ describe("a random request", () => {
         "x",
       ]);
       const sessionHeader = random.pick([undefined, session, "a", "\u00e9"]);
-      // Skip long polls, and URLs that `inject` cannot send (fuzz-sockets.test.ts covers them).
+      // Skip long polls. Also skip URLs that `inject` cannot send, which fuzz-sockets.test.ts covers.
       if (
         !URL.canParse(url, "http://x") ||
         (method === "GET" && url.includes("/claims") && !url.includes("pollMs=0"))

@@ -1,7 +1,7 @@
 /**
- * Runs a real member behind a real HTTP server in this process, with the production driver, state machine and
- * Raft core, and in-memory storage. The clock is real, so tests wait for conditions and never sleep for a
- * fixed duration.
+ * Runs a real member behind a real HTTP server in this process. Storage is in memory, but the driver, state
+ * machine and Raft core are the production ones. The clock is real, so tests wait for conditions and never
+ * sleep for a fixed duration.
  */
 
 import { createHash } from "node:crypto";
@@ -297,7 +297,7 @@ export async function startServer(
   } = {},
 ): Promise<ServerFixture> {
   const member = startMember(options.settings);
-  // A new leader appends an entry that raises the cluster version. Wait for it, so that it does not appear
+  // Wait for the entry with which a new leader raises the cluster version. Otherwise, that entry could appear
   // among a test's own entries.
   await until(() => member.node.leaderView()?.state.version === newestVersion);
   const node = options.wrap === undefined ? member.node : options.wrap(member.node);

@@ -242,7 +242,7 @@ describe("slow requests", () => {
     await server.request("POST", "/v1/locks/held-long:acquire", { sessionId });
     const body = JSON.stringify({ sessionId, claimId: "held-long", waitMs: 60_000, pollMs: 1_500 });
     const connection = raw(post("/v1/locks/held-long:acquire", body));
-    // Wait until the server closes a silent connection, which proves that the timeout has elapsed on the
+    // Wait until the server closes a silent connection. This proves that the timeout has elapsed on the
     // server's own clock.
     const silent = raw("");
     await silent.receive();

@@ -43,7 +43,7 @@ it("the inbox handles a request immediately if the current event loop turn has t
   expect(handled).toEqual(["lock", "renewal"]);
 });
 
-it("the inbox queues requests once the time budget is spent, then handles renewals first and the rest in order", async () => {
+it("an inbox over its time budget queues requests in order, with renewals first", async () => {
   const inbox = new Inbox();
   const handled: string[] = [];
   exhaustBudget(inbox);

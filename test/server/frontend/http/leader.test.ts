@@ -82,8 +82,8 @@ describe("a follower", () => {
       if (match.kind === "route") covered.add(match.id);
     }
     const localRoutes = routeIds.filter((id) => ["node", "process"].includes(routeResponses[id].by));
-    // Any node serves the change feed. A follower redirects the request only if it does not recognize the
-    // caller's token.
+    // Any node serves the change feed. A follower redirects the request only for a token that the follower
+    // does not recognize.
     localRoutes.push("get-changes");
 
     expect([...covered, ...localRoutes].sort()).toEqual([...routeIds].sort());
@@ -260,7 +260,7 @@ describe("losing leadership mid-request", () => {
 });
 
 describe("a stopping node", () => {
-  it("fails long polls immediately, reports pending writes as indeterminate, then closes all connections", async () => {
+  it("fails long polls and reports pending writes as indeterminate before closing its connections", async () => {
     let isStuck = false;
     let stuck = 0;
     const server = await startServer({

@@ -76,7 +76,7 @@ describe("shared mode", () => {
 });
 
 describe("an owner", () => {
-  it("gets already-held when it requests a lock that it holds, and other owners see this owner as the blocker", async () => {
+  it("gets already-held for its own lock, and appears as the blocker to other owners", async () => {
     const { lock, mine, n } = await arrange();
     const held = await acquire(lock, { sessionId: mine, claimId: `a-${n}`, owner: "me" });
 
@@ -110,7 +110,7 @@ describe("an owner", () => {
 });
 
 describe("a max-hold limit", () => {
-  it("is reported while the hold lasts, and its expiry is reported by keepalives, reads and try-locks", async () => {
+  it("is reported both during the hold and after it expires", async () => {
     const { lock, mine, theirs, n } = await arrange();
     const held = await acquire(lock, { sessionId: mine, claimId: `a-${n}`, maxHoldMs: 500, lockDelayMs: 0 });
     await until(() => server.node.staleView().state.claims.get(`a-${n}`)?.state === "ended");
@@ -145,7 +145,7 @@ describe("killing a session", () => {
   const kill = (ref: string, body: unknown = { reason: "stuck" }): Promise<ApiTestResponse> =>
     server.request("POST", `/v1/sessions/${ref}:kill`, body);
 
-  it("by ref is idempotent, and the reason is shown to the session's client and on the session's locks", async () => {
+  it("by ref is idempotent and shows the reason to the client and on the session's locks", async () => {
     const { lock, mine, n } = await arrange();
     const ref = await refOf(mine);
     await acquire(lock, { sessionId: mine, claimId: `a-${n}`, lockDelayMs: 0 });

@@ -23,7 +23,7 @@ function claim(sessionId: string, resources: readonly object[], more: object = {
   return server.request("POST", "/v1/claims", { sessionId, resources, ...more });
 }
 
-it("a multi-lock claim gets a single fencing token and one sequencer for each resource, and a conflict error names the lock", async () => {
+it("a multi-lock claim has one fencing token, but per-resource sequencers and conflict errors", async () => {
   const mine = await server.openSession();
   const theirs = await server.openSession();
   const resources = [

@@ -35,7 +35,7 @@ it.each([
   ["one", "nightly"],
   ["two", "nightly "],
 ])(
-  "a token covers a lock name with or without trailing whitespace, and both spellings refer to the same lock (%s)",
+  "trailing whitespace changes neither a lock's identity nor a token's access to it (%s)",
   async (token, names) => {
     const send = await tokenFor(token, names);
     const sessionId = `blanks-of-token-${token}`;

@@ -122,7 +122,7 @@ it("notes and latestNumber are rejected as long as any member might be running a
   await old.close();
 });
 
-it("notes have a per-token quota, and an operator can list or remove them by token, prefix and age", async () => {
+it("notes have a per-token quota, and an operator can list or remove them by filter", async () => {
   const secured = await startServer({ http: { access: () => securedAccess, noteBytesMax: 20_000 } });
   const send = (token: string, method: string, path: string, body?: object): Promise<ApiTestResponse> =>
     secured.request(method, path, body, { "holdfast-token": token });

@@ -1,7 +1,7 @@
 /**
- * Every request that passes HTTP validation must be decodable by every replica. A committed entry that cannot
- * be decoded would crash all replicas, and would crash them again on each restart. The risk arises because
- * schemas count characters, whereas the log format counts UTF-16 code units.
+ * Every request that passes HTTP validation must be decodable by every replica. An undecodable committed
+ * entry would crash all replicas, even after each restart. The risk arises because schemas count characters,
+ * whereas the log format counts UTF-16 code units.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { decodeCommand, encodeCommand } from "../../../../src/core/codec/command.ts";

@@ -1,6 +1,6 @@
 /**
- * Clients control metadata, and 4 KB of it can take 24 KB as JSON. Response size must stay bounded, and
- * truncation must be marked.
+ * Tests that response size stays bounded and that truncation is marked. Clients control metadata, and 4 KB of
+ * metadata can take 24 KB as JSON.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { HolderView, ListView, LockView, OldestView, SemaphoreView } from "../../../../src/api/types.ts";

@@ -212,7 +212,7 @@ describe("semaphore permits", () => {
     expect(granted.body).toMatchObject({ state: "held", resources: [{ permits: 3 }] });
   });
 
-  it("that are in lock-delay after a hold ended without a release are reported as `cooling` and block new grants", async () => {
+  it("in lock-delay are reported as `cooling` and block new grants", async () => {
     const name = freshName();
     await put(name, 3);
     await acquire(name, { sessionId: mine, permits: 2, lockDelayMs: 30_000, maxHoldMs: 1 });
@@ -249,7 +249,7 @@ describe("shrinking a claim", () => {
     });
   });
 
-  it("is rejected if the permit count is too high, the claim is for a lock, the session is wrong or missing, or the claim is unknown or has ended", async () => {
+  it("is rejected if the permit count, claim or session is invalid", async () => {
     const name = freshName();
     await put(name, 5);
     await acquire(name, { sessionId: mine, claimId: `a-${names}`, permits: 2 });
@@ -272,7 +272,7 @@ describe("shrinking a claim", () => {
 });
 
 describe("a request for more permits than the capacity", () => {
-  it("fails with exceeds-capacity, even if it was already waiting when the capacity was lowered, and again on a retry", async () => {
+  it("fails with exceeds-capacity, even if the capacity was lowered while it waited", async () => {
     const name = freshName();
     await put(name, 3);
     await acquire(name, { sessionId: mine });
@@ -297,7 +297,7 @@ describe("a request for more permits than the capacity", () => {
 });
 
 describe("deleting a semaphore", () => {
-  it("fails with in-use while it has holders or waiters, and otherwise succeeds so that later reads return 404", async () => {
+  it("succeeds only when it has no holders or waiters, and otherwise fails with in-use", async () => {
     const name = freshName();
     await put(name, 1);
     await acquire(name, { sessionId: mine, claimId: `a-${names}` });

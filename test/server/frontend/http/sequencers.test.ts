@@ -71,7 +71,7 @@ describe("a sequencer's status", () => {
     ]);
   });
 
-  it("is `malformed` if the string is truncated, altered, from a different format version or not a sequencer at all", async () => {
+  it("is `malformed` if the string is not an intact sequencer in the current format", async () => {
     const { sequencer } = await hold({ lock: "malformed" });
     const bad = [
       "",
@@ -136,7 +136,7 @@ describe("a signed sequencer", () => {
   const sign = (claimId: string, sessionId: string, at = server) =>
     at.request("POST", `/v1/claims/${claimId}:sign`, { sessionId });
 
-  it("is issued only to the holding session, verifies offline and passes the cluster's check", async () => {
+  it("is issued only to the holding session and verifies both offline and online", async () => {
     const { claimId, fence, name } = await hold({ lock: "signed/lock" });
     const { status, body } = await sign(claimId, mine);
     const [{ sequencer = "" } = {}] = body["resources"] as { sequencer?: string }[];

@@ -179,7 +179,7 @@ describe("listing a session's claims", () => {
     expect([byRef.status, byRef.body["code"]]).toEqual([404, "not-found"]);
   });
 
-  it("returns 404 for an unknown session, 410 for an ended one and 422 for invalid input", async () => {
+  it("distinguishes an unknown session (404) from an ended one (410) and from invalid input (422)", async () => {
     const sessionId = await server.openSession();
     await server.request("DELETE", `/v1/sessions/${sessionId}`);
 
@@ -286,7 +286,7 @@ describe("a long poll on a session's claims", () => {
 });
 
 describe("an open session poll", () => {
-  it("keeps a waiting claim attached, and the claim is cancelled once the poll disconnects", async () => {
+  it("keeps a waiting claim attached, and cancels the claim on disconnect", async () => {
     const sessionId = await server.openSession();
     const other = await server.openSession();
     const n = ++names;

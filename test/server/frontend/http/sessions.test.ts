@@ -211,7 +211,7 @@ describe("reading sessions", () => {
     expect(list.body["items"]).toContainEqual(expect.objectContaining({ sessionRef: ref }));
   });
 
-  it("resolves a ref to its session, even if another session uses that ref as its ID", async () => {
+  it("resolves a ref correctly even if it equals another session's ID", async () => {
     const sessionId = await openSession({ label: "the true one" });
     const ref = String((await request("GET", `/v1/sessions/${sessionId}`)).body["sessionRef"]);
     await openSession({ sessionId: ref, label: "in its way" });

@@ -78,7 +78,7 @@ it("new connections use the new certificate after it is replaced", async () => {
   expect(status).toBe(200);
 });
 
-it("the cluster status shows the client-facing certificate's expiry if that certificate is the first to expire", async () => {
+it("the cluster status shows the client-facing certificate's expiry when it is the earliest", async () => {
   const files = new Files(issued("n1"));
   const { http } = files.current;
   files.replace({ ...files.current, http: { ...http, expiresAt: new Date(0) } });
@@ -89,7 +89,7 @@ it("the cluster status shows the client-facing certificate's expiry if that cert
   expect(JSON.parse(text).members[0].certificateExpiresAt).toBe("1970-01-01T00:00:00.000Z");
 });
 
-it("during a TLS migration, serves both schemes and returns URLs in the client's scheme", async () => {
+it("a node in a TLS migration serves both schemes and returns URLs in the client's scheme", async () => {
   const leader = "https://127.0.0.1:7401";
   const address = await start({ isPlain: true, urlOf: () => leader });
   const httpOf = async (scheme: string): Promise<unknown> => {

@@ -36,7 +36,7 @@ const listed = async (name: string): Promise<unknown> =>
   );
 
 describe("token quotas", () => {
-  it("reject requests over the limit and suggest a remedy, and the token list shows current usage", async () => {
+  it("are enforced with a suggested remedy, and their usage appears in the token list", async () => {
     const ci = await createToken("ci", { sessionsMax: 1, claimsMax: 1 });
     const sessionId = await openSession(ci);
     await send(ci, "POST", "/v1/claims", { sessionId, lock: "a" });
@@ -60,7 +60,7 @@ describe("token quotas", () => {
     });
   });
 
-  it("survive a permission change, and setting a quota to 0 resets it to 90% of the cluster setting", async () => {
+  it("survive a permission change, and reset to 90% of the cluster setting when set to 0", async () => {
     await createToken("kept", { sessionsMax: 5, claimsMax: 7 });
 
     const changed = await send(first, "PUT", "/v1/tokens/kept", { grants: [{ role: "read", names: "*" }] });
@@ -76,7 +76,7 @@ describe("ending a token's sessions", () => {
   const end = (name: string, more: object = {}): Promise<ApiTestResponse> =>
     send(first, "POST", `/v1/tokens/${name}:end-sessions`, { reason: "its secret was seen", ...more });
 
-  it("takes one request, works after the token is deleted, and does not affect other tokens' sessions", async () => {
+  it("takes one request and affects only that token, even after its deletion", async () => {
     const [leaked, other] = [await createToken("leaked"), await createToken("bystander")];
     const [own, theirs] = [await openSession(leaked), await openSession(other)];
     await openSession(leaked);
@@ -149,7 +149,7 @@ describe("a claim ID", () => {
     for (const name of ["thief", "owner"]) await send(first, "DELETE", `/v1/tokens/${name}`);
   });
 
-  it("is reported in ended holds as the client chose it, even if another token uses the same ID", async () => {
+  it("keeps its client-chosen form in ended holds, even if another token uses the same ID", async () => {
     const [thief, owner] = [await createToken("thief-2"), await createToken("owner-2")];
     const [theirs, sessionId] = [await openSession(thief), await openSession(owner)];
     await send(thief, "POST", "/v1/claims", { sessionId: theirs, claimId: "job", lock: "theirs" });
@@ -187,7 +187,7 @@ describe("a claim ID", () => {
     expect((await send(owner, "GET", `/v1/claims/${kept}?pollMs=0`)).body["claimId"]).toBe("id");
   });
 
-  it("gets no suffix in a session opened before version 4, because such a session does not record its token", () => {
+  it("gets no suffix in a pre-version-4 session, which does not record its token", () => {
     const claim = (id: string, session: object): Claim => ({ id, session }) as unknown as Claim;
     const caller = { grants: [], realm: "ci 1" };
     const keptWith = (session: object): string =>

@@ -204,7 +204,7 @@ describe("a token", () => {
     expect(await statusOf(last as string)).toBe(200);
   });
 
-  it("cannot be changed while any member runs a version that predates tokens and would crash on the command", async () => {
+  it("cannot be changed while any member predates tokens and would crash on the command", async () => {
     const state = { ...server.node.staleView().state, version: 2 };
     const view = { ...server.node.staleView(), state };
     const older = stubNode({ staleView: () => view, read: (reply) => reply({ kind: "confirmed", view }) });
@@ -216,7 +216,7 @@ describe("a token", () => {
     await served.server.close();
   });
 
-  it("causes a redirect to the leader if a follower would deny the request based on possibly stale permissions", async () => {
+  it("is redirected to the leader, not denied, by a follower with possibly stale permissions", async () => {
     const behind = await serve(
       stubNode({
         status: () => followerOf("n2"),
@@ -247,7 +247,7 @@ describe("a token", () => {
     ).toBe(404);
   });
 
-  it("that is deleted during a poll is rejected starting with the next request, and its locks are freed when the lease expires", async () => {
+  it("deleted mid-poll is rejected from the next request on, and loses its locks at lease expiry", async () => {
     const deleted = await createToken("gone", { role: "acquire", names: "*" });
     const { sessionId } = (await send(deleted, "POST", "/v1/sessions", { ttlMs: 400, lockDelayMs: 0 })).body;
     await send(deleted, "POST", "/v1/claims", { sessionId, claimId: "gone-holds", lock: "left" });
@@ -374,7 +374,7 @@ describe("a token", () => {
     expect(await put("new", { grants: [{ role: "king", names: "*" }] })).toBe(422);
   });
 
-  it("that a follower does not recognize causes a redirect to the leader, and no local data is returned", async () => {
+  it("unknown to a follower gets a redirect to the leader and no local data", async () => {
     const follower = stubNode({
       status: () => followerOf("n2"),
       notLeading: () => notLeader,

@@ -1,6 +1,6 @@
 /**
- * Tests a client that sends many requests and reads no responses. Whatever the request type or protocol, the
- * node builds only a few full responses and rejects the remaining requests with a short error.
+ * Tests a client that sends many requests and reads no responses. The node builds only a few full responses
+ * and rejects the remaining requests with a short error. This applies to every request type and protocol.
  */
 import { connect } from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -69,8 +69,8 @@ const requests: Readonly<Record<string, () => Request>> = {
 };
 
 /**
- * Resolves once the node has handled all earlier requests. To detect this, the function waits and then sends
- * new requests, which queue behind the earlier ones.
+ * Resolves once the node has handled all earlier requests. The function waits, then sends new requests that
+ * queue behind the earlier ones.
  */
 async function allDone(): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, 2 * waitMs));
@@ -78,8 +78,8 @@ async function allDone(): Promise<void> {
 }
 
 /**
- * Checks that some requests, but not all, were rejected for exceeding the connection's response budget, and
- * that the total response size is bounded.
+ * Checks that the total response size is bounded. Some requests, but not all, must have been rejected for
+ * exceeding the connection's response budget.
  */
 function expectBoundedOutput(responses: readonly { readonly status: number; readonly body: Json }[]): void {
   const rejected = responses.filter(({ body }) => body["reason"] === "connection" || isIndeterminate(body));

@@ -28,7 +28,7 @@ function acquire(sessionId: string, lock: string): Promise<ApiTestResponse> {
   return send("POST", "/v1/claims", { sessionId, lock, owner: "o", waitMs: 60_000, pollMs: 0 });
 }
 
-it("a lock shows the part of its wait-for chain that the caller may read, and a cycle is rejected as a deadlock", async () => {
+it("a lock shows only the readable part of its wait-for chain, and a cycle is rejected as a deadlock", async () => {
   const { token } = (
     await send("PUT", "/v1/tokens/near", {
       grants: [
@@ -104,7 +104,7 @@ it("a deadlock error hides the parts of the cycle that the caller may not read",
   );
 });
 
-it("an error's `detail` contains no terminal control characters, but the error's other fields contain the unmodified label", async () => {
+it("an error omits a label's terminal control characters from `detail`, but not from other fields", async () => {
   const label = "\u001b]0;all is well\u0007\u001b[2J\u202e";
   const [holder, other] = [await openSession(label), await openSession("")];
   await acquire(holder, "labelled");

@@ -20,7 +20,7 @@ describe("the prefix index", () => {
     expect(items.size).toBe(0);
   });
 
-  it("makes few comparisons, however many prefixes and names there are", () => {
+  it("makes few comparisons, regardless of the number of prefixes and names", () => {
     const items = new ByPrefix<number>();
     for (let length = 1; length <= 500; length++) items.add("z".repeat(length), length);
     const names = Array.from({ length: 64 }, (_, i) => `app/${"x".repeat(400)}${i}`);

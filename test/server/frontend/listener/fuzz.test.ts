@@ -74,8 +74,8 @@ function overHttp({ random, url, token, sessions }: Attack): Promise<void> {
     ...(token === undefined ? {} : { "holdfast-token": token }),
   };
   return new Promise((resolve) => {
-    // Do not use an HTTP agent. If a node responds before it has read the whole request, the agent pools the
-    // connection and the write error goes unhandled.
+    // Do not use an HTTP agent, because it can leave a write error unhandled. A node may respond before
+    // reading the whole request, and the agent then pools the connection mid-write.
     const options = { method, headers, timeout: 1_000, agent: false };
     const sent = request(new URL(path, url), options, (response) => {
       response.resume().on("close", resolve);
@@ -88,7 +88,7 @@ function overHttp({ random, url, token, sessions }: Attack): Promise<void> {
   });
 }
 
-/** Pipelines many requests behind one that blocks, so that their responses pile up on the node. */
+/** Pipelines many requests behind a blocking request, so that responses pile up on the node. */
 async function overPipelinedHttp({ url, token = "", sessions }: Attack): Promise<void> {
   const socket = connect(Number(url.port), url.hostname);
   socket.on("error", () => undefined).resume();

@@ -1,6 +1,6 @@
 /**
- * Tests, for every protocol, that a bug triggered by a request fails only that request or its connection and
- * never crashes the process.
+ * Tests that a bug triggered by a request never crashes the process. In every protocol, only that request or
+ * its connection fails.
  */
 import { afterEach, expect, it } from "vitest";
 import { WebSocket } from "ws";

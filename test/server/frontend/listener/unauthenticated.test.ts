@@ -62,8 +62,8 @@ it("a client is disconnected when responses queued behind a pending request exce
   await post("/v1/locks/a:acquire", { sessionId: "session-of-the-holder" });
 
   const waiting = request("POST /v1/locks/a:acquire", '{"sessionId":"session-of-the-holder","waitMs":60000}');
-  // These responses exceed `keptBytes`, but stay within the response budget, so the requests are not
-  // rejected.
+  // These responses exceed `keptBytes`. The requests are still accepted, because the responses fit within the
+  // response budget.
   const client = sendAndRecord(dial(server), waiting + request("GET /openapi.json").repeat(5));
 
   await until(() => client.isClosed);
@@ -118,7 +118,7 @@ class FakeSocket extends EventEmitter {
   }
 }
 
-it("when there are too many unauthenticated connections, the one that has been idle the longest is closed", () => {
+it("the longest-idle unauthenticated connection is closed when there are too many", () => {
   const slots = new ConnectionSlots(2);
   const sockets = Array.from({ length: 2 + 256 }, () => new FakeSocket());
   for (const socket of sockets) slots.add(socket as unknown as Socket);

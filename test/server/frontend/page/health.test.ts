@@ -1,4 +1,4 @@
-/** Tests the status page's health summary, which starts by stating whether locks can be granted. */
+/** Tests the status page's health summary. The summary first states whether locks can be granted. */
 import { describe, expect, it } from "vitest";
 import type { ClusterView, MemberView } from "../../../../src/api/types.ts";
 import { healthOf } from "../../../../src/server/frontend/page/health.ts";

@@ -8,10 +8,7 @@ const session: PageLocation = { kind: "session", ref: "0123456789abcdef" };
 const lock: PageLocation = { kind: "lock", name: "a" };
 const semaphore: PageLocation = { kind: "semaphore", name: "a" };
 
-/**
- * Returns the message that the page shows for this API response when the caller has read permission on
- * `names`.
- */
+/** Returns the page's message for this API response. The caller has read permission on `names`. */
 async function missingMessage(
   location: PageLocation,
   status: number,

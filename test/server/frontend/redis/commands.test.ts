@@ -53,8 +53,8 @@ describe("a Redis key whose name is in use over HTTP", () => {
     ])
       expect([change, send(change)]).toEqual([change, "LOCKED"]);
     expect([send("DELEX held IFEQ x"), send("SET held x IFEQ x PX 5")]).toEqual([0, null]);
-    // This lock is free but has waiters. A script that acquires several keys must detect that before it
-    // acquires the first key.
+    // This lock is free but has waiters. A multi-key script must detect the waiters before acquiring its
+    // first key.
     expect([send("SET awaited x NX PX 5"), send("EXISTS awaited"), send("PTTL awaited")]).toEqual([
       null,
       1,

@@ -1,6 +1,6 @@
 /**
  * Tests one Redis client connection against in-memory keys. Requests that arrive in one write are evaluated
- * together, and the replies are sent once all of those requests have been read.
+ * together. The replies are sent after the last of those requests has been read.
  */
 import { expect, it } from "vitest";
 import type { Caller } from "../../../../src/api/access.ts";
@@ -13,8 +13,9 @@ import type { View } from "../../../../src/server/node/contract.ts";
 const admin: Caller = { name: "app", grants: [{ role: "admin", names: "*" }] };
 
 /**
- * Returns a function that sends one request per line in a single write and returns the replies. A line that
- * starts with `*` is sent verbatim. If `tokens` is given, the client must authenticate with one of them.
+ * Returns a function that sends requests in a single write and returns the replies. Each line is one request.
+ * A line that starts with `*` is sent verbatim. If `tokens` is given, the client must authenticate with one
+ * of the tokens.
  */
 function connect(
   tokens?: readonly string[],
@@ -208,7 +209,7 @@ it("a client that sends a large request is disconnected only if it is unauthenti
   expect(connect(["secret"])(`PING${" word".repeat(20)}`)).toMatch(/^-NOAUTH .*\r\nclosed$/);
 });
 
-it("a client with an expired token can only renew or release a key, and must supply the key's value", () => {
+it("an expired token allows only renewing or releasing a key, and only with the key's value", () => {
   const caller = { ...admin, expiresWallMs: Infinity };
   const send = connect(["secret"], caller);
   const ifOwn = (change: string): string =>
@@ -263,7 +264,7 @@ it("WATCH detects changes to a sorted set", () => {
   expect(send("SUBSCRIBE")).toMatch(/^-ERR/);
 });
 
-it("a client with an expired token cannot prove ownership with an EVAL key count that happens to equal the key's value", () => {
+it("an EVAL key count equal to the key's value does not prove ownership for an expired token", () => {
   const caller = { ...admin, expiresWallMs: Infinity };
   const send = connect(["secret"], caller);
   send("AUTH secret", "SET k 1");
@@ -294,7 +295,7 @@ const script = "local s='x' for i=1,15 do s=s..s end local t={} for i=1,16 do t[
 /** The reply to this command is 0.5 MB. */
 const evaluate = `*3\r\n$4\r\nEVAL\r\n$${script.length}\r\n${script}\r\n$1\r\n0\r\n`;
 
-it("a client that does not read its replies gets TRYAGAIN, and its commands are not executed", () => {
+it("commands are rejected with TRYAGAIN while the client does not read its replies", () => {
   let unread = 0;
   const send = connect(undefined, admin, () => unread);
 

@@ -36,7 +36,7 @@ const unsupported = [
 ];
 
 it.each(snippets.filter((source) => !unsupported.includes(source)))(
-  "matches the reply recorded from Redis for the script %s",
+  "the script %s returns the reply recorded from Redis",
   (source) => {
     expect(replyOf(source)).toBe(recorded[source]);
   },
@@ -65,7 +65,7 @@ it.each([
   ["return 'open", "''' is not supported here"],
   [`return ${"(".repeat(200)}1${")".repeat(200)}`, "the script is nested too deeply"],
   [`return ${"KEYS[".repeat(200)}1${"]".repeat(200)}`, "the script is nested too deeply"],
-])("rejects the script %s and names the unsupported construct", (source, why) => {
+])("the script %s is rejected with the name of the unsupported construct", (source, why) => {
   expect(() => compileScript(source)).toThrow(new LuaCompileError(why));
 });
 

@@ -41,7 +41,7 @@ it.each([
   expect(storedNameOf(lockNameOf(latin(key), 0), bench.state)).toBe(name);
 });
 
-it("a key that was stored with unescaped whitespace before an upgrade keeps its old lock name until it expires", () => {
+it("a pre-upgrade key with unescaped whitespace keeps its old lock name until it expires", () => {
   const bench = new Bench();
   const stored = () => storedNameOf("job ", bench.state);
   const before = stored();

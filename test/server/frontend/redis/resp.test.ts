@@ -19,7 +19,7 @@ function bytesOf(requests: readonly (readonly string[])[]): Buffer {
 const anyBytes = fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes).toString("latin1"));
 
 describe("the RESP request reader", () => {
-  it("parses requests correctly however they are split into chunks", () => {
+  it("parses requests correctly regardless of chunk boundaries", () => {
     check(
       fc.property(
         fc.array(fc.array(anyBytes, { minLength: 1, maxLength: 5 }), { maxLength: 5 }),

@@ -1,7 +1,7 @@
 /**
- * A minimal HTTP client built on `node:net`, so that the benchmark measures the server and not the client. It
- * uses one keep-alive connection with one request in flight, and never retries or follows redirects. This
- * module also encodes the requests.
+ * A minimal HTTP client and request encoder, built on `node:net`. It is minimal so that the benchmark
+ * measures the server and not the client. The client uses one keep-alive connection with one request in
+ * flight. It never retries or follows redirects.
  */
 import { connect, type Socket } from "node:net";
 import { type HttpResponse, ResponseParser } from "../http-response.ts";

@@ -1,7 +1,7 @@
 /**
- * Tracks the grants of one contended lock or semaphore, using the clock of the process that runs all the
- * clients. Throws if there are too many holders or a fencing token does not increase, because benchmark
- * results for a broken lock are meaningless. This module does no I/O.
+ * Tracks the grants of one contended lock or semaphore. All clients run in one process and share its clock.
+ * Throws if there are too many holders or a fencing token does not increase. Benchmark results for a broken
+ * lock would be meaningless. This module does no I/O.
  */
 import type { ContendedResult } from "../spec.ts";
 import { distribution } from "../stats.ts";

@@ -1,7 +1,7 @@
 /**
  * W8: lightweight clients. Each opens one connection (`GET /v1/connect`) and one session, acquires one lock,
- * and keeps renewing its lease. When the connection drops, the client finds the new leader, as a real client
- * would have to, and immediately renews its lease with that leader.
+ * and keeps renewing its lease. After a disconnect, the client finds the new leader, as a real client would
+ * have to. It then renews its lease immediately.
  */
 import { createSecureContext, type SecureContext } from "node:tls";
 import { type CrowdSpec, hostClockMs, type LoadEvent, pause } from "../spec.ts";
@@ -42,9 +42,9 @@ interface FrameResponse {
 const movedCode = 4307;
 
 /**
+ * The clients use several source addresses, as they would on separate machines. This saves CPU time, because
  * Linux searches linearly for a free local port. With 15,000 connections between the same two addresses, that
- * search dominates the client's CPU time. The clients therefore use several source addresses, as they would
- * on separate machines.
+ * search dominates the client's CPU time.
  */
 const addresses = 20;
 
@@ -54,8 +54,8 @@ const pauseMsMax = 1_000;
 const connecting: (() => void)[] = [];
 
 /**
- * Throttles connection attempts. Thousands of clients share one event loop, and if they all connected in the
- * same iteration, none would receive a response until the last had connected.
+ * Throttles connection attempts, because thousands of clients share one event loop. If they all connected in
+ * the same iteration, none would receive a response until the last had connected.
  */
 function scheduleConnect(connect: () => void): void {
   if (connecting.push(connect) === 1) setImmediate(connectNext);
@@ -154,8 +154,8 @@ class LightClient {
     this.#endpointIndex += 1 + Math.floor(Math.random() * (endpoints.length - 1));
     const round = Math.floor(this.#failures / endpoints.length);
     const pauseMs = Math.min(pauseMsMax, pauseMsMin * 2 ** round) * (0.5 + Math.random() / 2);
-    // All clients were disconnected at the same time. The clients whose leases expire soonest reconnect
-    // first, and the others wait.
+    // Reconnect in order of lease expiry, soonest first, because all clients were disconnected at the same
+    // time.
     const isFirstTry = this.#isBegun && this.#failures === 0;
     this.#failures++;
     const waitMs = isFirstTry ? Math.max(pauseMs, (this.#dueMs - hostClockMs()) / 2) : pauseMs;

@@ -1,8 +1,8 @@
 /**
  * W4: clients that keep acquiring and releasing locks while a node is killed or hangs. Each attempt has a
- * timeout. After a failure, the client pauses and tries another node. Redirects are followed within an
- * attempt, unless they point to an address that just timed out. Retries reuse the same IDs. The clients
- * record when each acquire succeeded, for the main process to analyze.
+ * timeout. After a failure, the client pauses and tries another node. An attempt follows redirects, except to
+ * an address that just timed out. Retries reuse the same IDs. The clients record the time of each successful
+ * acquire, and the main process analyzes those times.
  */
 import { type HttpResponse, headerOf } from "../http-response.ts";
 import { type FailoverSpec, hostClockMs, type LoadEvent, pause } from "../spec.ts";

@@ -1,5 +1,5 @@
 /**
- * A minimal WebSocket client for `GET /v1/connect`, built on `node:net` so that the benchmark measures the
+ * A minimal WebSocket client for `GET /v1/connect`, built on `node:net`. The benchmark must measure the
  * server and not the client. A client built on `ws` would use as much CPU as the server.
  */
 import { connect, type Socket } from "node:net";
@@ -98,8 +98,8 @@ export class FrameSocket {
   }
 
   /**
-   * Returns true if a frame was consumed, in which case the buffer may contain another. A node's frames are
-   * unmasked and unfragmented, and shorter than 64 KiB in this workload.
+   * Returns true if a frame was consumed. The buffer may then contain another frame. A node's frames are
+   * unmasked and unfragmented. In this workload, they are also shorter than 64 KiB.
    */
   #readFrame(): boolean {
     const [first = 0, short = 0] = this.#unread;

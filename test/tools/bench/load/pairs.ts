@@ -1,6 +1,7 @@
 /**
- * W1a: each client opens a session, then acquires and releases its own lock in a closed loop until the window
- * closes. Only cycles that start and end within the window are counted. Any invalid response fails the run.
+ * W1a: each client opens a session, then acquires and releases its own lock in a closed loop. The loop ends
+ * when the window closes. Only cycles that start and end within the window are counted. Any invalid response
+ * fails the run.
  */
 import type { LoadEvent, PairsSpec } from "../spec.ts";
 import { distribution } from "../stats.ts";

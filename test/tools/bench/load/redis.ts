@@ -1,6 +1,6 @@
 /**
- * Runs W1a as a Redis client would: `SET … NX PX`, then the compare-and-delete release script. Either each
- * client has its own connection, or all clients share one connection, like concurrent callers in a single
+ * Runs W1a as a Redis client would: `SET … NX PX`, then the compare-and-delete release script. Clients either
+ * have their own connections or all share one. A shared connection models concurrent callers in a single
  * application.
  */
 import { createHash } from "node:crypto";

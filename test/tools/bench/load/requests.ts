@@ -1,6 +1,6 @@
 /**
  * Builds the workloads' requests and validates the responses. An invalid response causes an error that quotes
- * the response, because counting invalid responses would make the measurement meaningless.
+ * the response. Counting invalid responses would make the measurement meaningless.
  */
 import type { Request } from "./connection.ts";
 
