@@ -461,21 +461,24 @@ test.skipIf(!hasScript)(
 );
 
 describe("`holdfast dev`", () => {
-  test.each([0, 2, 10, 12])("rejects a port that is in use (base port + %d) and suggests --port", async (offset) => {
-    const portOwner = createServer();
-    await new Promise<void>((resolve) => portOwner.listen(base + offset, "127.0.0.1", resolve));
+  test.each([0, 2, 10, 12])(
+    "rejects a port that is in use (base port + %d) and suggests --port",
+    async (offset) => {
+      const portOwner = createServer();
+      await new Promise<void>((resolve) => portOwner.listen(base + offset, "127.0.0.1", resolve));
 
-    const result = await run(["dev", "--data", data, "--port", String(base)], { inProcess: true });
-    portOwner.close();
+      const result = await run(["dev", "--data", data, "--port", String(base)], { inProcess: true });
+      portOwner.close();
 
-    expect(result).toMatchObject({ code: 71, stdout: "" });
-    expect(result.stderr).toMatch(
-      new RegExp(
-        `port ${base + offset} is in use by another process\nChoose other ports with --port: .holdfast dev --port \\d+`,
-      ),
-    );
-    expect(existsSync(data)).toBe(false);
-  });
+      expect(result).toMatchObject({ code: 71, stdout: "" });
+      expect(result.stderr).toMatch(
+        new RegExp(
+          `port ${base + offset} is in use by another process\nChoose other ports with --port: .holdfast dev --port \\d+`,
+        ),
+      );
+      expect(existsSync(data)).toBe(false);
+    },
+  );
 
   test("rejects a directory that it did not create, even with --fresh", async () => {
     mkdirSync(join(data, "n1"), { recursive: true });

@@ -19,21 +19,25 @@ it("JSON output escapes terminal control characters and parses back to the same 
   expect(JSON.parse(jsonOf({ text }))).toEqual({ text });
 });
 
-it.each(outputFormats)("responses and errors are printed as %s without terminal control characters", (format) => {
-  const printed = { stdout: "", stderr: "" };
-  for (const stream of ["stdout", "stderr"] as const)
-    vi.spyOn(process[stream], "write").mockImplementation((chunk) => {
-      printed[stream] += String(chunk);
-      return true;
-    });
-  const body = { label: text };
-  const response = { text: JSON.stringify(body), body };
-  const output = createOutput(format);
+it.each(outputFormats)(
+  "responses and errors are printed as %s without terminal control characters",
+  (format) => {
+    const printed = { stdout: "", stderr: "" };
+    for (const stream of ["stdout", "stderr"] as const)
+      vi.spyOn(process[stream], "write").mockImplementation((chunk) => {
+        printed[stream] += String(chunk);
+        return true;
+      });
+    const body = { label: text };
+    const response = { text: JSON.stringify(body), body };
+    const output = createOutput(format);
 
-  output.data(response, printable(text));
-  output.failure({ exitCode: 1, code: "locked", detail: "not acquired", body: response.text });
-  vi.restoreAllMocks();
+    output.data(response, printable(text));
+    output.failure({ exitCode: 1, code: "locked", detail: "not acquired", body: response.text });
+    vi.restoreAllMocks();
 
-  for (const line of Object.values(printed)) expect(line.trimEnd()).not.toMatch(/[\p{Cc}\p{Cf}]/u);
-  if (format !== "text") expect(Object.values(printed).map((line) => JSON.parse(line))).toEqual([body, body]);
-});
+    for (const line of Object.values(printed)) expect(line.trimEnd()).not.toMatch(/[\p{Cc}\p{Cf}]/u);
+    if (format !== "text")
+      expect(Object.values(printed).map((line) => JSON.parse(line))).toEqual([body, body]);
+  },
+);

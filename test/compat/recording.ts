@@ -43,7 +43,10 @@ export const recordingsFolder = join(root, "test/compat/fixtures/histories");
 /** The released commits, oldest first. The rolling-upgrade test starts from the last two. */
 export const releases: readonly string[] = ["9d60ed4", "99c1c05", "6f405d41", "0aef9792"];
 
-/** Returns the path of the release's backup, which is a copy of the snapshot that uses the most features. */
+/**
+ * Returns the path of the backup recorded for this release. It is a copy of whichever recorded snapshot uses
+ * the most features.
+ */
 export function backupPath(release: string): string {
   return join(recordingsFolder, release, "all.backup");
 }

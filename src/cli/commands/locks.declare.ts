@@ -44,7 +44,7 @@ const commandOptions: Options = {
 
 const sessionOptions: Options = {
   "--label <text>": "identifies this holder to other clients (default: user@host)",
-  "--ttl <duration>": "session TTL (default: the cluster's, 15s)",
+  "--ttl <duration>": "session TTL (default: the cluster setting, normally 15s)",
 };
 
 export const lockCommands: CommandTable = {
@@ -135,7 +135,7 @@ export const lockCommands: CommandTable = {
       "-w, --wait <duration>": "give up after waiting this long (exit code 75)",
       "-n, --nonblock": "fail immediately instead of waiting",
       "--session <id>": ["use this existing session, and renew it while waiting", env("HOLDFAST_SESSION")],
-      "--ttl <duration>": "TTL of the new session (default: the cluster's, 15s)",
+      "--ttl <duration>": "TTL of the new session (default: the cluster setting, normally 15s)",
       "--lock-delay <duration>":
         "how long the lock stays unavailable if its holder dies (default: the session's lock-delay)",
       "--max-hold <duration>": "end the hold after this long, even if the session is renewed",
@@ -278,7 +278,7 @@ export const agentCommands: CommandTable = {
       "--label <text>":
         "identifies this agent to other clients (default: MCP client name, user, host and pid)",
       "--ttl <duration>":
-        "session TTL: how long locks outlive a crash (default: the cluster's, 15s; 10m with --hook)",
+        "session TTL: how long locks outlive a crash (default: the cluster setting, normally 15s; 10m with --hook)",
       "--max-hold <duration>": "end each hold after this long, in case the agent forgets to unlock",
     },
     examples: {
@@ -354,9 +354,10 @@ export const sessionCommands: CommandTable = {
       "to renew it, repeat the command with the same --id and options.",
     ],
     options: {
-      "--ttl <duration>": "how long the session lives without a renewal (default: the cluster's, 15s)",
+      "--ttl <duration>":
+        "how long the session lives without a renewal (default: the cluster setting, normally 15s)",
       "--lock-delay <duration>":
-        "how long the session's locks stay unavailable if it expires (default: the cluster's, 5s)",
+        "how long the session's locks stay unavailable if it expires (default: the cluster setting, normally 5s)",
       "--label <text>": "human-readable label, shown to other clients",
       "--id <id>": "session ID: 16 to 64 letters, digits and .-_~ (default: random)",
     },

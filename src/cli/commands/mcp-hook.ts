@@ -257,7 +257,7 @@ function createRequester({ options }: HookInvocation, limitMs: number): Requeste
 
 /**
  * Returns a view of the locks held by anyone other than `agents`. An empty `agents` means that the caller is
- * a human. A human may commit files that agents changed in this clone. Locks held by an enclosing
+ * a human, who is not blocked by locks on files that agents changed in this clone. Locks held by an enclosing
  * `holdfast run` count as the caller's own.
  */
 async function othersFor(

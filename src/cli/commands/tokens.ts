@@ -132,7 +132,7 @@ function writeSecret(file: string, token: string): void {
     writeFileSync(file, `${token}\n`, { mode: 0o600 });
   } catch (error) {
     throw fileError(
-      `cannot write ${file}: ${(error as Error).message}\nThe token was saved, but its secret is lost. Run this again with --new-secret and another file.`,
+      `cannot write ${file}: ${(error as Error).message}\nThe cluster has stored the token, but its secret is lost. Run this again with --new-secret and another file.`,
     );
   }
 }

@@ -89,8 +89,8 @@ export interface Lock {
    */
   assertHeld(): void;
   /**
-   * Releases the lock or permits. Idempotent. With the client's `as` option, the named holder keeps the lock
-   * or permits instead. Permits from `withPermits` are released even then.
+   * Releases the lock or permits. Idempotent. If the client has the `as` option, only permits from
+   * `withPermits` are released, and the named holder keeps everything else.
    *
    * Rejects with LockLostError if the hold had already been lost, because the work may have run unprotected.
    * Rejects with IndeterminateError or UnavailableError if no node confirmed the release. The client then

@@ -55,8 +55,8 @@ function quotaFor(state: LockState, added: number): Outcome | undefined {
   const settings = present(state.settings, "settings");
   const { claims } = settings;
   const keys = state.sessions.get(keysSessionId)?.claims.size ?? 0;
-  // If access tokens exist, all keys share a single token's claim quota. The lock machine does not know which
-  // token created each key.
+  // The lock machine does not know which token created a key. If access tokens exist, all keys together are
+  // therefore limited to as many claims as one token may have.
   const isShared = state.version >= sharesVersion && state.tokens.size > 0;
   const keysMax = isShared ? limitsOf(settings).claims : claims;
   if (keys + added > keysMax) return { kind: "quota", limit: "claims", max: keysMax };

@@ -41,8 +41,8 @@ export const defaultRaftConfig: Omit<RaftConfig, "self"> = {
 };
 
 /**
- * Returns the heartbeat interval of an idle leader. The normal interval is doubled if three doubled intervals
- * fit in an election timeout. Heartbeats are most of an idle cluster's work.
+ * Returns the heartbeat interval of an idle leader. Heartbeats are most of an idle cluster's work, so this is
+ * twice the normal interval, provided that three heartbeats still fit in an election timeout.
  */
 export function idleHeartbeatTicks({ heartbeatTicks, electionTicks }: RaftConfig): number {
   const ticks = 2 * heartbeatTicks;

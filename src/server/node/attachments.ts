@@ -18,7 +18,7 @@ export class Attachments {
   /** Counts of in-flight requests, by session and claim. Kept across leader terms. */
   readonly #requests = new Map<string, number>();
   /**
-   * Claims for which one request was aborted while another was still in flight. These claims may be canceled
+   * Claims for which one request was aborted while another was still in flight. These claims may be cancelled
    * once the remaining request ends.
    */
   readonly #aborted = new Set<string>();
@@ -29,7 +29,7 @@ export class Attachments {
   readonly #unreported = new Set<string>();
   /**
    * Waiting claims that no client is polling, each with the monotonic time at which polling stopped. These
-   * claims are canceled after the grace period.
+   * claims are cancelled after the grace period.
    */
   readonly #unpolledSince = new SlotMap<string, { readonly claim: Claim; readonly since: number }>();
   /** Claims whose last request was aborted before any response reported them. */

@@ -150,7 +150,7 @@ describe("regardless of sweep progress", () => {
   for (const sweepBudget of [1, 1_000]) {
     const settings = { sweepBudget };
 
-    it(`canceling a grant after its session has expired ends the claim as expired, with lock-delay (budget ${sweepBudget})`, () => {
+    it(`cancelling a grant after its session has expired ends the claim as expired, with lock-delay (budget ${sweepBudget})`, () => {
       const b = new Bench(settings);
       b.open("a", { ttlMs: 6_000 });
       b.open("z", { ttlMs: 6_000, lockDelayMs: 5_000 });

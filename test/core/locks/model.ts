@@ -41,7 +41,7 @@ interface ModelPart {
 interface ModelClaim {
   readonly id: string;
   readonly session: ModelSession;
-  /** Empty for an ID that was canceled before its acquire arrived. */
+  /** Empty for an ID that was cancelled before its acquire arrived. */
   readonly parts: readonly ModelPart[];
   readonly order: number;
   /** Queue position: the claim's own `order`, or the `order` of the claim that it superseded. */

@@ -91,7 +91,7 @@ describe("a note", () => {
 });
 
 describe("a run-once job", () => {
-  /** Runs the job under a new hold, and returns whether the job still needed to run. */
+  /** Runs the job under a new hold unless it is already done. Returns whether it ran. */
   function job(b: Bench, key: string, work = (_claim: string): boolean => true): boolean {
     const id = `c${b.state.revision}`;
     b.acquire("s", id, { lock: "job" });

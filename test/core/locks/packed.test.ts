@@ -60,7 +60,7 @@ describe("a packed hold", () => {
     expect(maxPacked).toBe(2);
   });
 
-  it("is found by a release, a new waiter or a lookup", () => {
+  it("can still be released, waited on and looked up", () => {
     const b = packed(5);
 
     expect(b.release("s1", "c1").kind).toBe("released");

@@ -44,8 +44,8 @@ const entries = {
     b.acquire("t", "new", { ...hour, lock: "shared 3" }),
   "releasing the shared locks": (b) => b.release("t", "reader"),
   "a release that grants the oldest waiter": (b) => b.release("t", "holder"),
-  "canceling a wait in the middle of the queue": (b) => b.release("s", "w9"),
-  "canceling the oldest wait": (b) => b.release("s", "w0"),
+  "cancelling a wait in the middle of the queue": (b) => b.release("s", "w9"),
+  "cancelling the oldest wait": (b) => b.release("s", "w0"),
   "a wait timeout": (b) => b.advance(1_000),
   "killing a session": (b) => b.kill("t"),
 } satisfies Readonly<Record<string, (b: Bench, wanted: readonly ResourceRequest[]) => unknown>>;

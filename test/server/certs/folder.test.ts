@@ -156,7 +156,7 @@ describe("cluster certificates", () => {
     );
   });
 
-  it("are not reissued under a new CA on a host that has only its own node directory", () => {
+  it("are not reissued on a host that has its node directory but no CA key", () => {
     renewCertificates(folder, members, { now });
     for (const name of ["ca.key", "ca.crt", "n1"]) rmSync(file(name), { recursive: true });
     const before = readFileSync(file("n2/node.crt"), "utf8");

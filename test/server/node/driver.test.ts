@@ -39,7 +39,7 @@ describe("cluster bootstrap", () => {
 });
 
 describe("a cluster restored from a backup", () => {
-  it("first bootstraps again, with the same settings and a fencing token raised from the wall clock", () => {
+  it("bootstraps with the same settings and a higher fencing token derived from the wall clock", () => {
     const old = new DriverFixture({ settings: { lockDelayMs: 77 } }).lead();
     const state = old.node.staleView().state as LockState;
     Object.assign(state, { clusterId: "the old one", fence: 5 });

@@ -75,7 +75,7 @@ function canceledAfterReported(claim: ClaimHistory, ended: readonly ClaimObserva
     ({ as, operation }) => as === "held" && operation.response?.kind !== "refused",
   );
   if (cancelled === undefined || held === undefined) return [];
-  return [finding(claim, canceledHoldRule, "was reported as held and then canceled", [held, cancelled])];
+  return [finding(claim, canceledHoldRule, "was reported as held and then cancelled", [held, cancelled])];
 }
 
 /**

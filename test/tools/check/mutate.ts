@@ -103,7 +103,7 @@ export const mutations: readonly Mutation[] = [
     mutate: waitForever,
   },
   {
-    name: "a hold canceled after it was reported",
+    name: "a hold cancelled after it was reported",
     rules: ["L12-given-back-unheard"],
     mutate: cancelReportedHold,
   },

@@ -24,7 +24,7 @@ export const checkUnattended: Checker = (history) => {
     shownWaiting(operation).flatMap((claimId) => {
       const bound = bounds.get(claimId) ?? Infinity;
       if (operation.sentAt <= bound) return [];
-      const detail = `${claimId} is waiting in a response to a request sent at ${operation.sentAt}, but it is unpolled and must have been canceled by ${bound}`;
+      const detail = `${claimId} is waiting in a response to a request sent at ${operation.sentAt}, but it is unpolled and must have been cancelled by ${bound}`;
       return [{ rule: unattendedRule, detail, operations: [operation.id] }];
     }),
   );

@@ -277,7 +277,7 @@ function checkResourceRead(
 
 /**
  * Checks that a try-lock's rejection is justified. The try-lock may have been applied at any revision in a
- * range. Blocking must have been possible at one or more of those revisions.
+ * range, so it is enough that the resource could have been unavailable at one of them.
  */
 function rejections(history: History, operation: Operation): readonly Finding[] {
   if (operation.kind !== "acquire" || operation.response?.kind !== "refused") return [];

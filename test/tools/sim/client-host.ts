@@ -113,7 +113,7 @@ export class SimClientHost implements ClientHost {
       ending.end = () => {
         if (!isFirst()) return;
         attempt.hangUp();
-        reject(new Error("canceled"));
+        reject(new Error("cancelled"));
       };
       network.carry(name, member.name, () => {
         close = member.request(request, (response) => {

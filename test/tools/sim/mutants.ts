@@ -788,7 +788,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["I12-state-hash"],
   },
   {
-    name: "a read reports a grant that is being canceled",
+    name: "a read reports a grant that is being cancelled",
     file: "src/server/node/leader-term.ts",
     changes: [
       [

@@ -109,8 +109,8 @@ export const faultKinds = [
   "fuse",
   // A member freezes for up to 9 s and then processes its backlog in one burst.
   "pause",
-  // Partitions: a split, a one-way cut, two halves bridged by one member, a ring of overlapping quorums, and
-  // a flapping link.
+  // Partitions: symmetric, asymmetric, two halves bridged by one member, a ring of overlapping quorums, and a
+  // flapping link.
   "cut",
   "one-way",
   "bridge",

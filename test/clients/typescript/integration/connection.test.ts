@@ -270,12 +270,12 @@ it("a request cancelled before the connection opens is never sent", async () => 
   const node = await stub(({ n }, socket) => socket.send(responseFrame(n)));
   const { host } = createClient([node.url]);
   const ending: Ending = {};
-  const canceled = host.exchange(`${node.url}/v1/a`, { ending }).catch((error: Error) => error.message);
+  const cancelled = host.exchange(`${node.url}/v1/a`, { ending }).catch((error: Error) => error.message);
   const other = host.exchange(`${node.url}/v1/b`, {});
 
   ending.end?.();
 
-  expect(await canceled).toBe("aborted");
+  expect(await cancelled).toBe("aborted");
   await other;
   expect(node.frames.map(({ path }) => path)).toEqual(["/v1/b"]);
 });
