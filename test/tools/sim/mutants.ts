@@ -902,7 +902,7 @@ export const mutants: readonly Mutant[] = [
     changes: [
       [
         "export function rememberEnded(state: LockState, claim: Claim): void {\n",
-        'export function rememberEnded(state: LockState, claim: Claim): void {\n  if (claim.end?.reason === "refused" && claim.resources === nothing) {\n    state.table.drop(claim);\n    return;\n  }\n',
+        'export function rememberEnded(state: LockState, claim: Claim): void {\n  if (claim.end?.reason === "refused" && claim.resources === noResources) {\n    state.table.drop(claim);\n    return;\n  }\n',
       ],
     ],
     killedBy: ["no-ghost-grants", "I4-one-end", "I9-same-claim", "lock-invariants"],
