@@ -1,4 +1,4 @@
-/** The package's main entry: the client library. The server is the command `holdfast`. */
+/** The package's main entry point: the client library. The server is run with the `holdfast` command. */
 export type { BlockerView, ChangeView } from "./api/types.ts";
 export type { MissedChanges } from "./clients/typescript/changes.ts";
 export {
@@ -30,5 +30,12 @@ export type {
   Work,
   WorkOptions,
 } from "./clients/typescript/options.ts";
-export type { LockThing, PermitsThing, Thing } from "./clients/typescript/resources.ts";
+export type {
+  LockResource,
+  LockThing,
+  PermitsResource,
+  PermitsThing,
+  Resource,
+  Thing,
+} from "./clients/typescript/resources.ts";
 export type { LockCallback, LockInfo, LockSnapshot, WebLocks } from "./clients/typescript/web-locks.ts";

@@ -1,14 +1,18 @@
 /**
- * A map for entries that come and go all the time, such as requests that wait for a read. It keeps the order of its keys, as a `Map` does.
+ * An insertion-ordered map for short-lived entries, such as requests waiting for a read. To reduce garbage
+ * collection, it stores only keys and slot numbers in a `Map`. The values are in a separate array.
  *
- * A `Map` of V8 takes a new table whenever deleted entries have filled the old one. The old table keeps its content and a reference to the
- * new one, for iterators. Once such a table is in the old generation, all later tables count as live until the next major collection, and
- * so does every value that was in the map when its table was replaced. Then minor collections copy them, the heap grows, and major
- * collections come often. This class puts only keys and small numbers into a `Map`, and keeps the values in an array beside it.
+ * V8's `Map` allocates a new table whenever deleted entries fill the old one. To support active iterators,
+ * the old table keeps its contents and a reference to the new one. A table promoted to the old generation
+ * therefore keeps all later tables and their values alive until the next major collection. Minor collections
+ * then copy those values, the heap grows, and major collections become frequent.
  */
 
-/** When the map is empty again and has more slots than this, it drops them, as after a burst. */
-const keptSlots = 1_000;
+/**
+ * Maximum number of slots that an empty map keeps. Above this limit (for example, after a burst), all slots
+ * are freed.
+ */
+const idleSlotsMax = 1_000;
 
 export class SlotMap<K extends string | number, V> {
   readonly #slots = new Map<K, number>();
@@ -28,7 +32,7 @@ export class SlotMap<K extends string | number, V> {
     return slot === undefined ? undefined : this.#values[slot];
   }
 
-  /** A key that is there keeps its place in the order. */
+  /** Sets the value. An existing key keeps its position in the iteration order. */
   set(key: K, value: V): void {
     let slot = this.#slots.get(key);
     if (slot === undefined) {
@@ -38,28 +42,28 @@ export class SlotMap<K extends string | number, V> {
     this.#values[slot] = value;
   }
 
-  /** False when it was not there. */
+  /** Returns false if the key did not exist. */
   delete(key: K): boolean {
     const slot = this.#slots.get(key);
     if (slot === undefined) return false;
     this.#slots.delete(key);
     this.#values[slot] = undefined;
     this.#free.push(slot);
-    if (this.size === 0 && this.#values.length > keptSlots) this.#forget();
+    if (this.size === 0 && this.#values.length > idleSlotsMax) this.#freeSlots();
     return true;
   }
 
   clear(): void {
     this.#slots.clear();
-    this.#forget();
+    this.#freeSlots();
   }
 
-  #forget(): void {
+  #freeSlots(): void {
     this.#values.length = 0;
     this.#free.length = 0;
   }
 
-  /** During an iteration of this or of `values`, entries may be added and removed. */
+  /** Entries may be added and removed while iterating over `keys` or `values`. */
   keys(): IterableIterator<K> {
     return this.#slots.keys();
   }

@@ -1,107 +1,115 @@
-/**
- * Turns a refusal of the API into the failure of a command: the text for people and the exit code.
- */
+/** Converts an API error response into a command failure: a human-readable message and an exit code. */
 
+import type { FieldError } from "../api/types.ts";
+import { formatDuration } from "../base/duration.ts";
 import type { ApiResponse } from "../clients/typescript/attempt.ts";
 import type { RefusedError } from "../clients/typescript/errors.ts";
 import { olderLeader } from "../clients/typescript/notes.ts";
 import {
   fieldErrorsOf,
-  type Problem,
+  type ProblemBody,
   parseProblem,
   problemOf,
   viewOf,
 } from "../clients/typescript/responses.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
-import { atLeastText, blockersText } from "./messages.ts";
+import { formatAtLeast, formatBlockers } from "./messages.ts";
 
-/** The command line's name for a field of the request. */
+/** Maps a request field to its name on the command line. */
 export type FieldName = (path: string) => string;
 
-/** `answer` must have another status than 2xx. */
-export function apiFailure(answer: ApiResponse, nameOf: FieldName = flagOf): CliError {
-  const { status, text } = answer;
-  const body = parseProblem(answer.body);
+/** Converts an error response into a CliError. The status must not be 2xx. */
+export function apiFailure(response: ApiResponse, nameOf: FieldName = flagOf): CliError {
+  const { status, text } = response;
+  const body = parseProblem(response.body);
   const unknown = unknownField(body);
-  if (unknown !== undefined) return apiFailure(olderLeader(answer, `does not know \`${nameOf(unknown)}\``));
+  if (unknown !== undefined)
+    return apiFailure(olderLeader(response, `does not support \`${nameOf(unknown)}\``));
   const code = typeof body.code === "string" ? body.code : `http-${status}`;
   const fields = invalidFields(body, nameOf);
-  const first = status === 423 ? [lockedText(body)] : fields.length > 0 ? fields : [detailOf(answer)];
-  const detail = [[...first, ...blockersText(body)].join("\n  "), remedyOf(body, code) ?? ""]
+  const first =
+    status === 423 ? [formatNotAcquired(body)] : fields.length > 0 ? fields : [detailOf(response)];
+  const detail = [[...first, ...formatBlockers(body)].join("\n  "), remedyOf(body, code) ?? ""]
     .join("\n")
     .trimEnd();
   return new CliError({ exitCode: exitCodeFor(status, code), code, detail, body: text });
 }
 
-/** The flags that stand for a field of a request. */
+/** The flags that correspond directly to a request field. */
 const flags = /^--(ttl|lock-delay|max-hold|wait|permits|capacity|label|reason|to|cursor)$/;
 
 function flagOf(path: string): string {
   const field = path.replace(/^\//, "");
+  if (field === "minHoldMs") return "--at-least";
+  if (field === "inMs") return "--in";
   const flag = `--${field.replace(/Ms$/, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
   return flags.test(flag) ? flag : field;
 }
 
-/** Advice for command lines. The server's own text is for people who write requests. */
-function remedyOf(body: Problem, code: string): string | undefined {
+/**
+ * Returns a suggested fix in terms of CLI commands and flags. The server's own message is written for users
+ * of the HTTP API.
+ */
+function remedyOf(body: ProblemBody, code: string): string | undefined {
   switch (code) {
     case "unauthenticated":
-      return "Name the file of a token with --token-file or HOLDFAST_TOKEN_FILE; `holdfast whoami` shows what it may do.";
+      return "Pass a token with --token-file or HOLDFAST_TOKEN_FILE. `holdfast whoami` shows its permissions.";
     case "forbidden":
-      return "`holdfast whoami` shows what it may do; `holdfast token set NAME ROLE:NAMES`, with the first token, gives it more.";
+      return "Check your permissions with `holdfast whoami`. An admin can change them with `holdfast token set NAME ROLE:NAMES`.";
     case "not-holder":
-      return "Name the session that made it, with --session or HOLDFAST_SESSION; `holdfast session kill REF --reason TEXT` ends somebody else's.";
+      return "Pass the session that created the claim with --session or HOLDFAST_SESSION. To end another client's session, run `holdfast session kill REF --reason TEXT`.";
     case "not-found":
-      return missingRemedy(String(body.detail));
+      return missingRemedy(body);
     case "session-expired":
-      return "Open another with `holdfast session create`, or leave out --session and HOLDFAST_SESSION.";
+      return "Open a new session with `holdfast session create`, or omit --session and unset HOLDFAST_SESSION.";
     case "exceeds-capacity":
-      return "Write fewer with --permits, or give it more with `holdfast semaphore set NAME --capacity N`.";
+      return "Request fewer permits with --permits, or raise the capacity with `holdfast semaphore set NAME --capacity N`.";
     case "capacity-conflict":
-      return "Leave out --capacity, or change it with `holdfast semaphore set NAME --capacity N`.";
+      return "Omit --capacity, or resize the semaphore with `holdfast semaphore set NAME --capacity N`.";
     case "kind-mismatch":
-      return `\`holdfast ${body.is === "semaphore" ? "semaphore show" : "show"} ${wordOf(body.name)}\` shows it.`;
+      return `Inspect it with \`holdfast ${body.is === "semaphore" ? "semaphore show" : "show"} ${shellSafeName(body.name)}\`.`;
     case "in-use":
-      return "`holdfast semaphore show NAME` says by whom; `holdfast semaphore set NAME --capacity 0` lets nobody else in.";
+      return "`holdfast semaphore show NAME` lists its holders and waiters. `holdfast semaphore set NAME --capacity 0` blocks new grants.";
     case "quota":
       if (!String(body.limit).startsWith("claims")) return undefined;
-      return "The note of a lock counts as a claim, too: `holdfast notes ls` lists them, and `holdfast run NAME -- holdfast note ''` removes one.";
+      return "A lock's note also counts as a claim. List notes with `holdfast notes ls`, and remove one with `holdfast run NAME -- holdfast note ''`.";
     case "config-conflict":
       if (body.reason === "version")
-        return "Start the new release on every member: `holdfast_build_info` in /metrics is that of a node, and `holdfast cluster status` says which ones can be reached.";
-      return "`holdfast cluster status` says which members can be reached.";
+        return "Upgrade every member to the new release. `holdfast_build_info` in /metrics shows a node's release, and `holdfast cluster status` shows which members are reachable.";
+      return "`holdfast cluster status` shows which members are reachable.";
     default:
       return undefined;
   }
 }
 
-/** The name, if it can be pasted into a command line without quotes. Otherwise the placeholder NAME. */
-function wordOf(name: unknown): string {
+/** Returns the name if it can be pasted into a shell without quoting, and otherwise the placeholder NAME. */
+function shellSafeName(name: unknown): string {
   return typeof name === "string" && /^[\w./:@%+,-]+$/.test(name) ? name : "NAME";
 }
 
-/** The API has one code for everything that does not exist. Only the text tells what is missing. */
-function missingRemedy(detail: string): string | undefined {
-  if (detail.startsWith("No semaphore")) {
-    return "Make it with `holdfast semaphore set NAME --capacity N`; --capacity N beside --permits does so too.";
-  }
-  if (!detail.startsWith("No session")) return undefined;
-  return "`holdfast session ls` lists those that live; `holdfast session create` opens one.";
+function missingRemedy({ missing, name }: ProblemBody): string | undefined {
+  if (missing === "semaphore")
+    return `Pass \`--capacity N\` with --permits, or create it with \`holdfast semaphore set ${shellSafeName(name)} --capacity N\`.`;
+  if (missing !== "session") return undefined;
+  return "List live sessions with `holdfast session ls`, or open one with `holdfast session create`.";
 }
 
-/** The server's text names `waitMs`, which is not a word of the command line. */
-function lockedText(body: Problem): string {
+/** Replaces the server's message, which mentions `waitMs`, a field that CLI users never see. */
+function formatNotAcquired(body: ProblemBody): string {
   const { code, reason } = body;
   const inTime = code === "wait-timeout" ? " in time" : "";
-  // After a job that ended well, the rest of its `--at-least` is a lock-delay for the API.
-  const isTold = typeof reason !== "string" || (reason === "lock-delay" && atLeastText(body) !== undefined);
-  return `not acquired${inTime}${isTold ? "" : ` (${reason})`}`;
+  // After a successful run, the API reports the remaining `--at-least` time as a lock-delay.
+  const omitsReason =
+    typeof reason !== "string" || (reason === "lock-delay" && formatAtLeast(body) !== undefined);
+  return `not acquired${inTime}${omitsReason ? "" : ` (${reason})`}`;
 }
 
-/** The answer's own words, without a remedy. */
-export function detailOf(answer: ApiResponse): string {
-  const { detail } = problemOf(answer);
-  return typeof detail === "string" ? detail : `the node answers ${answer.status}`;
+/** Returns the server's error message without the suggested fix. */
+export function detailOf(response: ApiResponse): string {
+  const { detail, missing, name } = problemOf(response);
+  // Replace the server's message, which tells the user to send a PUT request.
+  if (missing === "semaphore") return `Semaphore "${name}" does not exist.`;
+  return typeof detail === "string" ? detail : `the node responded with status ${response.status}`;
 }
 
 function exitCodeFor(status: number, code: string): number {
@@ -112,33 +120,50 @@ function exitCodeFor(status: number, code: string): number {
   return exitCodes.failed;
 }
 
-/** Commands send only fields that nodes of their own release know. */
-function unknownField(body: Problem): string | undefined {
-  return fieldErrorsOf(body).find(({ message }) => message === "is not a field of this request")?.path;
+/**
+ * Returns the field that the server rejected as unknown, if any. Such a server must be running an older
+ * release, because the CLI sends only fields from its own release.
+ */
+function unknownField(body: ProblemBody): string | undefined {
+  // Nodes before 0.3.0 do not set `unknown`.
+  const isUnknown = ({ unknown, message }: FieldError): boolean =>
+    unknown ?? message === "is not a field of this request";
+  return fieldErrorsOf(body).find(isUnknown)?.path;
 }
 
-function invalidFields(body: Problem, nameOf: FieldName): readonly string[] {
-  return fieldErrorsOf(body).flatMap(({ path: field = "", message }) => {
+function invalidFields(body: ProblemBody, nameOf: FieldName): readonly string[] {
+  return fieldErrorsOf(body).flatMap(({ path: field = "", message, max }) => {
     if (typeof message !== "string") return [];
-    const unit = /Ms(Max)?$/.test(field) && /\d$/.test(message) ? " ms" : "";
-    return [`${nameOf(field)} ${message}${unit}`];
+    const isDuration = /Ms(Max)?$/.test(field);
+    if (isDuration && typeof max === "number")
+      return [`${nameOf(field)} must be at most ${formatLimit(max)}`];
+    return [`${nameOf(field)} ${message}${isDuration && /\d$/.test(message) ? " ms" : ""}`];
   });
 }
 
-/** An answer whose body has a known type. */
-export interface Answer<View> extends Omit<ApiResponse, "body"> {
+const dayMs = 86_400_000;
+
+function formatLimit(ms: number): string {
+  return ms > 0 && ms % dayMs === 0 ? `${ms / dayMs}d` : formatDuration(ms);
+}
+
+/** An API response with a typed body. */
+export interface TypedResponse<View> extends Omit<ApiResponse, "body"> {
   readonly body: View;
 }
 
-/** Returns the answer if its status is 2xx. Throws CliError otherwise. */
-export function mustSucceed<View extends object>(answer: ApiResponse, nameOf?: FieldName): Answer<View> {
-  const body = viewOf<View>(answer);
-  if (body === undefined) throw apiFailure(answer, nameOf);
-  return { status: answer.status, text: answer.text, body };
+/** Returns the response if its status is 2xx. Throws CliError otherwise. */
+export function mustSucceed<View extends object>(
+  response: ApiResponse,
+  nameOf?: FieldName,
+): TypedResponse<View> {
+  const body = viewOf<View>(response);
+  if (body === undefined) throw apiFailure(response, nameOf);
+  return { status: response.status, text: response.text, body };
 }
 
-/** The failure for a rejection that the library has reported. */
-export function refusedFailure({ problem }: RefusedError): CliError {
+/** Converts a rejection reported by the client library into a CliError. */
+export function rejectionFailure({ problem }: RefusedError): CliError {
   return apiFailure({
     status: Number(parseProblem(problem).status),
     text: JSON.stringify(problem),

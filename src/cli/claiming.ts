@@ -1,7 +1,8 @@
 /**
- * Opens the session of a command, and acquires a claim in it. The client library sends the claim, counts the time, renews the session and
- * retries. A command keeps one request under way while it waits. When the command is killed, the cluster sees the connection close and
- * removes the claim from the queue at once. Each answer also names the claims that are in the way.
+ * Opens a command's session and acquires a claim in it. The client library sends the claim, tracks the lease,
+ * renews the session and retries. While waiting, a command keeps one long poll in flight. If the command is
+ * killed, the cluster sees the connection close and dequeues the claim immediately. Each response also lists
+ * the blocking claims.
  */
 
 import type { ClaimView, HeldClaimView, WaitingClaimView } from "../api/types.ts";
@@ -23,56 +24,65 @@ import { machineHost } from "../clients/typescript/host.ts";
 import type { LeaseOver } from "../clients/typescript/lease.ts";
 import { endClaim, longPollQueueing } from "../clients/typescript/long-poll.ts";
 import { parseProblem, problemOf } from "../clients/typescript/responses.ts";
-import { ClientSession, isScopedClaim, type SessionSurroundings } from "../clients/typescript/session.ts";
-import { type Answer, apiFailure, mustSucceed, refusedFailure } from "./api-failure.ts";
+import { type BaseSessionOptions, ClientSession, isScopedClaim } from "../clients/typescript/session.ts";
+import { apiFailure, mustSucceed, rejectionFailure, type TypedResponse } from "./api-failure.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
-import { type ApiResponse, type HttpClient, unanswered } from "./http-client.ts";
-import { blockersText, lapseText, quoted, sessionEndText } from "./messages.ts";
+import { type ApiResponse, type HttpClient, withOutageAdvice } from "./http-client.ts";
+import { formatBlockers, formatLapse, formatSessionEnd, shellQuote } from "./messages.ts";
 
-export interface SessionOptions {
+export interface CliSessionOptions {
   readonly ttlMs: number | undefined;
   readonly label: string | undefined;
   readonly signal: AbortSignal;
-  /** Default: a new one. Deadlines of two sessions can be compared only if they share it. */
+  /**
+   * Defaults to a new clock. Deadlines from different sessions are comparable only if the sessions share a
+   * clock.
+   */
   readonly clock?: ElapsedClock;
 }
 
-/** A new session. Rejects with CliError, or with the signal's reason. */
-export function openSession(client: HttpClient, options: SessionOptions): Promise<ClientSession> {
+/** Opens a new session. Rejects with CliError, or with the signal's reason. */
+export function openSession(client: HttpClient, options: CliSessionOptions): Promise<ClientSession> {
   const none = { lockDelayMs: undefined, metadata: undefined };
-  return explained(ClientSession.open({ ...surroundings(client, options.signal), ...none, ...options }));
+  return withCliErrors(
+    ClientSession.open({ ...sessionContext(client, options.signal), ...none, ...options }),
+  );
 }
 
 /**
- * Uses the session of a name, and opens it if it is not there. Rejects as `openSession` does, and with 90 while nobody has acknowledged that
- * the session ended with something held.
+ * Joins a named holder's session, opening it if necessary. Rejects in the same cases as `openSession`. Also
+ * rejects with exit code 90 after an unacknowledged loss: the previous session ended while holding a lock.
  */
 export async function openNamed(
   client: HttpClient,
-  options: SessionOptions & { readonly name: string },
+  options: CliSessionOptions & { readonly name: string },
 ): Promise<ClientSession> {
   const { name, signal } = options;
   const none = { lockDelayMs: undefined, metadata: undefined };
-  return explained(
-    ClientSession.openNamed({ ...surroundings(client, signal), ...none, ...options }, name),
+  return withCliErrors(
+    ClientSession.openNamed({ ...sessionContext(client, signal), ...none, ...options }, name),
   ).catch((error: unknown) => {
     const { ended } = parseProblem(error instanceof CliError ? error.failure.body : undefined);
     if (ended?.lostHolds !== true) throw error;
-    const next = `\`holdfast release --as ${quoted(name)}\` says that you know it: then the name can be used again`;
-    const detail = `${printable(name)} has lost what it held (session ${ended.reason}), and others may have worked meanwhile\n${next}`;
+    const next = `Acknowledge the loss with \`holdfast release --as ${shellQuote(name)}\` before using this name again.`;
+    const detail = `named holder ${printable(name)} lost its locks (session ${ended.reason}); other clients may have acquired them since\n${next}`;
     throw new CliError({ exitCode: exitCodes.lost, code: "hold-lost", detail }, error);
   });
 }
 
-/** Uses a session that was opened elsewhere. Rejects with CliError if it does not live, or with the signal's reason. */
+/**
+ * Attaches to a session that was opened elsewhere. Rejects with CliError if the session is not live. On
+ * abort, rejects with the signal's reason.
+ */
 export function borrowSession(client: HttpClient, id: string, signal: AbortSignal): Promise<ClientSession> {
-  return explained(ClientSession.borrow(surroundings(client, signal), id));
+  return withCliErrors(ClientSession.borrow(sessionContext(client, signal), id));
 }
 
-function surroundings({ plain, timeoutMs }: HttpClient, signal: AbortSignal): SessionSurroundings {
+function sessionContext({ plain, timeoutMs }: HttpClient, signal: AbortSignal): BaseSessionOptions {
   return {
     requests: plain,
-    // The signal does not end these requests, because a command that is stopped must still release its claims. Only their time limit does.
+    // The signal does not abort these requests, because an interrupted command must still release its claims.
+    // They are bounded only by their timeout.
     claims: createClaims({ requests: plain, host: machineHost, timeoutMs }),
     clock: createElapsedClock(),
     timeoutMs,
@@ -81,18 +91,18 @@ function surroundings({ plain, timeoutMs }: HttpClient, signal: AbortSignal): Se
   };
 }
 
-function explained<T>(opening: Promise<T>): Promise<T> {
+function withCliErrors<T>(opening: Promise<T>): Promise<T> {
   return opening.catch((error: unknown) => {
-    throw error instanceof RefusedError ? refusedFailure(error) : unanswered(error);
+    throw error instanceof RefusedError ? rejectionFailure(error) : withOutageAdvice(error);
   });
 }
 
-/** How long the release of a claim may take. */
+/** Timeout for releasing a claim. */
 export const releaseMsMax = 5_000;
 
 /**
- * Releases the claim and closes the session, as far as that is possible, when nothing relies on them. `held` is undefined before there was
- * a claim.
+ * Releases the claim and closes the session on a best-effort basis. Call this only after all work that relies
+ * on them has stopped. `held` is undefined if no claim was granted.
  */
 export async function abandon(client: HttpClient, session: ClientSession, held?: HeldClaim): Promise<void> {
   if (held?.isCovered === false && !session.isOwn)
@@ -112,159 +122,184 @@ export interface ClaimRequest
     | "latestNumber"
     | "owner"
     | "isScoped"
-    | "wish"
+    | "waitOrigin"
   > {
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   readonly client: HttpClient;
   readonly session: ClientSession;
   readonly signal: AbortSignal;
-  /** Called before a claim with this id is requested. */
-  asking?(claimId: string): void;
-  /** Called at every answer that says that the claim waits. */
+  /** Called before a claim with this ID is requested. */
+  beforeRequest?(claimId: string): void;
+  /** Called for every response that reports the claim as waiting. */
   waiting(claim: Partial<WaitingClaimView>): void;
 }
 
 export interface HeldClaim {
   readonly hold: Hold;
-  /** The answer that says `held`. When the owner has the lock already, this claim is taken from the answer 409. */
-  readonly answer: Answer<HeldClaimView>;
-  /** True when the same owner already holds the lock by the claim named here. Nothing new was acquired, so nothing is to be released. */
+  /**
+   * The response that reported the claim as `held`. If the owner already holds the lock, this value is built
+   * from the claim in the 409 response.
+   */
+  readonly response: TypedResponse<HeldClaimView>;
+  /**
+   * True if the same owner already holds the lock through this claim. Nothing new was acquired, so the caller
+   * must not release it.
+   */
   readonly isCovered: boolean;
 }
 
-/** The pause before a claim is requested again. */
-const againAfterMs = 500;
+/** Delay before a claim is retried. */
+const retryDelayMs = 500;
 
-/** How long giving up a claim may take. */
-const giveUpMsMax = 5_000;
+/** Timeout for cancelling a claim. */
+const cancelMsMax = 5_000;
 
-/** Rejects with CliError (75 when it was not acquired or the session was lost), or with an aborted signal's reason. */
+/**
+ * Acquires a claim. Rejects with CliError, using exit code 75 if the claim was not acquired or the session
+ * was lost. On abort, rejects with the signal's reason.
+ */
 export async function claim(request: ClaimRequest): Promise<HeldClaim> {
   const { session, waitMs } = request;
   const startedMs = session.clock.now();
-  const wish = { since: undefined };
+  const sharedRequest = { since: undefined };
   for (;;) {
     const passedMs = session.clock.now() - startedMs;
     const leftMs = waitMs === undefined ? undefined : Math.max(0, waitMs - passedMs);
-    const result = await claimOnce({ ...request, wish }, leftMs);
+    const result = await claimOnce({ ...request, waitOrigin: sharedRequest }, leftMs);
     if (result !== "again") return result;
-    await sleep(againAfterMs, request.signal);
+    await sleep(retryDelayMs, request.signal);
   }
 }
 
-/** Returns `again` when the connection broke, and the claim must be requested once more. */
+/** Makes one attempt. Returns `again` if the connection broke and the claim must be retried. */
 async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Promise<HeldClaim | "again"> {
   const { client, session, signal } = request;
-  const said: { last?: ApiResponse } = {};
-  const undone: Promise<unknown>[] = [];
+  const seen: { last?: ApiResponse } = {};
+  const cleanups: Promise<unknown>[] = [];
   try {
     const context = {
       clock: session.clock,
       queueing: longPollQueueing({
         signal,
-        asking: request.asking?.bind(request),
+        beforeRequest: request.beforeRequest?.bind(request),
         waiting: request.waiting.bind(request),
-        answered: (answer) => {
-          said.last = answer;
-          if (session.isOfName) reportNestedHolder(request, problemOf(answer).claim);
+        onResponse: (response) => {
+          seen.last = response;
+          if (session.isOfName) reportNestedHolder(request, problemOf(response).claim);
         },
-        ask: async (asked) => decisive(await client.request(asked)),
+        send: async (apiRequest) => checkDecisive(await client.request(apiRequest)),
       }),
-      session: async () => living(session),
+      session: async () => checkLive(session),
       waitMsMax: async () =>
         waitMsMaxIn(await client.request({ method: "GET", path: "/v1/cluster", signal })),
     };
-    const undoing = (work: Promise<unknown>) => void undone.push(work);
+    const trackCleanup = (work: Promise<unknown>) => void cleanups.push(work);
     const { metadata } = request;
-    const hold = await acquire(context, { ...request, metadata, waitMs, undoing, isOneOfMany: true });
-    const answer = present(said.last, "an answer that says held");
-    const { claim: covering } = problemOf(answer);
+    const hold = await acquire(context, {
+      ...request,
+      metadata,
+      waitMs,
+      undoing: trackCleanup,
+      isOneOfMany: true,
+    });
+    const response = present(seen.last, "the response that granted the claim");
+    const { claim: covering } = problemOf(response);
     return covering?.state === "held"
       ? coveredBy(hold, covering)
-      : { hold, answer: mustSucceed(answer), isCovered: false };
+      : { hold, response: mustSucceed(response), isCovered: false };
   } catch (error) {
-    // A session that was opened for this claim is closed afterwards, which also ends the claim. In a borrowed session, the claim must be
-    // released first.
-    if (!session.isOwn) await Promise.race([Promise.all(undone), sleep(giveUpMsMax)]);
+    // A session opened for this claim is closed afterward, which also ends the claim. If the session is
+    // borrowed, wait until the claim has been released.
+    if (!session.isOwn) await Promise.race([Promise.all(cleanups), sleep(cancelMsMax)]);
     if (!(error instanceof HoldfastError)) throw error;
     if (error instanceof LockLostError)
       throw session.isOfName ? lossOf(error) : sessionLost({ kind: "claim-ended", reason: error.reason });
     if (error.code === "unavailable" || error.code === "indeterminate")
       throw new CliError({ exitCode: exitCodes.unavailable, code: error.code, detail: error.message }, error);
-    const last = present(said.last, "an answer that decides");
+    const last = present(seen.last, "the response that decided the claim");
     // The connection broke, and the cluster cancelled the claim.
     if (problemOf(last).code === "claim-ended") return "again";
     throw failureOf(error, last);
   }
 }
 
-/** The wait for a nested run of the same named holder is a poll, so no response describes it. */
+/**
+ * Reports that the claim is blocked by a nested run of the same named holder. The server never reports such a
+ * claim as waiting, because the client polls instead of queueing.
+ */
 function reportNestedHolder(request: ClaimRequest, claim: ClaimView | undefined): void {
   if (claim?.state !== "held" || !isScopedClaim(claim.claimId) || request.waitMs === 0) return;
   const { claimId, sessionRef, heldMs } = claim;
-  const label = `a nested run of this named holder, with claim ${claimId}`;
+  const label = `a nested run of this named holder (claim ${claimId})`;
   request.waiting({ blockedBy: [{ claimId, sessionRef, label, heldMs, metadata: {} }] });
 }
 
 export function coveredBy(hold: Hold, body: HeldClaimView): HeldClaim {
-  return { hold, answer: { status: 200, text: JSON.stringify(body), body }, isCovered: true };
+  return { hold, response: { status: 200, text: JSON.stringify(body), body }, isCovered: true };
 }
 
-/** Throws for an internal fault of the node, because it decides nothing. The claim may be held, so the caller gives it up. */
-function decisive(answer: ApiResponse): ApiResponse {
-  if (answer.status >= 500) throw apiFailure(answer);
-  return answer;
+/**
+ * Throws on a 5xx response, which leaves the outcome unknown. The claim may be held, so the caller must
+ * cancel it.
+ */
+function checkDecisive(response: ApiResponse): ApiResponse {
+  if (response.status >= 500) throw apiFailure(response);
+  return response;
 }
 
-function living(session: ClientSession): ClientSession {
-  const standing = session.standingOf(undefined);
-  if (standing.kind === "over") throw sessionLost(standing.over);
+function checkLive(session: ClientSession): ClientSession {
+  const status = session.statusOf(undefined);
+  if (status.kind === "over") throw sessionLost(status.over);
   return session;
 }
 
-/** Ends of a wait by others, with the words for people. */
+/** User-facing messages, keyed by the reason the cluster ended a waiting claim. */
 const notAcquired: Readonly<Record<string, string>> = {
   "wait-timeout": "not acquired in time",
   refused: "not acquired in time",
-  superseded: "not acquired: a newer claim waits in its place",
+  superseded: "not acquired: superseded by a newer claim",
 };
 
-/** The failure for people. It uses the last answer of the cluster if that answer decided the claim. */
+/**
+ * Builds the user-facing error. Uses the cluster's last response if that response determined the claim's
+ * outcome.
+ */
 function failureOf(error: HoldfastError, last: ApiResponse): CliError {
   if (problemOf(last).code === "already-held") {
     const [code, detail] =
       error instanceof NotAcquiredError
-        ? ["locked", "not acquired: a nested run of the same named holder has it"]
+        ? ["locked", "not acquired: held by a nested run of the same named holder"]
         : ["already-held", error.message];
     return new CliError({ exitCode: exitCodes.notAcquired, code, detail, body: last.text });
   }
   if (last.status !== 200) return apiFailure(last);
-  // The last answer may say `held` although the claim had ended when the library asked again.
-  const { reason = "for no known reason" } = parseProblem(
+  // The last response may report `held` even though the claim had ended by the time the library checked
+  // again.
+  const { reason = "reason unknown" } = parseProblem(
     error instanceof RefusedError ? error.problem : last.body,
   );
   const why = notAcquired[reason];
   const detail =
     why === undefined
       ? `not acquired: the claim has ended (${reason})`
-      : [why, ...blockersText(parseProblem(last.body))].join("\n  ");
+      : [why, ...formatBlockers(parseProblem(last.body))].join("\n  ");
   const exitCode = why === undefined ? exitCodes.failed : exitCodes.notAcquired;
   return new CliError({ exitCode, code: reason, detail, body: last.text });
 }
 
-/** The failure when a command of the same name has lost the lock. */
+/** Builds the error for a lock that was lost by another command using the same named holder. */
 function lossOf({ lock, reason }: LockLostError): CliError {
-  const detail = `${printable(lock)} was lost (${reason}), and others may have worked meanwhile`;
+  const detail = `${printable(lock)} was lost (${reason}); other clients may have acquired it since`;
   return new CliError({ exitCode: exitCodes.lost, code: "hold-lost", detail });
 }
 
-/** The failure when the session ended while the claim waited. */
+/** Builds the error for a session that ended while the claim was waiting. */
 export function sessionLost(over: LeaseOver): CliError {
   const [exitCode, code, why] =
     over.kind === "lapsed"
-      ? [exitCodes.unavailable, "lapsed", `the session ${lapseText(over)}`]
+      ? [exitCodes.unavailable, "lapsed", `the session ${formatLapse(over)}`]
       : over.kind === "session-ended"
-        ? [exitCodes.failed, "session-expired", `the session ${sessionEndText(over)}`]
+        ? [exitCodes.failed, "session-expired", `the session ${formatSessionEnd(over)}`]
         : [exitCodes.lost, "claim-lost", `the claim has ended (${over.reason})`];
   return new CliError({ exitCode, code, detail: `not acquired: ${why}` });
 }

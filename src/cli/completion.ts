@@ -1,29 +1,32 @@
 /**
- * Completion scripts for shells, made from the tree of commands: words, options, and the values of options that have a fixed set.
- * Completion never asks a cluster.
+ * Generates shell completion scripts from the command tree: commands, options, and the values of options with
+ * fixed choices. Completion never queries a cluster.
  */
 import { type Command, Option } from "commander";
 import type { Invocation } from "./declare.ts";
 import { usageError } from "./exit-codes.ts";
-import { quoted } from "./messages.ts";
+import { shellQuote } from "./messages.ts";
 
 export const shells = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof shells)[number];
 
-/** One command as a shell sees it. */
+/** One command, as seen by a completion script. */
 interface Node {
-  /** Words after `holdfast`, joined by blanks; empty for the program. */
+  /** The words after `holdfast`, joined by spaces. Empty for the root command. */
   readonly path: string;
   readonly children: readonly { readonly name: string; readonly summary: string }[];
   readonly options: readonly ReturnType<typeof flagOf>[];
 }
 
-/** `holdfast completion`. `program` is the whole tree, the same that parses the command line. */
+/**
+ * Returns the handler for `holdfast completion`. `program` is the same command tree that parses the command
+ * line.
+ */
 export function completionOf(program: Command) {
   return async ({ operands, output }: Invocation): Promise<void> => {
     const shell = shells.find((name) => name === operands[0]);
     if (shell === undefined)
-      throw usageError(`there is no completion for ${operands[0]}: name ${shells.join(", ")}`);
+      throw usageError(`unsupported shell ${operands[0]}: expected one of ${shells.join(", ")}`);
     const script = completionScript(shell, program);
     output.data({ text: JSON.stringify({ shell, script }), body: { shell, script } }, script);
   };
@@ -50,18 +53,20 @@ function flagOf({ short, long, description, required, argChoices: choices = [] }
 }
 
 /**
- * Finds the longest path of known words before the cursor, and offers the words that follow it. Words after `--` belong to another program
- * and are completed as file names.
+ * The script finds the longest known command path before the cursor and offers what can follow it. Words
+ * after `--` belong to another program and are completed as file names.
  */
 function bash(nodes: readonly Node[]): string {
   const words = nodes.map(
     ({ path, children, options }) =>
-      `    ${quoted(path)}) echo ${quoted([...children.map(({ name }) => name), ...options.flatMap((flag) => flag.words)].join(" "))} ;;`,
+      `    ${shellQuote(path)}) echo ${shellQuote([...children.map(({ name }) => name), ...options.flatMap((flag) => flag.words)].join(" "))} ;;`,
   );
   const values = nodes.flatMap(({ path, options }) =>
     options.flatMap(({ words: flags, choices, takesValue }) =>
       takesValue
-        ? flags.map((flag) => `    ${quoted(`${path} ${flag}`.trim())}) echo ${quoted(choices.join(" "))} ;;`)
+        ? flags.map(
+            (flag) => `    ${shellQuote(`${path} ${flag}`.trim())}) echo ${shellQuote(choices.join(" "))} ;;`,
+          )
         : [],
     ),
   );
@@ -95,24 +100,24 @@ complete -F _holdfast holdfast
 `;
 }
 
-/** Escapes colons and brackets, which have a meaning for `_describe` and `_arguments`. */
-function zshText(text: string): string {
+/** Escapes colons and brackets, which are special to `_describe` and `_arguments`. */
+function escapeZsh(text: string): string {
   return text.replace(/[[\]:\\]/g, "\\$&");
 }
 
 function zsh(nodes: readonly Node[]): string {
   const functions = nodes.map(({ path, children, options }) => {
     const specs = options.map(({ words, description, takesValue, choices }) => {
-      const text = `[${zshText(description)}]`;
+      const text = `[${escapeZsh(description)}]`;
       const value = takesValue ? `:value:${choices.length > 0 ? `(${choices.join(" ")})` : "_files"}` : "";
-      if (words.length === 1) return quoted(`${words[0]}${text}${value}`);
-      return `${quoted(`(${words.join(" ")})`)}{${words.join(",")}}${quoted(`${text}${value}`)}`;
+      if (words.length === 1) return shellQuote(`${words[0]}${text}${value}`);
+      return `${shellQuote(`(${words.join(" ")})`)}{${words.join(",")}}${shellQuote(`${text}${value}`)}`;
     });
     const name = functionName(path);
     if (children.length === 0) {
       return `${name}() {\n  _arguments -s \\\n    ${[...specs, "'*::: :_default'"].join(" \\\n    ")}\n}`;
     }
-    const listed = children.map((child) => `    ${quoted(`${child.name}:${zshText(child.summary)}`)}`);
+    const listed = children.map((child) => `    ${shellQuote(`${child.name}:${escapeZsh(child.summary)}`)}`);
     const cases = children.map(
       (child) => `      ${child.name}) ${functionName(`${path} ${child.name}`.trim())} ;;`,
     );
@@ -144,19 +149,19 @@ function functionName(path: string): string {
 
 function fish(nodes: readonly Node[]): string {
   const lines = nodes.flatMap(({ path, children, options }) => {
-    const at = `complete -c holdfast -n ${quoted(`__holdfast_at ${path}`.trim())}`;
+    const at = `complete -c holdfast -n ${shellQuote(`__holdfast_at ${path}`.trim())}`;
     return [
-      ...children.map(({ name, summary }) => `${at} -f -a ${quoted(name)} -d ${quoted(summary)}`),
+      ...children.map(({ name, summary }) => `${at} -f -a ${shellQuote(name)} -d ${shellQuote(summary)}`),
       ...options.map(({ words, description, takesValue, choices }) => {
         const flags = words.map((word) =>
           word.startsWith("--") ? `-l ${word.slice(2)}` : `-s ${word.slice(1)}`,
         );
-        const values = choices.length > 0 ? ` -f -a ${quoted(choices.join(" "))}` : "";
-        return `${at} ${flags.join(" ")}${takesValue ? ` -r${values}` : ""} -d ${quoted(description)}`;
+        const values = choices.length > 0 ? ` -f -a ${shellQuote(choices.join(" "))}` : "";
+        return `${at} ${flags.join(" ")}${takesValue ? ` -r${values}` : ""} -d ${shellQuote(description)}`;
       }),
     ];
   });
-  const paths = nodes.filter(({ path }) => path !== "").map(({ path }) => quoted(path));
+  const paths = nodes.filter(({ path }) => path !== "").map(({ path }) => shellQuote(path));
   return `# fish completion for holdfast: holdfast completion fish | source
 set -g __holdfast_paths ${paths.join(" ")}
 function __holdfast_at

@@ -1,7 +1,7 @@
 /**
- * Gets the state that a node starts with from its data directory. A new directory is bound to its cluster first, and filled from a
- * backup if it was made for one. If the newest snapshot is damaged, the directory is opened again with all of its log, because the
- * snapshot before may be usable.
+ * Loads a node's initial state from its data directory. A new directory is first bound to its cluster. It is
+ * also seeded from a backup, if one was given at initialization. If the latest snapshot is corrupt, the
+ * previous snapshot may still be usable. The loader then reopens the directory and loads the whole log.
  */
 
 import { crc32 } from "node:zlib";
@@ -19,9 +19,9 @@ import type { SnapshotFiles } from "./storage/contract.ts";
 import { type FoundedDirectory, type NewDirectory, openDataDirectory } from "./storage/data-directory.ts";
 import { DataDirectoryError } from "./storage/failure.ts";
 import { openSnapshotFiles } from "./storage/snapshot-files.ts";
-import type { Foundation } from "./transport/founding.ts";
+import type { ClusterEnrollment } from "./transport/bootstrap-decision.ts";
 
-export type Opened =
+export type StateLoadResult =
   | {
       readonly kind: "opened";
       readonly directory: FoundedDirectory;
@@ -30,36 +30,38 @@ export type Opened =
       readonly maker: SnapshotMaker;
       readonly start: StartState;
     }
-  /** `close` was called meanwhile. */
+  /** `close` was called during loading. */
   | { readonly kind: "closed" }
   | { readonly kind: "failed"; readonly failure: ServerFailure };
 
 export class StateLoader {
   /** The open directory. */
   directory: FoundedDirectory | undefined;
-  readonly #which: Parameters<typeof openDataDirectory>[0];
+  readonly #directoryOptions: Parameters<typeof openDataDirectory>[0];
   readonly #log: Logger;
   #files: SnapshotFiles | undefined;
   #maker: SnapshotMaker | undefined;
-  /** The directory is being opened again, and `close` must wait for it. */
-  #again: Promise<FoundedDirectory> | undefined;
+  /** Set while the directory is being reopened. `close` must wait for this promise. */
+  #reopening: Promise<FoundedDirectory> | undefined;
   #isClosed = false;
 
-  constructor(which: Parameters<typeof openDataDirectory>[0], log: Logger) {
-    this.#which = which;
+  constructor(directoryOptions: Parameters<typeof openDataDirectory>[0], log: Logger) {
+    this.#directoryOptions = directoryOptions;
     this.#log = log;
   }
 
-  /** Rejects with BackupError when the backup of a restored cluster cannot be used. */
+  /**
+   * Binds a new directory to its cluster. Rejects with BackupError if the backup to restore from is unusable.
+   */
   async bind(
     directory: NewDirectory,
-    { clusterId, roster: founders, since }: Foundation,
+    { clusterId, roster: founders, since }: ClusterEnrollment,
   ): Promise<FoundedDirectory> {
     const start = await this.#restore(directory, { clusterId, founders });
     return directory.bind({ clusterId, founders, since }, start);
   }
 
-  /** Writes the backup as the first snapshot. The log begins after it. */
+  /** Writes the backup as the first snapshot, and returns the boundary after which the log starts. */
   async #restore(
     { identity, backupPath, snapshotsPath }: NewDirectory,
     cluster: { readonly clusterId: string; readonly founders: Roster },
@@ -76,7 +78,7 @@ export class StateLoader {
     }
   }
 
-  async load(directory: FoundedDirectory): Promise<Opened> {
+  async load(directory: FoundedDirectory): Promise<StateLoadResult> {
     this.directory = directory;
     if (this.#isClosed) {
       await directory.storage.close();
@@ -105,22 +107,22 @@ export class StateLoader {
   }
 
   /**
-   * Opens the directory again, because the newest snapshot cannot be used. The one before it may be usable, but needs more of the log than
-   * was read.
+   * Reopens the directory after the latest snapshot turned out to be unusable. The previous snapshot may
+   * work, but needs more of the log than was loaded.
    */
-  async #loadAll(why: string): Promise<Opened> {
+  async #loadAll(why: string): Promise<StateLoadResult> {
     this.#log("warn", "reads-whole-log", { why });
     try {
       await this.#closeFiles();
       if (this.#isClosed) return { kind: "closed" };
-      this.#again = openDataDirectory(this.#which).then((directory) => {
-        assert(directory.kind === "founded", "a directory stays founded");
+      this.#reopening = openDataDirectory(this.#directoryOptions).then((directory) => {
+        assert(directory.kind === "founded", "a bootstrapped directory stays bootstrapped");
         this.directory = directory;
         return directory;
       });
-      return await this.load(await this.#again);
+      return await this.load(await this.#reopening);
     } catch (error) {
-      return failed(directoryFailure(this.#which.path, error));
+      return failed(directoryFailure(this.#directoryOptions.path, error));
     }
   }
 
@@ -132,12 +134,12 @@ export class StateLoader {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    // If this fails, `#loadAll` reports why.
-    await this.#again?.catch(() => undefined);
+    // Ignore the error here, because `#loadAll` reports it.
+    await this.#reopening?.catch(() => undefined);
     await this.#closeFiles();
   }
 }
 
-function failed(failure: ServerFailure): Opened {
+function failed(failure: ServerFailure): StateLoadResult {
   return { kind: "failed", failure };
 }

@@ -1,4 +1,7 @@
-/** Puts a node together for tests. A test names only what it is about, and everything else has a default. */
+/**
+ * Assembles a node for tests. A test specifies only the options that it cares about, and the rest have
+ * defaults.
+ */
 import { memberName } from "../base/identity.ts";
 import { createPrng } from "../base/prng.ts";
 import { defaultSettings, type Settings } from "../core/locks/settings.ts";
@@ -22,11 +25,11 @@ const boundless: NodeLimits = {
   snapshotEveryBytes: Number.MAX_SAFE_INTEGER,
   snapshotPartBytes: 1_000,
   queuedProposals: 100_000,
-  texts: Infinity,
+  textLength: Infinity,
   claimBytes: Infinity,
 };
 
-/** Nobody else is there, and everything that must not happen throws. */
+/** The default host for a node without peers. Its handlers throw on events that should never happen. */
 const alone = {
   send: () => undefined,
   probe: () => undefined,
@@ -34,10 +37,10 @@ const alone = {
   trace: () => undefined,
   guard: (input) => input(),
   removed: () => {
-    throw new Error("nobody is removed here");
+    throw new Error("unexpected removal of the test node");
   },
   diverged: (index) => {
-    throw new Error(`this node came to another state than the others at entry ${index}`);
+    throw new Error(`this node's state diverged from its peers at entry ${index}`);
   },
   storageFailed: (error) => {
     throw error;
@@ -47,7 +50,7 @@ const alone = {
 export function createTestNode({ raft, settings, limits, host, ...more }: TestNodeOptions): NodeDriver {
   return createNode({
     name: memberName(raft.self),
-    founders: [raft.self],
+    initialMembers: [raft.self],
     prng: createPrng(1),
     tickMs: 50,
     clusterId: "testing",

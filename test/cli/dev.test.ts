@@ -7,11 +7,11 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { nextCommands } from "../../src/cli/commands/dev.ts";
 import { freeBase } from "../support/ports.ts";
 import {
+  type CliResult,
   commandLine,
   endAll,
   isAlive,
-  type Ran,
-  type Running,
+  type RunningProcess,
   run,
   start,
   startFile,
@@ -22,8 +22,8 @@ import {
 let temporary: ReturnType<typeof temporaryDirectory>;
 let base: number;
 let data: string;
-/** Serves several tests. */
-let shared: Running | undefined;
+/** A dev cluster shared by several tests. */
+let shared: RunningProcess | undefined;
 
 beforeEach(async () => {
   temporary = temporaryDirectory();
@@ -47,15 +47,15 @@ interface Ready {
   }[];
 }
 
-function eventsOf(dev: Running, name: string): readonly Record<string, unknown>[] {
+function eventsOf(dev: RunningProcess, name: string): readonly Record<string, unknown>[] {
   const lines = dev.stdout().split("\n").slice(0, -1);
   return lines
     .map((line) => JSON.parse(line) as Record<string, unknown>)
     .filter(({ event }) => event === name);
 }
 
-async function readyOf(dev: Running): Promise<Ready> {
-  await dev.said("stdout", /"event":"ready".*\n/);
+async function readyOf(dev: RunningProcess): Promise<Ready> {
+  await dev.waitForOutput("stdout", /"event":"ready".*\n/);
   return eventsOf(dev, "ready")[0] as unknown as Ready;
 }
 
@@ -67,57 +67,60 @@ function json(text: string): Record<string, unknown> {
   return JSON.parse(text) as Record<string, unknown>;
 }
 
-describe("dev of one node", () => {
+describe("`holdfast dev` with one node", () => {
   let ready: Ready;
   let options: ReturnType<typeof environmentOf>;
-  let words: readonly string[];
-  const place = temporaryDirectory();
-  const its = join(place.path, "dev");
+  let args: readonly string[];
+  const directory = temporaryDirectory();
+  const dataPath = join(directory.path, "dev");
 
   beforeAll(async () => {
-    words = ["dev", "-o", "json", "--data", its, "--port", String(await freeBase())];
-    await begin("--nodes", "1");
+    args = ["dev", "-o", "json", "--data", dataPath, "--port", String(await freeBase())];
+    await startDev("--nodes", "1");
   });
 
-  async function begin(...more: readonly string[]): Promise<Running> {
-    shared = start([...words, ...more]);
+  async function startDev(...more: readonly string[]): Promise<RunningProcess> {
+    shared = start([...args, ...more]);
     ready = await readyOf(shared);
     options = environmentOf(ready);
     return shared;
   }
 
-  /** By somebody who does not renew. */
+  /** Acquires the lock in a session that is never renewed. */
   async function hold(lock: string, ttlMs = 60_000): Promise<void> {
     const sessionId = randomBytes(16).toString("hex");
     for (const [path, body] of [
       ["sessions", { sessionId, ttlMs, label: "first" }],
       [`locks/${lock}:acquire`, { sessionId }],
     ] as const) {
-      const answer = await fetch(`${ready.endpoints[0]}/v1/${path}`, {
+      const response = await fetch(`${ready.endpoints[0]}/v1/${path}`, {
         method: "POST",
         headers: { "content-type": "application/json" },
         body: JSON.stringify(body),
       });
-      expect(answer.ok, await answer.text()).toBe(true);
+      expect(response.ok, await response.text()).toBe(true);
     }
   }
 
-  /** An `acquire` that gets nothing leaves nothing behind, and needs no process. */
-  function refused(...words: readonly string[]): Promise<Ran> {
-    return run(["acquire", ...words], { ...options, isHere: true });
+  /**
+   * Runs an `acquire` that is expected to fail. A failed `acquire` has nothing to clean up, so it can run
+   * in-process.
+   */
+  function acquireInProcess(...args: readonly string[]): Promise<CliResult> {
+    return run(["acquire", ...args], { ...options, inProcess: true });
   }
 
   afterAll(async () => {
     shared = undefined;
     await endAll();
-    place.remove();
+    directory.remove();
   });
 
   async function sessionCount(): Promise<number> {
     return (await run(["session", "ls", "-o", "ndjson"], options)).stdout.split("\n").length - 1;
   }
 
-  test("serves every command, as people and as programs want it", async () => {
+  test("serves every command, with both human-readable and JSON output", async () => {
     const file = join(temporary.path, "claim");
     const acquired = await run(
       ["acquire", "a/b", "--claim-file", file, "--label", "me", "--ttl", "1m"],
@@ -129,7 +132,7 @@ describe("dev of one node", () => {
         /^lock +a\/b\nmode +exclusive\nclaim +\w+_1\nfence +\d+\nsequencer +hf1\.\S+\n$/,
       ),
     });
-    expect(acquired.stderr).toMatch(/nothing renews this claim: it can be relied on for 5\ds/);
+    expect(acquired.stderr).toMatch(/this claim is not being renewed: it is valid for another 5\ds/);
     expect(acquired.stderr).toContain(`holdfast release --claim-file ${file}`);
     const { claimId, sessionId } = json(readFileSync(file, "utf8"));
     expect(acquired.stdout).not.toContain(String(sessionId));
@@ -176,14 +179,14 @@ describe("dev of one node", () => {
     expect((await run(["session", "ls"], options)).stdout).toBe("");
   });
 
-  test("a lock that is held is 75 and names its holder; waiting has its limit", async () => {
+  test("makes acquire report the holder and exit with 75 if -n or -w gives up", async () => {
     const before = await sessionCount();
     await hold("x");
 
     const [tried, waited, asJson] = await Promise.all([
-      refused("x", "-n"),
-      refused("x", "-w", "300ms"),
-      refused("x", "-n", "-o", "json"),
+      acquireInProcess("x", "-n"),
+      acquireInProcess("x", "-w", "300ms"),
+      acquireInProcess("x", "-n", "-o", "json"),
     ]);
 
     expect(tried).toMatchObject({ code: 75, stdout: "", stderr: expect.stringMatching(/held by first/) });
@@ -197,7 +200,7 @@ describe("dev of one node", () => {
     expect(await sessionCount()).toBe(before + 1);
   });
 
-  test("sessions live on their own, and claims in them need their id", async () => {
+  test("supports standalone sessions, whose claims can be released only with the session ID", async () => {
     const created = json(
       (await run(["session", "create", "--ttl", "1m", "--label", "job", "-o", "json"], options)).stdout,
     );
@@ -211,34 +214,34 @@ describe("dev of one node", () => {
     const shown = await run(["session", "show", String(created["sessionRef"])], options);
     expect(shown.stdout).toMatch(/label +job/);
     expect(shown.stdout).toContain(claimId);
-    const stranger = await run(["release", claimId, "--session", "f".repeat(32)], options);
-    expect([1, 77]).toContain(stranger.code);
+    const otherSession = await run(["release", claimId, "--session", "f".repeat(32)], options);
+    expect([1, 77]).toContain(otherSession.code);
     expect(await run(["release", claimId], inSession)).toMatchObject({ code: 0 });
     expect(await run(["release", claimId], inSession)).toMatchObject({ code: 0 });
     expect(await run(["session", "close"], inSession)).toMatchObject({ code: 0 });
     expect(await run(["session", "close", sessionId], options)).toMatchObject({ code: 0 });
     expect((await run(["session", "close", "f".repeat(32)], options)).code).toBe(1);
     expect((await run(["session", "show", sessionId], options)).code).toBe(1);
-    expect(await refused("y", "--session", sessionId)).toMatchObject({
+    expect(await acquireInProcess("y", "--session", sessionId)).toMatchObject({
       code: 1,
       stdout: "",
     });
   });
 
-  test("a claim file that is there is not written over, and a refused acquire leaves none", async () => {
+  test("never lets acquire overwrite a claim file or leave one behind after a failure", async () => {
     const file = join(temporary.path, "claim");
     writeFileSync(file, "of another claim");
     await hold("z");
 
-    expect((await refused("other", "--claim-file", file)).code).toBe(73);
+    expect((await acquireInProcess("other", "--claim-file", file)).code).toBe(73);
     expect(readFileSync(file, "utf8")).toBe("of another claim");
     const second = join(temporary.path, "second");
-    expect((await refused("z", "-n", "--claim-file", second)).code).toBe(75);
+    expect((await acquireInProcess("z", "-n", "--claim-file", second)).code).toBe(75);
     expect(existsSync(second)).toBe(false);
     expect((await run(["try", "other"], options)).code).toBe(0);
   });
 
-  test("releasing what was lost meanwhile is 90, once; what its own session closed is not lost", async () => {
+  test("makes release remove the claim file and exit with 90 for a lost claim, or 0 for a closed session", async () => {
     const lost = join(temporary.path, "lost");
     const closed = join(temporary.path, "closed");
     await Promise.all([
@@ -260,48 +263,48 @@ describe("dev of one node", () => {
     expect(afterClose).toMatchObject({ code: 0, stdout: expect.stringMatching(/session-closed/) });
     expect(existsSync(lost)).toBe(false);
     expect(existsSync(closed)).toBe(false);
-    expect((await refused("lost", "-n")).stderr).toMatch(/\(lock-delay\)\n {2}available in/);
+    expect((await acquireInProcess("lost", "-n")).stderr).toMatch(/\(lock-delay\)\n {2}available in/);
   });
 
-  test("--keep holds on, and lets go at SIGTERM, at SIGINT and at the end of stdin", async () => {
+  test("lets acquire --keep hold the lock until SIGTERM, SIGINT or EOF on stdin", async () => {
     const before = await sessionCount();
-    let keeper = start(["acquire", "k", "--keep"], options);
-    await keeper.said("stdout", /fence/);
+    let holder = start(["acquire", "k", "--keep"], options);
+    await holder.waitForOutput("stdout", /fence/);
     for (const signal of ["SIGTERM", "SIGINT"] as const) {
       const waiter = start(["acquire", "k", "--keep"], options);
-      await waiter.said("stderr", /waiting for k at place 1, held by /);
+      await waiter.waitForOutput("stderr", /waiting for k at position 1, held by /);
 
-      keeper.child.kill(signal);
-      await waiter.said("stdout", /fence/);
+      holder.child.kill(signal);
+      await waiter.waitForOutput("stdout", /fence/);
 
-      expect(await keeper.ended).toMatchObject(letGo);
-      keeper = waiter;
+      expect(await holder.ended).toMatchObject(releasedCleanly);
+      holder = waiter;
     }
 
-    keeper.child.stdin?.end();
+    holder.child.stdin?.end();
 
-    expect(await keeper.ended).toMatchObject(letGo);
+    expect(await holder.ended).toMatchObject(releasedCleanly);
     expect(await sessionCount()).toBe(before);
   });
 
-  const letGo = { code: 0, signal: null, stderr: expect.stringMatching(/released k/) };
+  const releasedCleanly = { code: 0, signal: null, stderr: expect.stringMatching(/released k/) };
 
-  test("--keep says 90 when its session is taken from it", async () => {
+  test("makes acquire --keep exit with 90 when another process closes the session", async () => {
     const sessionId = json((await run(["session", "create", "--ttl", "60s", "-o", "json"], options)).stdout)[
       "sessionId"
     ];
     const borrowed = start(["acquire", "m", "--keep", "--session", String(sessionId)], options);
-    await borrowed.said("stdout", /fence/);
+    await borrowed.waitForOutput("stdout", /fence/);
 
     await run(["session", "close", String(sessionId)], options);
 
-    expect(await borrowed.ended).toMatchObject({ code: 90, stderr: expect.stringMatching(/m is lost/) });
+    expect(await borrowed.ended).toMatchObject({ code: 90, stderr: expect.stringMatching(/m was lost/) });
   });
 
-  test("a wait that is interrupted leaves nothing in the queue", async () => {
+  test("keeps no waiter in the queue after an interrupted acquire", async () => {
     await hold("q");
     const waiter = start(["acquire", "q"], options);
-    await waiter.said("stderr", /waiting for q/);
+    await waiter.waitForOutput("stderr", /waiting for q/);
 
     waiter.child.kill("SIGINT");
 
@@ -309,7 +312,7 @@ describe("dev of one node", () => {
     expect(json((await run(["show", "q", "-o", "json"], options)).stdout)).toMatchObject({ queueLength: 0 });
   });
 
-  test("the commands that it tells to try take a lock, with any curl, and not that of the README", async () => {
+  test("prints example commands that work with any curl version and avoid the README's lock", async () => {
     const lines = nextCommands(ready.endpoints).filter((line) => line.startsWith(" "));
     const twice = [...lines, ...lines].join("\n");
     const { status, stdout, stderr } = spawnSync("sh", ["-ec", twice], { encoding: "utf8" });
@@ -324,28 +327,28 @@ describe("dev of one node", () => {
     expect((await run(["try", "demo"], options)).stdout).toBe("demo is free\n");
   });
 
-  // From here on each goes on with the data that the one before has left.
-  test("is refused on data that a cluster runs on, and later with another number of nodes", async () => {
+  // From here on, each test continues with the data left by the previous one.
+  test("rejects a data directory that is in use or was created for a different number of nodes", async () => {
     await hold("kept", 3_600_000);
     const port = String(await freeBase());
 
-    const running = await run(["dev", "--data", its, "--port", port, "--fresh"], { isHere: true });
+    const running = await run(["dev", "--data", dataPath, "--port", port, "--fresh"], { inProcess: true });
     shared?.child.kill("SIGINT");
     await shared?.ended;
-    const more = await run(["dev", "--data", its, "--nodes", "3", "--port", port], { isHere: true });
+    const more = await run(["dev", "--data", dataPath, "--nodes", "3", "--port", port], { inProcess: true });
 
     expect(running).toMatchObject({
       code: 73,
-      stderr: expect.stringMatching(/a cluster runs on .* already \(n1\)/),
+      stderr: expect.stringMatching(/a cluster is already running in .* \(n1\)/),
     });
     expect(more).toMatchObject({
       code: 78,
-      stderr: expect.stringMatching(/holds a cluster of 1 nodes.*\n.*--fresh/),
+      stderr: expect.stringMatching(/contains a cluster of 1 nodes.*\n.*--fresh/),
     });
   });
 
-  test("knows its data again at the second start, and ends when all nodes are dead", async () => {
-    const dev = await begin();
+  test("keeps its data across a restart, and exits when all nodes have died", async () => {
+    const dev = await startDev();
     expect((await run(["try", "kept"], options)).code).toBe(75);
 
     for (const { pid } of ready.nodes) process.kill(pid, "SIGKILL");
@@ -354,10 +357,10 @@ describe("dev of one node", () => {
     expect(eventsOf(dev, "node-down")).toHaveLength(1);
   });
 
-  test("ends with the shell in which npm has started it", async () => {
-    const words = ["dev", "--nodes", "1", "--port", String(base), "--data", data, "-o", "json"];
+  test("exits when its parent shell, spawned by npm, is killed", async () => {
+    const args = ["dev", "--nodes", "1", "--port", String(base), "--data", data, "-o", "json"];
     const environment = { npm_lifecycle_event: "start" };
-    const shell = startFile("sh", ["-c", `${commandLine(words)}; true`], { environment });
+    const shell = startFile("sh", ["-c", `${commandLine(args)}; true`], { environment });
     const { nodes } = await readyOf(shell);
 
     shell.child.kill();
@@ -365,8 +368,8 @@ describe("dev of one node", () => {
     await until(() => nodes.every(({ pid }) => !isAlive(pid)));
   });
 
-  test("begins anew with --fresh, and leaves no node behind at kill -9", async () => {
-    const dev = await begin("--nodes", "1", "--fresh");
+  test("discards its data with --fresh, and leaves no node running after kill -9", async () => {
+    const dev = await startDev("--nodes", "1", "--fresh");
     expect((await run(["try", "kept"], options)).code).toBe(0);
 
     dev.child.kill("SIGKILL");
@@ -376,13 +379,13 @@ describe("dev of one node", () => {
     expect(ready.nodes).toHaveLength(1);
   });
 
-  test("refuses to go on alone when a node cannot start before the cluster is founded", async () => {
-    rmSync(join(its, "n1", "identity.json"));
+  test("exits with 70 if a node fails to start before the cluster is bootstrapped", async () => {
+    rmSync(join(dataPath, "n1", "identity.json"));
 
-    const ran = await run(words);
+    const result = await run(args);
 
-    expect(ran.code).toBe(70);
-    expect(json(ran.stdout)).toMatchObject({
+    expect(result.code).toBe(70);
+    expect(json(result.stdout)).toMatchObject({
       event: "node-down",
       node: "n1",
       exitCode: 70,
@@ -391,8 +394,8 @@ describe("dev of one node", () => {
   });
 });
 
-describe("dev of three nodes", () => {
-  test("says who leads, hands over, survives the leader's death, and stops everything on TERM", async () => {
+describe("`holdfast dev` with three nodes", () => {
+  test("reports and survives leader changes, and stops all nodes on SIGTERM", async () => {
     const dev = start(["dev", "--data", data, "--port", String(base), "-o", "json"]);
     const ready = await readyOf(dev);
     const options = environmentOf(ready);
@@ -406,7 +409,7 @@ describe("dev of three nodes", () => {
     const other = ready.nodes.find(({ id }) => id !== ready.leader)?.id ?? "";
     expect(await run(["cluster", "transfer-leadership", "--to", other], options)).toMatchObject({
       code: 0,
-      stdout: `${other} leads\n`,
+      stdout: `${other} is now the leader\n`,
     });
     expect(json((await run(["cluster", "status", "-o", "json"], options)).stdout)["leader"]).toBe(other);
     expect((await run(["cluster", "transfer-leadership", "--to", "n9"], options)).code).toBe(64);
@@ -427,63 +430,69 @@ describe("dev of three nodes", () => {
   });
 });
 
-// util-linux's; that of the BSDs has other flags.
+// Requires util-linux's `script`; the BSD version has different flags.
 const hasScript =
   spawnSync("script", ["--version"], { encoding: "utf8" }).stdout?.includes("util-linux") ?? false;
 
-test.skipIf(!hasScript)("dev says once that no majority is left, and who leads when it is back", async () => {
-  const line = `exec ${commandLine(["dev", "--data", data, "--port", String(base)])}`;
-  const dev = startFile("script", ["-qefc", line, "/dev/null"], { environment: { NO_COLOR: "1" } });
-  const type = (key: string) => dev.child.stdin?.write(key);
-  await dev.said("stdout", /k kills the leader/);
+test.skipIf(!hasScript)(
+  "`holdfast dev` reports quorum loss once, then reports the new leader when quorum is restored",
+  async () => {
+    const line = `exec ${commandLine(["dev", "--data", data, "--port", String(base)])}`;
+    const dev = startFile("script", ["-qefc", line, "/dev/null"], { environment: { NO_COLOR: "1" } });
+    const type = (key: string) => dev.child.stdin?.write(key);
+    await dev.waitForOutput("stdout", /k kills the leader/);
 
-  type("k");
-  await dev.said("stdout", /n\d leads/);
-  type("k");
-  await dev.said("stdout", /no majority runs: no lock can be taken or kept; r starts again what is down/);
-  type("k");
-  await dev.said("stdout", /nobody leads at this moment/);
-  type("r");
-  await dev.said("stdout", /starting [^]*n\d leads/);
-  type("q");
+    type("k");
+    await dev.waitForOutput("stdout", /n\d is the leader/);
+    type("k");
+    await dev.waitForOutput(
+      "stdout",
+      /quorum lost: locks cannot be acquired or renewed; press r to restart the stopped nodes/,
+    );
+    type("k");
+    await dev.waitForOutput("stdout", /there is no leader at the moment/);
+    type("r");
+    await dev.waitForOutput("stdout", /restarting [^]*n\d is the leader/);
+    type("q");
 
-  expect((await dev.ended).code).toBe(0);
-  expect(dev.stdout().match(/no majority/g)).toHaveLength(1);
-});
+    expect((await dev.ended).code).toBe(0);
+    expect(dev.stdout().match(/quorum lost/g)).toHaveLength(1);
+  },
+);
 
-describe("dev refuses", () => {
+describe("`holdfast dev`", () => {
   test.each([0, 2, 10, 12])(
-    "a port that is taken (%d after the first), and names the remedy",
+    "rejects a port that is in use (base port + %d) and suggests --port",
     async (offset) => {
-      const squatter = createServer();
-      await new Promise<void>((resolve) => squatter.listen(base + offset, "127.0.0.1", resolve));
+      const portOwner = createServer();
+      await new Promise<void>((resolve) => portOwner.listen(base + offset, "127.0.0.1", resolve));
 
-      const ran = await run(["dev", "--data", data, "--port", String(base)], { isHere: true });
-      squatter.close();
+      const result = await run(["dev", "--data", data, "--port", String(base)], { inProcess: true });
+      portOwner.close();
 
-      expect(ran).toMatchObject({ code: 71, stdout: "" });
-      expect(ran.stderr).toMatch(
+      expect(result).toMatchObject({ code: 71, stdout: "" });
+      expect(result.stderr).toMatch(
         new RegExp(
-          `port ${base + offset} is in use by another process\nChoose others with --port: .holdfast dev --port \\d+`,
+          `port ${base + offset} is in use by another process\nChoose other ports with --port: .holdfast dev --port \\d+`,
         ),
       );
       expect(existsSync(data)).toBe(false);
     },
   );
 
-  test("a directory that it did not make, also with --fresh", async () => {
+  test("rejects a directory that it did not create, even with --fresh", async () => {
     mkdirSync(join(data, "n1"), { recursive: true });
     writeFileSync(join(data, "cluster.yaml"), "clusterName: mine\n");
 
     const [plain, fresh] = await Promise.all([
-      run(["dev", "--data", data, "--port", String(base)], { isHere: true }),
-      run(["dev", "--data", data, "--port", String(base), "--fresh"], { isHere: true }),
+      run(["dev", "--data", data, "--port", String(base)], { inProcess: true }),
+      run(["dev", "--data", data, "--port", String(base), "--fresh"], { inProcess: true }),
     ]);
 
-    for (const ran of [plain, fresh]) {
-      expect(ran).toMatchObject({
+    for (const result of [plain, fresh]) {
+      expect(result).toMatchObject({
         code: 73,
-        stderr: expect.stringMatching(/was not made by `holdfast dev`\nName another/),
+        stderr: expect.stringMatching(/was not created by `holdfast dev`\nChoose another directory/),
       });
     }
     expect(readdirSync(data).sort()).toEqual(["cluster.yaml", "n1"]);

@@ -11,14 +11,14 @@ import { run, temporaryDirectory } from "./process.ts";
 
 const program = createProgram({ argv: [], ended: () => {} }, "0.0.0");
 
-function wholeTree(command: Command, words: string): readonly (readonly [string, Command])[] {
+function commandTree(command: Command, path: string): readonly (readonly [string, Command])[] {
   return [
-    [words, command],
-    ...command.commands.flatMap((child) => wholeTree(child, `${words} ${child.name()}`)),
+    [path, command],
+    ...command.commands.flatMap((child) => commandTree(child, `${path} ${child.name()}`)),
   ];
 }
 
-const tree = wholeTree(program, "holdfast");
+const tree = commandTree(program, "holdfast");
 
 function helpOf(command: Command): string {
   let text = "";
@@ -27,8 +27,8 @@ function helpOf(command: Command): string {
   return text;
 }
 
-test("the commands of this version are there, and no others", () => {
-  expect(tree.map(([words]) => words)).toEqual([
+test("the CLI has exactly the expected commands", () => {
+  expect(tree.map(([args]) => args)).toEqual([
     "holdfast",
     "holdfast dev",
     "holdfast init",
@@ -46,11 +46,13 @@ test("the commands of this version are there, and no others", () => {
     "holdfast elect",
     "holdfast acquire",
     "holdfast release",
-    "holdfast note",
     "holdfast try",
     "holdfast ls",
     "holdfast show",
-    "holdfast mcp",
+    "holdfast watch",
+    "holdfast check",
+    "holdfast revoke",
+    "holdfast note",
     "holdfast notes",
     "holdfast notes ls",
     "holdfast notes remove",
@@ -59,15 +61,12 @@ test("the commands of this version are there, and no others", () => {
     "holdfast semaphore show",
     "holdfast semaphore ls",
     "holdfast semaphore delete",
-    "holdfast check",
     "holdfast session",
     "holdfast session create",
     "holdfast session ls",
     "holdfast session show",
     "holdfast session close",
     "holdfast session kill",
-    "holdfast watch",
-    "holdfast revoke",
     "holdfast top",
     "holdfast cluster",
     "holdfast cluster status",
@@ -86,37 +85,38 @@ test("the commands of this version are there, and no others", () => {
     "holdfast token set",
     "holdfast token ls",
     "holdfast token delete",
+    "holdfast mcp",
     "holdfast completion",
   ]);
 });
 
-describe("every command", () => {
-  test.each(tree)("%s", (words, command) => {
+describe("command help", () => {
+  test.each(tree)("`%s` has a description, examples and documented options", (args, command) => {
     const help = helpOf(command);
 
     expect(command.description()).not.toBe("");
     expect(help).toContain("-o, --output <format>");
     expect(help).toContain("HOLDFAST_OUTPUT");
     expect(help).toMatch(/Examples:\n {2}# \S/);
-    expect(help).toContain(
-      `$ ${words === "holdfast" ? "holdfast " : words.split(" ").slice(0, 2).join(" ")}`,
-    );
+    expect(help).toContain(`$ ${args === "holdfast" ? "holdfast " : args.split(" ").slice(0, 2).join(" ")}`);
     for (const option of command.options) expect(option.description, option.flags).not.toBe("");
     for (const argument of command.registeredArguments)
       expect(argument.description, argument.name()).not.toBe("");
   });
 
-  test("that talks to a cluster has endpoints and a timeout, with their defaults", () => {
+  test("lists --endpoint and --timeout with their defaults for every command that contacts a cluster", () => {
     const local =
       /^holdfast (dev|init|server|cert|doctor|recover|log dump|completion|config .*|cluster restore)$/;
-    const talking = tree.filter(([words, command]) => command.commands.length === 0 && !local.test(words));
+    const remoteCommands = tree.filter(
+      ([args, command]) => command.commands.length === 0 && !local.test(args),
+    );
 
-    for (const [words, command] of talking) {
+    for (const [args, command] of remoteCommands) {
       const help = helpOf(command).replace(/\s+/g, " ");
-      expect(help, words).toMatch(
+      expect(help, args).toMatch(
         /--endpoint <url>[\s\S]*http:\/\/127\.0\.0\.1:7400[\s\S]*HOLDFAST_ENDPOINTS/,
       );
-      expect(help, words).toMatch(/--timeout <duration>[\s\S]*default: 30s/);
+      expect(help, args).toMatch(/--timeout <duration>[\s\S]*default: 30s/);
     }
   });
 });
@@ -136,18 +136,18 @@ test.each([
   ["cluster list", "cluster members"],
   ["cluster create", "init"],
   ["cluster rm", "cluster remove"],
-])("%s, as other programs call it, leads to %s", async (words, right) => {
-  const { code, stderr } = await run(words.split(" "), { isHere: true });
+])("typing `%s`, a command name from other tools, suggests `%s`", async (args, suggestion) => {
+  const { code, stderr } = await run(args.split(" "), { inProcess: true });
 
   expect(code).toBe(64);
-  expect(stderr).toContain(`\n(Did you mean ${right}?)\n`);
-  expect(tree.map(([path]) => path)).toContain(`holdfast ${right}`);
+  expect(stderr).toContain(`\n(Did you mean ${suggestion}?)\n`);
+  expect(tree.map(([path]) => path)).toContain(`holdfast ${suggestion}`);
 });
 
-test("the help is grouped", () => {
+test("the top-level help groups commands by topic", () => {
   const help = helpOf(program);
 
-  expect(help.match(/^\w+:$/gm)).toEqual([
+  expect(help.match(/^[A-Z][\w ]*:$/gm)).toEqual([
     "Options:",
     "Nodes:",
     "Locks:",
@@ -155,13 +155,16 @@ test("the help is grouped", () => {
     "Semaphores:",
     "Sessions:",
     "Cluster:",
+    "Access control:",
+    "Coding agents:",
     "Other:",
     "Commands:",
     "Examples:",
+    "Exit codes:",
   ]);
 });
 
-describe("the format is found wherever -o stands, also when the rest cannot be parsed", () => {
+describe("output format detection", () => {
   test.each([
     [["ls"], undefined, "text"],
     [["ls", "-o", "json"], undefined, "json"],
@@ -173,62 +176,65 @@ describe("the format is found wherever -o stands, also when the rest cannot be p
     [["ls", "-o"], "json", "text"],
     [["ls", "-o", "xml"], "json", "text"],
     [["ls", "--", "-o", "json"], undefined, "text"],
-  ])("%j with %s is %s", (argv, variable, format) => {
+  ])("given the arguments %j and HOLDFAST_OUTPUT=%s, selects %s", (argv, variable, format) => {
     expect(outputFormatOf(argv, variable === undefined ? {} : { HOLDFAST_OUTPUT: variable })).toBe(format);
   });
 });
 
-describe("wrong words end with 64", () => {
+describe("usage errors", () => {
   test.each([
     [["aquire", "x"], /unknown command 'aquire'\n\(Did you mean acquire\?\)/],
     [["session", "craete"], /unknown command 'craete'\n\(Did you mean create\?\)/],
     [["rum", "x"], /unknown command 'rum'\n\(Did you mean run\?\)/],
     [["run"], /missing required argument 'name'/],
-    [["run", "x"], /the command is missing: holdfast run x -- COMMAND/],
+    [["run", "x"], /missing command: holdfast run x -- COMMAND/],
     [["run", "x", "ls"], /put -- before the command: holdfast run x -- ls/],
-    [["run", "x", "ls", "-l"], /unknown option '-l'\nOptions of the command itself stand after --/],
+    [["run", "x", "ls", "-l"], /unknown option '-l'\nPut the command and its own options after --/],
     [["run", "x", "-n", "sh", "-c", "exit 7"], /: holdfast run x -n -- sh -c 'exit 7'$/m],
     [["elect", "x", "ls"], /put -- before the command: holdfast elect x -- ls/],
     [["lock", "x", "ls"], /unknown command 'lock'\n\(Did you mean run or acquire\?\)/],
     [["run", "x", "--nonblok", "--", "ls"], /unknown option '--nonblok'\n\(Did you mean --nonblock\?\)/],
     [["run", "x", "--share", "--", "ls"], /unknown option '--share'\n\(Did you mean --shared\?\)/],
-    [["run", "x", "--on-lost", "STOP", "--", "ls"], /'STOP' is invalid.*Write one of TERM/],
+    [["run", "x", "--on-lost", "STOP", "--", "ls"], /'STOP' is invalid.*Expected one of TERM/],
     [["run", "x", "--if-held", "wait", "--", "ls"], /Allowed choices are fail, skip/],
-    [["run", "x", "-E", "256", "--", "ls"], /Write a whole number from 0 to 255/],
-    [["run", "x", "-n", "-w", "1s", "--", "ls"], /-n does not wait/],
-    [["note", "- row 5"], /unknown option '- row 5'\nA text that begins with - stands after --/],
+    [["run", "x", "-E", "256", "--", "ls"], /Expected an integer from 0 to 255/],
+    [["run", "x", "-n", "-w", "1s", "--", "ls"], /-n and --wait are mutually exclusive/],
+    [["note", "- row 5"], /unknown option '- row 5'\nPut text that starts with - after --/],
     [["ls", "--limt", "3"], /unknown option '--limt'\n\(Did you mean --limit\?\)/],
     [["acquire"], /missing required argument 'name'/],
     [["acquire", "a", "b"], /too many arguments/],
-    [["acquire", "a", "--wait", "soon"], /'soon' is invalid.*Write a duration/],
-    [["acquire", "a", "-n", "--wait", "1s"], /-n does not wait/],
-    [["acquire", "a", "--session", "short"], /no session id/],
-    [["acquire", "a", "--session", "0123456789abcdef", "--ttl", "1m"], /leave out --session/],
+    [["acquire", "a", "--wait", "soon"], /'soon' is invalid.*Expected a duration/],
+    [["acquire", "a", "-n", "--wait", "1s"], /-n and --wait are mutually exclusive/],
+    [["acquire", "a", "--session", "short"], /invalid session ID/],
+    [
+      ["acquire", "a", "--session", "0123456789abcdef", "--ttl", "1m"],
+      /--ttl and --label .* cannot be combined with --session/,
+    ],
     [["acquire", "a//b"], /must not begin or end with "\/"/],
-    [["acquire", "a", "--keep", "--claim-file", "f"], /leave out --claim-file/],
-    [["release"], /name one claim/],
-    [["release", "key:17"], /held by a client of Redis: end it with `redis-cli/],
-    [["release", "3f9a_1"], /the session is missing: name it with --session, or set HOLDFAST_SESSION/],
+    [["acquire", "a", "--keep", "--claim-file", "f"], /--keep cannot be combined with --claim-file/],
+    [["release"], /pass either a claim ID or --claim-file/],
+    [["release", "key:17"], /held by a Redis client: release it with `redis-cli/],
+    [["release", "3f9a_1"], /no session given: pass it with --session, or set HOLDFAST_SESSION/],
     [
       ["release", "nightly"],
-      /nightly looks like the name of a lock, .* claim that `acquire` printed.*\n.* --as me`/,
+      /nightly looks like a lock name, .* claim ID that `acquire` printed.*\n.* --as me`/,
     ],
-    [["release", "büro/close"], /büro\/close looks like the name of a lock/],
-    [["release", "billing/close", "--session", "0123456789abcdef"], /looks like the name of a lock/],
-    [["release", "a//b"], /no claim id/],
-    [["release", "x", "--claim-file", "f"], /name one claim/],
-    [["session", "close"], /the session is missing/],
-    [["ls", "--endpoint", "ftp://x"], /Write a URL/],
-    [["ls", "--limit", "0"], /Write a whole number from 1 to 1000/],
-    [["dev", "--nodes", "10"], /Write a whole number from 1 to 9/],
+    [["release", "büro/close"], /büro\/close looks like a lock name/],
+    [["release", "billing/close", "--session", "0123456789abcdef"], /looks like a lock name/],
+    [["release", "a//b"], /invalid claim ID/],
+    [["release", "x", "--claim-file", "f"], /pass either a claim ID or --claim-file/],
+    [["session", "close"], /no session given/],
+    [["ls", "--endpoint", "ftp://x"], /Expected a URL/],
+    [["ls", "--limit", "0"], /Expected an integer from 1 to 1000/],
+    [["dev", "--nodes", "10"], /Expected an integer from 1 to 9/],
     [["init", "--id", "n1", "--data", "d"], /required option '--config <file>' not specified/],
     [["server", "--config", "c", "--id", "n1", "--data", "d", "--bogus"], /unknown option '--bogus'/],
     [[], /Usage: holdfast/],
     [["session"], /Usage: holdfast session/],
-  ])("%j", async (words, text) => {
-    // Refused before anything begins.
-    const here = { isHere: true };
-    const [plain, json] = await Promise.all([run(words, here), run(["-o", "json", ...words], here)]);
+  ])("%j exits with 64 and an explanation, as text and as JSON", async (args, text) => {
+    // These commands fail before starting anything, so they can run in-process.
+    const here = { inProcess: true };
+    const [plain, json] = await Promise.all([run(args, here), run(["-o", "json", ...args], here)]);
 
     expect(plain).toMatchObject({ code: 64, stdout: "" });
     expect(plain.stderr).toMatch(text);
@@ -241,7 +247,7 @@ describe("wrong words end with 64", () => {
   });
 });
 
-test("help and version are data, and loading them loads nothing but commander", async () => {
+test("--help and --version print to stdout, and --help loads no dependency except commander", async () => {
   const temporary = temporaryDirectory();
   const environment = { NODE_V8_COVERAGE: temporary.path };
   const [help, version] = await Promise.all([run(["--help"], { environment }), run(["--version"])]);
@@ -262,31 +268,34 @@ test("help and version are data, and loading them loads nothing but commander", 
   expect(loaded.filter((path) => !known.test(path))).toEqual([]);
 });
 
-/** What was put together to a file, as its source map says. */
+/** Returns the source files that were bundled into `file`, according to its source map. */
 function sourcesOf(file: string): readonly string[] {
   if (file.endsWith("/rolldown-runtime.js")) return [];
   if (!existsSync(`${file}.map`)) return [file];
   return (JSON.parse(readFileSync(`${file}.map`, "utf8")) as { readonly sources: readonly string[] }).sources;
 }
 
-test("a variable that is empty is none", async () => {
+test("an empty environment variable is treated as unset", async () => {
   const empty = { HOLDFAST_ENDPOINTS: "", HOLDFAST_OUTPUT: "", HOLDFAST_SESSION: "" };
 
-  const ran = await run(["release", "3f9a_1"], { environment: empty });
+  const result = await run(["release", "3f9a_1"], { environment: empty });
 
-  expect(ran).toMatchObject({ code: 64, stderr: expect.stringMatching(/^holdfast: the session is missing/) });
+  expect(result).toMatchObject({
+    code: 64,
+    stderr: expect.stringMatching(/^holdfast: no session given/),
+  });
 });
 
-test("a program that was not built says so", () => {
+test("the launcher reports a missing build", () => {
   const temporary = temporaryDirectory();
   mkdirSync(join(temporary.path, "bin"));
   const copy = join(temporary.path, "bin", "holdfast.mjs");
   copyFileSync(new URL("../../bin/holdfast.js", import.meta.url), copy);
 
-  const ran = spawnSync(process.execPath, [copy, "ls"], { encoding: "utf8" });
+  const result = spawnSync(process.execPath, [copy, "ls"], { encoding: "utf8" });
   temporary.remove();
 
-  expect(ran).toMatchObject({
+  expect(result).toMatchObject({
     status: 78,
     stdout: "",
     stderr: "holdfast: not built yet: run npm run build\n",
@@ -299,15 +308,20 @@ test.each([
   ["20.18.3", false],
   ["20.19.0", true],
   ["22.0.0", true],
-])("with Node %s it runs: %s; else it says which one it needs", (node, isEnough) => {
-  const temporary = temporaryDirectory();
-  const preload = join(temporary.path, "version.cjs");
-  const versions = `{ value: { ...process.versions, node: "${node}" } }`;
-  writeFileSync(preload, `Object.defineProperty(process, "versions", ${versions});`);
+])(
+  "the launcher names the required Node version unless it accepts the current one (Node %s, accepted: %s)",
+  (node, isSupported) => {
+    const temporary = temporaryDirectory();
+    const preload = join(temporary.path, "version.cjs");
+    const versions = `{ value: { ...process.versions, node: "${node}" } }`;
+    writeFileSync(preload, `Object.defineProperty(process, "versions", ${versions});`);
 
-  const ran = spawnSync(process.execPath, ["--require", preload, command, "--version"], { encoding: "utf8" });
-  temporary.remove();
+    const result = spawnSync(process.execPath, ["--require", preload, command, "--version"], {
+      encoding: "utf8",
+    });
+    temporary.remove();
 
-  const refusal = `holdfast: Node 20.19 or newer is needed, and this is ${node} (${process.execPath})\n`;
-  expect([ran.status, ran.stderr]).toEqual(isEnough ? [0, ""] : [78, refusal]);
-});
+    const rejection = `holdfast: Node.js 20.19 or newer is required, but this is ${node} (${process.execPath})\n`;
+    expect([result.status, result.stderr]).toEqual(isSupported ? [0, ""] : [78, rejection]);
+  },
+);

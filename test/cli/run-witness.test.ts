@@ -1,4 +1,7 @@
-/** The process beside a command, by which `holdfast run` knows which signals the command has got too. */
+/**
+ * The witness is a process that runs alongside the command. It lets `holdfast run` determine which signals
+ * the command received directly.
+ */
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, vi } from "vitest";
@@ -6,7 +9,7 @@ import { startWitness } from "../../src/cli/run/child-group.ts";
 import { programOf, readProcesses } from "../../src/cli/run/processes.ts";
 import { temporaryDirectory, until } from "./process.ts";
 
-it("has got nothing where the start of a process throws", async () => {
+it("the signal witness reports no signal if its process cannot be spawned", async () => {
   const temporary = temporaryDirectory();
   symlinkSync("cat", join(temporary.path, "cat"));
   vi.stubEnv("PATH", temporary.path);
@@ -19,18 +22,21 @@ it("has got nothing where the start of a process throws", async () => {
   temporary.remove();
 });
 
-it.runIf(process.platform === "linux")("has got a signal also where it had no time to end", async () => {
-  const beside = () =>
-    (readProcesses() ?? []).find(({ ppid, pid }) => ppid === process.pid && programOf(pid) === "cat")?.pid ??
-    0;
-  const witness = startWitness();
-  await until(() => beside() > 0);
-  const pid = beside();
-  process.kill(pid, "SIGSTOP");
-  await until(() => readFileSync(`/proc/${pid}/stat`, "latin1").includes(") T "));
-  process.kill(pid, "SIGTERM");
+it.runIf(process.platform === "linux")(
+  "the signal witness reports a pending signal that has not yet terminated the witness process",
+  async () => {
+    const witnessPid = () =>
+      (readProcesses() ?? []).find(({ ppid, pid }) => ppid === process.pid && programOf(pid) === "cat")
+        ?.pid ?? 0;
+    const witness = startWitness();
+    await until(() => witnessPid() > 0);
+    const pid = witnessPid();
+    process.kill(pid, "SIGSTOP");
+    await until(() => readFileSync(`/proc/${pid}/stat`, "latin1").includes(") T "));
+    process.kill(pid, "SIGTERM");
 
-  expect(await witness.hasGot([process.pid])).toBe(true);
-  process.kill(pid, "SIGCONT");
-  await witness.end();
-});
+    expect(await witness.hasGot([process.pid])).toBe(true);
+    process.kill(pid, "SIGCONT");
+    await witness.end();
+  },
+);

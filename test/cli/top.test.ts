@@ -1,4 +1,7 @@
-/** `holdfast top`: what it makes of answers, what fits on a terminal, and that the terminal is given back. */
+/**
+ * Tests `holdfast top`: how it interprets responses, fits its output to the terminal size, and restores the
+ * terminal.
+ */
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { afterEach, describe, expect, test } from "vitest";
@@ -6,15 +9,15 @@ import type { ClusterView } from "../../src/api/types.ts";
 import {
   type Contended,
   increase,
-  type NodePicture,
-  type Picture,
+  type NodeSample,
   quantile,
-  Samples,
+  ScrapedMetrics,
+  type TopSample,
 } from "../../src/cli/top/collect.ts";
-import { cut, linesOf, objectOf } from "../../src/cli/top/draw.ts";
-import { validateRequest } from "../server/metrics/promql.ts";
-import { commandLine, endAll, isAlive, type Running, run, startFile, until } from "./process.ts";
-import { createStub, nobodyAt, type Stub, type StubAnswer } from "./stub.ts";
+import { cut, renderJson, renderLines } from "../../src/cli/top/draw.ts";
+import { validatePromql } from "../server/metrics/promql.ts";
+import { commandLine, endAll, isAlive, type RunningProcess, run, startFile, until } from "./process.ts";
+import { createStub, type Stub, type StubResponse, unreachableOrigin } from "./stub.ts";
 
 const stubs: Stub[] = [];
 
@@ -79,12 +82,14 @@ const scraped = [
   'holdfast_storage_write_seconds_bucket{le="+Inf"} 100',
 ].join("\n");
 
-/** A cluster whose first node alone answers; `more` says otherwise by path. */
-async function clusterStub(more: (path: string) => StubAnswer | undefined = () => undefined): Promise<Stub> {
+/** Starts a stub cluster in which only the first node responds. `more` overrides the response for a path. */
+async function clusterStub(
+  more: (path: string) => StubResponse | undefined = () => undefined,
+): Promise<Stub> {
   const stub = await createStub(({ url }) => {
     const [path = ""] = url.split("?");
-    const answer = more(path);
-    if (answer !== undefined) return answer;
+    const response = more(path);
+    if (response !== undefined) return response;
     if (path === "/v1/cluster") return { status: 200, body: clusterOf(stub.origin) };
     if (path === "/metrics") return { status: 200, body: scraped };
     if (path === "/v1/locks")
@@ -96,40 +101,40 @@ async function clusterStub(more: (path: string) => StubAnswer | undefined = () =
   return stub;
 }
 
-function top(stub: Stub, ...words: readonly string[]): ReturnType<typeof run> {
-  return run(["top", "--endpoint", stub.origin, ...words]);
+function top(stub: Stub, ...args: readonly string[]): ReturnType<typeof run> {
+  return run(["top", "--endpoint", stub.origin, ...args]);
 }
 
-describe("where there is no terminal", () => {
-  test("it looks once: nodes, what is waited for most, and no control character of others", async () => {
+describe("`holdfast top` without a terminal", () => {
+  test("prints one snapshot of the nodes and most contended locks, with control characters escaped", async () => {
     const stub = await clusterStub();
 
     const { code, stdout, stderr } = await top(stub);
 
     expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
-    const words = stdout.split("\n").map((line) => line.trim().split(/ {2,}/));
-    expect(words).toContainEqual(["n1", "leader", "up", "3", "9", "0", "≤ 10ms", "2 KiB", "0ms ago"]);
-    expect(words).toContainEqual(["n2", "follower", "silent", "-", "-", "2", "-", "-", "40ms ago"]);
-    expect(words).toContainEqual(["n3", "follower", "down", "-", "-", "-", "-", "-", "-"]);
-    expect(words.flatMap(([first = ""]) => (/^[ab]$/.test(first) ? [first] : []))).toEqual(["b", "a"]);
+    const rows = stdout.split("\n").map((line) => line.trim().split(/ {2,}/));
+    expect(rows).toContainEqual(["n1", "leader", "up", "3", "9", "0", "≤ 10ms", "2 KiB", "0ms ago"]);
+    expect(rows).toContainEqual(["n2", "follower", "unresponsive", "-", "-", "2", "-", "-", "40ms ago"]);
+    expect(rows).toContainEqual(["n3", "follower", "down", "-", "-", "-", "-", "-", "-"]);
+    expect(rows.flatMap(([first = ""]) => (/^[ab]$/.test(first) ? [first] : []))).toEqual(["b", "a"]);
     expect(stdout).toContain("evil\ufffd[31m\ufffdlabel");
     expect(stdout).not.toContain("\u001b");
   });
 
-  test("lists are read from whoever answers, the prefix goes with them, and nobody is asked twice", async () => {
+  test("requests each list once, as a stale read with the given prefix", async () => {
     const stub = await clusterStub();
 
     await top(stub, "jobs/ä");
 
-    const lists = stub.asked.map(({ url }) => url).filter((url) => /locks|semaphores/.test(url));
+    const lists = stub.requests.map(({ url }) => url).filter((url) => /locks|semaphores/.test(url));
     expect(lists.sort()).toEqual([
       "/v1/locks?consistency=stale&limit=1000&prefix=jobs%2F%C3%A4",
       "/v1/semaphores?consistency=stale&limit=1000&prefix=jobs%2F%C3%A4",
     ]);
-    expect(stub.asked.every(({ method }) => method === "GET")).toBe(true);
+    expect(stub.requests.every(({ method }) => method === "GET")).toBe(true);
   });
 
-  test("as JSON it is one object, with the settings left out", async () => {
+  test("prints a single JSON object that omits the settings", async () => {
     const { code, stdout } = await top(await clusterStub(), "-o", "json");
 
     expect(code).toBe(0);
@@ -162,7 +167,7 @@ describe("where there is no terminal", () => {
     });
   });
 
-  test("without a leader it shows what there is, and ends with 69", async () => {
+  test("prints the available data and exits with 69 if there is no leader", async () => {
     const stub: Stub = await clusterStub((path) => {
       const { leader: _, ...leaderless } = clusterOf(stub.origin);
       return path === "/v1/cluster" ? { status: 200, body: leaderless } : undefined;
@@ -173,10 +178,10 @@ describe("where there is no terminal", () => {
     expect(code).toBe(69);
     expect(stdout).toContain("NO LEADER");
     expect(stdout).toContain("sessions 2  claims 2 held, 4 waiting");
-    expect(stderr).toContain("no leader at this moment");
+    expect(stderr).toContain("the cluster has no leader");
   });
 
-  test("counts of a node that has not heard from a leader since it started are left open", async () => {
+  test("shows counts as unknown if the node has not heard from a leader since startup", async () => {
     const stub: Stub = await clusterStub((path) => {
       const { leader: _, ...leaderless } = clusterOf(stub.origin);
       if (path === "/v1/cluster") return { status: 200, body: leaderless };
@@ -187,24 +192,24 @@ describe("where there is no terminal", () => {
     const status = await run(["cluster", "status", "--endpoint", stub.origin]);
     const json = await run(["cluster", "status", "--endpoint", stub.origin, "-o", "json"]);
 
-    const why = "(n1 cannot tell before it hears from a leader)";
+    const why = "(unknown until n1 is contacted by a leader)";
     expect(stdout).toContain(`sessions ?  claims ?  locks ?  semaphores ?  ${why}`);
     expect(status.stdout).toMatch(/^sessions +\?$/m);
     expect(status.stdout).toContain(`? ${why}`);
     expect(JSON.parse(json.stdout)).toMatchObject({ counts: { sessions: 2, claimsHeld: 2 } });
   });
 
-  test("a list that cannot be had does not hide the rest", async () => {
+  test("still shows the nodes if a list request fails", async () => {
     const stub = await clusterStub((path) => (path === "/v1/locks" ? { status: 500 } : undefined));
 
     const { code, stdout } = await top(stub);
 
     expect(code).toBe(0);
     expect(stdout).toMatch(/n1 +leader/);
-    expect(stdout).toMatch(/nothing to show \(looked at 0 of 3: .*answers 500/);
+    expect(stdout).toMatch(/nothing to show \(scanned 0 of 3: .*responded with status 500/);
   });
 
-  test("where there are too many names, none is asked for", async () => {
+  test("skips listing locks if there are too many", async () => {
     const stub: Stub = await clusterStub((path) => {
       const cluster = clusterOf(stub.origin);
       const counts = { ...cluster.counts, locks: 100_001 };
@@ -213,11 +218,11 @@ describe("where there is no terminal", () => {
 
     const { stdout } = await top(stub);
 
-    expect(stdout).toContain("looked at 0 of 100002: too many to look at");
-    expect(stub.asked.some(({ url }) => url.startsWith("/v1/locks"))).toBe(false);
+    expect(stdout).toContain("scanned 0 of 100002: too many to scan");
+    expect(stub.requests.some(({ url }) => url.startsWith("/v1/locks"))).toBe(false);
   });
 
-  test("a page that ends with a cursor is followed by the next, five times at most", async () => {
+  test("follows pagination cursors for at most five pages", async () => {
     const stub = await clusterStub((path) =>
       path === "/v1/locks"
         ? { status: 200, body: { items: [lockView("a", 1, 1)], cursor: "more" } }
@@ -226,20 +231,20 @@ describe("where there is no terminal", () => {
 
     const { stdout } = await top(stub);
 
-    expect(stub.asked.filter(({ url }) => url.startsWith("/v1/locks"))).toHaveLength(5);
-    expect(stdout).toContain("looked at 5 of 3: the first by name; a prefix narrows it");
+    expect(stub.requests.filter(({ url }) => url.startsWith("/v1/locks"))).toHaveLength(5);
+    expect(stdout).toContain("scanned 5 of 3: first pages by name only; pass a prefix to narrow the scan");
   });
 
-  test("no node ends with 69, a short interval with 64", async () => {
-    const origin = await nobodyAt();
+  test("exits with 69 if no node is reachable, and with 64 if --interval is too short", async () => {
+    const origin = await unreachableOrigin();
 
-    const [nobody, hurried] = await Promise.all([
+    const [unreachable, tooFrequent] = await Promise.all([
       run(["top", "--endpoint", origin, "--timeout", "1s"]),
       run(["top", "--interval", "10ms"]),
     ]);
 
-    expect(nobody).toMatchObject({ code: 69, stdout: "" });
-    expect(hurried).toMatchObject({
+    expect(unreachable).toMatchObject({ code: 69, stdout: "" });
+    expect(tooFrequent).toMatchObject({
       code: 64,
       stdout: "",
       stderr: expect.stringContaining("at least 250ms"),
@@ -247,49 +252,49 @@ describe("where there is no terminal", () => {
   });
 });
 
-describe("what a scrape says", () => {
+describe("metrics scraping in `holdfast top`", () => {
   const bucket = (le: string, count: number): string => `holdfast_x_seconds_bucket{le="${le}"} ${count}`;
-  const before = new Samples([bucket("0.1", 90), bucket("1", 100), bucket("+Inf", 100)].join("\n"));
+  const before = new ScrapedMetrics([bucket("0.1", 90), bucket("1", 100), bucket("+Inf", 100)].join("\n"));
 
-  test("a quantile is of what came since, or of all when the process began anew", () => {
-    const now = new Samples([bucket("0.1", 90), bucket("1", 110), bucket("+Inf", 110)].join("\n"));
-    const anew = new Samples([bucket("0.1", 5), bucket("1", 5), bucket("+Inf", 5)].join("\n"));
+  test("computes a quantile from the samples since the previous scrape, or from all samples after a restart", () => {
+    const now = new ScrapedMetrics([bucket("0.1", 90), bucket("1", 110), bucket("+Inf", 110)].join("\n"));
+    const restarted = new ScrapedMetrics([bucket("0.1", 5), bucket("1", 5), bucket("+Inf", 5)].join("\n"));
 
     expect(quantile(before, undefined, "holdfast_x_seconds", 0.9)).toBe(0.1);
     expect(quantile(now, before, "holdfast_x_seconds", 0.5)).toBe(1);
     expect(quantile(now, now, "holdfast_x_seconds", 0.5)).toBeUndefined();
-    expect(quantile(anew, before, "holdfast_x_seconds", 0.5)).toBe(0.1);
+    expect(quantile(restarted, before, "holdfast_x_seconds", 0.5)).toBe(0.1);
     expect(quantile(before, undefined, "holdfast_y_seconds", 0.5)).toBeUndefined();
   });
 
-  test("an increase adds the labels up, and begins anew with the process", () => {
-    const earlier = new Samples('holdfast_n_total{a="1"} 3\nholdfast_n_total{a="2"} 4');
-    const later = new Samples('holdfast_n_total{a="1"} 5\nholdfast_n_total{a="2"} 4');
+  test("sums a counter's increase across labels and handles a restart", () => {
+    const earlier = new ScrapedMetrics('holdfast_n_total{a="1"} 3\nholdfast_n_total{a="2"} 4');
+    const later = new ScrapedMetrics('holdfast_n_total{a="1"} 5\nholdfast_n_total{a="2"} 4');
 
     expect(increase(later, earlier, "holdfast_n_total")).toBe(2);
     expect(increase(earlier, later, "holdfast_n_total")).toBe(7);
     expect(increase(later, earlier, "holdfast_m_total")).toBeUndefined();
-    expect(new Samples("nonsense\nholdfast_n_total").sum("holdfast_n_total")).toBeUndefined();
+    expect(new ScrapedMetrics("nonsense\nholdfast_n_total").sum("holdfast_n_total")).toBeUndefined();
   });
 
-  test("every metric that it reads is one that nodes publish", () => {
+  test("reads only metrics that the nodes publish", () => {
     const folder = new URL("../../src/cli/top/", import.meta.url);
     const names = readdirSync(folder)
       .flatMap((name) => readFileSync(new URL(name, folder), "utf8").match(/"holdfast_\w+"/g) ?? [])
       .map((quoted) => quoted.slice(1, -1));
 
     expect(names.length).toBeGreaterThan(5);
-    // Of a histogram its base name is read, and its buckets are there.
+    // top refers to a histogram by its base name, but nodes publish its buckets.
     for (const name of names)
       expect(
-        name.endsWith("_seconds") ? validateRequest(`${name}_bucket`) : validateRequest(name),
+        name.endsWith("_seconds") ? validatePromql(`${name}_bucket`) : validatePromql(name),
         name,
       ).toEqual([]);
   });
 });
 
-describe("what fits", () => {
-  const node: NodePicture = {
+describe("rendering in `holdfast top`", () => {
+  const node: NodeSample = {
     id: "n1",
     http: undefined,
     role: "leader",
@@ -312,7 +317,7 @@ describe("what fits", () => {
     heldMs: 1_000,
     availableInMs: undefined,
   };
-  const picture: Picture = {
+  const picture: TopSample = {
     cluster: clusterOf("http://127.0.0.1:1"),
     isCounted: true,
     nodes: [node],
@@ -320,7 +325,7 @@ describe("what fits", () => {
     contended: { items: Array.from({ length: 50 }, () => item), looked: 50, known: 50, why: undefined },
   };
 
-  test("a queue that stands still because its lock is closed says until when", () => {
+  test("shows when a lock in lock-delay becomes available", () => {
     const closed = {
       ...item,
       name: "job",
@@ -330,12 +335,12 @@ describe("what fits", () => {
       availableInMs: 8_000,
     };
     const { contended } = picture;
-    const lines = linesOf(
+    const lines = renderLines(
       { ...picture, contended: { ...contended, items: [closed] } },
-      { width: 120, height: 24, trouble: undefined, foot: undefined },
+      { width: 120, height: 24, failure: undefined, footer: undefined },
     );
 
-    expect(lines.find((line) => line.includes("job"))).toContain("closed, opens in 8s");
+    expect(lines.find((line) => line.includes("job"))).toContain("delayed, available in 8s");
   });
 
   test.each([
@@ -343,43 +348,56 @@ describe("what fits", () => {
     [40, 12],
     [20, 6],
     [1, 1],
-  ])("on %i by %i: no line is longer, and there are no more of them", (width, height) => {
-    const lines = linesOf(picture, { width, height, trouble: "no node answers\u0007", foot: "q quits" });
+  ])("fits a terminal of %i columns by %i rows", (width, height) => {
+    const lines = renderLines(picture, {
+      width,
+      height,
+      failure: "no node is responding\u0007",
+      footer: "press q to quit",
+    });
 
     expect(lines.length).toBeLessThanOrEqual(height);
     expect(Math.max(...lines.map((line) => [...line].length))).toBeLessThanOrEqual(width);
     expect(lines.join("")).not.toMatch(/\p{Cc}/u);
   });
 
-  test("the last line and trouble stay when the rest does not fit", () => {
-    const lines = linesOf(picture, { width: 80, height: 12, trouble: "no node answers", foot: "q quits" });
+  test("keeps the error line and the footer when the rest does not fit", () => {
+    const lines = renderLines(picture, {
+      width: 80,
+      height: 12,
+      failure: "no node is responding",
+      footer: "press q to quit",
+    });
 
-    expect(lines.slice(-2)).toEqual(["no node answers", "q quits"]);
-    expect(lines).toContain("a second: grants 1235  proposals 0.25  reads 0  refusals 12");
+    expect(lines.slice(-2)).toEqual(["no node is responding", "press q to quit"]);
+    expect(lines).toContain("per second: grants 1235  proposals 0.25  reads 0  errors 12");
     expect(lines.some((line) => line.includes("> 10s") && line.includes("3 MiB"))).toBe(true);
   });
 
-  test("a character outside of the basic plane is not cut in two", () => {
+  test("does not split a surrogate pair when truncating", () => {
     expect(cut("🔒🔒🔒", 3)).toBe("🔒🔒🔒");
     expect(cut("🔒🔒🔒🔒", 3)).toBe("🔒🔒…");
     expect(cut("abc", 0)).toBe("…");
   });
 
-  test("for programs a bound without an end is left out", () => {
-    expect(JSON.parse(JSON.stringify(objectOf(picture)))["nodes"][0]).not.toHaveProperty("fsyncP99Ms");
+  test("omits an infinite latency from the JSON output", () => {
+    expect(JSON.parse(JSON.stringify(renderJson(picture)))["nodes"][0]).not.toHaveProperty("fsyncP99Ms");
   });
 });
 
-// util-linux's; that of the BSDs has other flags.
+// Requires util-linux's `script`; the BSD version has different flags.
 const hasScript =
   spawnSync("script", ["--version"], { encoding: "utf8" }).stdout?.includes("util-linux") ?? false;
 
-describe.skipIf(!hasScript)("on a terminal", () => {
+describe.skipIf(!hasScript)("`holdfast top` on a terminal", () => {
   const entered = "\u001b[?1049h\u001b[?25l\u001b[?7l";
   const left = "\u001b[?7h\u001b[?25h\u001b[?1049l";
 
-  /** stdin of `script` is what is typed; its stdout what the terminal shows. The shell says top's pid and goes on as it. */
-  function watch(stub: Stub): Running {
+  /**
+   * Runs top under `script`, with stdin as the keyboard and stdout as the screen. The shell prints its PID,
+   * then execs top.
+   */
+  function watch(stub: Stub): RunningProcess {
     const line = commandLine(["top", "--endpoint", stub.origin, "--interval", "250ms"]);
     return startFile("script", ["-qefc", `stty cols 60 rows 12; echo "pid $$"; exec ${line}`, "/dev/null"]);
   }
@@ -387,9 +405,9 @@ describe.skipIf(!hasScript)("on a terminal", () => {
   test.each([
     ["q", "q"],
     ["Ctrl-C", "\u0003"],
-  ])("it draws again and again; %s ends it, and the terminal is as before", async (_, key) => {
+  ])("redraws periodically, exits on %s and restores the terminal", async (_, key) => {
     const running = watch(await clusterStub());
-    await running.said("stdout", /a second: [\s\S]*a second: /);
+    await running.waitForOutput("stdout", /per second: [\s\S]*per second: /);
     running.child.stdin?.write(key);
     const { code, stdout } = await running.ended;
 
@@ -405,7 +423,7 @@ describe.skipIf(!hasScript)("on a terminal", () => {
     }
   });
 
-  test("it does not look again while nothing happens", async () => {
+  test("does not refresh until something changes", async () => {
     let waits = 0;
     const stub = await clusterStub((path) => {
       if (path === "/v1/cluster") {
@@ -420,13 +438,13 @@ describe.skipIf(!hasScript)("on a terminal", () => {
     running.child.stdin?.write("q");
     await running.ended;
 
-    // The second look is for the rates.
-    expect(stub.asked.filter(({ url }) => url === "/v1/cluster")).toHaveLength(2);
+    // The second poll is needed to compute rates.
+    expect(stub.requests.filter(({ url }) => url === "/v1/cluster")).toHaveLength(2);
   });
 
-  test("a signal ends it with the code of the signal, and the terminal is as before", async () => {
+  test("exits with 143 on SIGTERM and restores the terminal", async () => {
     const running = watch(await clusterStub());
-    await running.said("stdout", /a second: /);
+    await running.waitForOutput("stdout", /per second: /);
     const pid = Number(/pid (\d+)/.exec(running.stdout())?.[1]);
     process.kill(pid, "SIGTERM");
     const { code, stdout } = await running.ended;
@@ -436,16 +454,16 @@ describe.skipIf(!hasScript)("on a terminal", () => {
     expect(isAlive(pid)).toBe(false);
   });
 
-  test("a cluster that does not answer is told in a line, the last picture stays, and it goes on", async () => {
+  test("shows the last frame and an error line until the cluster is reachable again", async () => {
     let isSilent = false;
     const stub = await clusterStub(() => (isSilent ? "hang-up" : undefined));
     const running = watch(stub);
-    await running.said("stdout", /a second: /);
+    await running.waitForOutput("stdout", /per second: /);
     isSilent = true;
-    const shown = await running.said("stdout", /no node answers/);
+    const shown = await running.waitForOutput("stdout", /no node is responding/);
     const after = shown.length;
     isSilent = false;
-    await until(() => /a second: .*/.test(running.stdout().slice(after)));
+    await until(() => /per second: .*/.test(running.stdout().slice(after)));
     running.child.stdin?.write("q");
 
     expect((await running.ended).code).toBe(0);

@@ -1,6 +1,8 @@
 /**
- * Every positional record that a node stores or sends to a peer, with its type and its real encoder. No field is listed here: `layout.ts`
- * finds them. JSON records (identity, configuration, founding record, proxied requests) name their fields, so they have no order to keep.
+ * Lists every positional record that a node stores or sends to a peer, with its type and its production
+ * encoder. Fields are not listed here, because `layout.ts` discovers them. JSON records (identity,
+ * configuration, bootstrap record, proxied requests) are omitted: their fields are named, so field order does
+ * not matter.
  */
 import { encodeCommand } from "../../src/core/codec/command.ts";
 import { encodeEntry } from "../../src/core/codec/entry.ts";
@@ -22,15 +24,15 @@ import {
   type StoreHead,
 } from "../../src/server/storage/records.ts";
 import { encodePing } from "../../src/server/transport/connection.ts";
-import type { TransportRefusal } from "../../src/server/transport/contract.ts";
+import type { TransportRejection } from "../../src/server/transport/contract.ts";
 import { encodeHello, type Hello } from "../../src/server/transport/hello.ts";
 import { type FrameKind, kindBytes } from "../../src/server/transport/link.ts";
-import { encodeRefusal } from "../../src/server/transport/refusal.ts";
+import { encodeRejection } from "../../src/server/transport/rejection.ts";
 
 export interface Format<T> {
   readonly encoding: "msgpack" | "binary";
   readonly encode: (value: T) => Uint8Array;
-  /** Separates records that have the same `kind` but different codes. */
+  /** Distinguishes records that have the same `kind` but different codes. */
   readonly subkind?: (value: T) => string | undefined;
 }
 
@@ -47,7 +49,7 @@ export interface Records {
   "anchor slot": AnchorState;
   frame: { readonly checksum: number; readonly frameKind: FrameKind; readonly body: Uint8Array };
   hello: Hello;
-  refusal: TransportRefusal;
+  refusal: TransportRejection;
   ping: { readonly nonce: number; readonly step: number };
   "peer message": PeerMessage;
 }
@@ -56,7 +58,7 @@ export const formats: { readonly [Name in keyof Records]: Format<Records[Name]> 
   command: msgpack(encodeCommand),
   "snapshot header": msgpack((header) => payloadOf(new SnapshotEncoder().begin(header, header.version))),
   "snapshot record": msgpack((record) => encodeImageRecord(record, newestVersion)),
-  // No claim has a `latestNumber` below that version.
+  // Claims have no `latestNumber` before version 8.
   "snapshot record below version 8": msgpack((claim) =>
     encodeImageRecord({ ...claim, terms: { ...claim.terms, latestNumber: undefined } }, notesVersion - 1),
   ),
@@ -72,7 +74,7 @@ export const formats: { readonly [Name in keyof Records]: Format<Records[Name]> 
   "anchor slot": binary((state) => encodeAnchor(state).subarray(0, 512)),
   frame: binary(({ checksum, frameKind, body }) => encodeFrame([kindBytes[frameKind], body], () => checksum)),
   hello: msgpack(encodeHello),
-  refusal: msgpack(encodeRefusal),
+  refusal: msgpack(encodeRejection),
   ping: binary(({ nonce, step }) => encodePing(nonce, step)),
   "peer message": {
     ...msgpack(encodeMessage),
@@ -88,7 +90,7 @@ function binary<T>(encode: (value: T) => Uint8Array): Format<T> {
   return { encoding: "binary", encode };
 }
 
-/** A chunk of a snapshot without its length, kind and checksum. */
+/** Strips the length, kind and checksum from a snapshot chunk. */
 function payloadOf(chunk: Uint8Array): Uint8Array {
   return chunk.subarray(5, -4);
 }

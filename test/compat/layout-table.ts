@@ -1,7 +1,10 @@
-/** The layouts of all records as a Markdown page, and the rule for changing that page: rows may be added, and none may change or go. */
+/**
+ * Renders the layouts of all records as a Markdown page, and checks changes to that page: rows may be added,
+ * but never changed or removed.
+ */
 import { fileURLToPath } from "node:url";
 import { present } from "../../src/base/assert.ts";
-import { compareText } from "../../src/base/order.ts";
+import { compareStrings } from "../../src/base/order.ts";
 import { type Format, formats } from "./formats.ts";
 import { comparePositions, layoutOf, type Row } from "./layout.ts";
 import { readSchemas } from "./schema.ts";
@@ -23,7 +26,7 @@ export function currentRows(): readonly Row[] {
   const schemas = readSchemas(fileURLToPath(new URL("formats.ts", import.meta.url)), "Records");
   return Object.entries(formats).flatMap(([name, format]) =>
     layoutOf(name, present(schemas.get(name), name), format as Format<unknown>).toSorted((a, b) =>
-      compareText(a.record, b.record),
+      compareStrings(a.record, b.record),
     ),
   );
 }
@@ -44,8 +47,9 @@ function codeOf({ content }: Row): string {
 }
 
 /**
- * The rows of the page `before` that `after` lacks. Every row names its position, so inserting, removing or reordering a field or an enum
- * value changes at least one existing row. Only appending does not.
+ * Returns the rows that are in `before` but not in `after`. Every row includes its position, so inserting,
+ * removing or reordering a field or an enum value changes at least one existing row. Appending leaves
+ * existing rows unchanged.
  */
 export function lostRows(before: string, after: string): readonly string[] {
   const kept = new Set(rowsIn(after));

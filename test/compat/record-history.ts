@@ -1,6 +1,7 @@
 /**
- * Records one seeded history with the code of a release: one of its own random histories, then random commands at its newest version. The
- * release encodes each entry, applies what it decodes, and writes the snapshots.
+ * Records one seeded history using a release's code. The history starts with one of the release's own random
+ * histories, and continues with random commands at its newest lock machine version. The release's code
+ * encodes, decodes and applies each entry, and writes the snapshots.
  */
 import fc from "fast-check";
 import { createPrng } from "../../src/base/prng.ts";
@@ -15,14 +16,17 @@ import type { Release } from "./release.ts";
 const randomSteps = 80;
 const members = ["n1", "n2", "n3"].map((name) => `${name}@${"0".repeat(32)}`);
 
-/** Removes the features that the history uses from `missing`. Takes a snapshot of each state that has one of them. */
+/**
+ * Records a history, and removes the history's features from `missing`. Snapshots every state that uses a
+ * missing feature.
+ */
 export function recordHistory(release: Release, seed: number, missing: Set<string>): History {
   const recorder = new Recorder(release, missing);
   const { state } = recorder;
   const [steps = []] = fc.sample(release.history, { seed, numRuns: 1 });
   for (const { time, command } of release.play(steps, {}).bench.log)
     recorder.append(command === undefined ? "noop" : "command", time, command);
-  // In some histories this is still version 1, as in a cluster that is being upgraded.
+  // In some histories the state is still at version 1 here, as during a rolling upgrade.
   recorder.snapshot();
 
   const raise = { kind: "raise-version", version: release.newestVersion, wallMs: state.wallMs } as const;
@@ -48,7 +52,10 @@ function isDecodable(release: Release, command: Command): boolean {
   }
 }
 
-/** Stands in for the hash chain, which no decoder checks. It differs from every other number in the entry. */
+/**
+ * Returns a placeholder hash chain value, which no decoder checks. The value differs from every other number
+ * in the entry.
+ */
 function chainAt(index: number): number {
   return 2 ** 40 + index;
 }
@@ -89,8 +96,8 @@ class Recorder {
     release.apply(this.state, { index, time, command, isConfiguration });
     this.#cover([kind], "entry");
     this.#cover([command], "command");
-    const isFounded = this.state.settings !== undefined;
-    if (isFounded && this.#cover(release.imageOf(this.state), "record")) this.snapshot();
+    const isBootstrapped = this.state.settings !== undefined;
+    if (isBootstrapped && this.#cover(release.imageOf(this.state), "record")) this.snapshot();
   }
 
   snapshot(): void {
@@ -108,7 +115,7 @@ class Recorder {
     this.snapshots.push({ bytes, header, state: { version: state.version, hash, records } });
   }
 
-  /** Returns true if the values use a feature that was missing. */
+  /** Returns true if the values use a feature that was not covered yet. */
   #cover(values: Iterable<unknown>, path: string): boolean {
     const used = new Set<string>();
     for (const value of values) addUsedFeatures(value, path, used);

@@ -1,4 +1,8 @@
-/** The current build reads the log, the snapshots and the backup of each release as that release meant them, and writes what it can read. */
+/**
+ * Checks compatibility with each release in both directions. The current build must decode the release's log,
+ * snapshots and backup to the same values as the release did. The release must also be able to read what the
+ * current build writes.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { present } from "../../src/base/assert.ts";
@@ -15,7 +19,7 @@ import { readBackup } from "../../src/server/snapshots/backup-file.ts";
 import { addUsedFeatures } from "./features.ts";
 import { backupPath, type RecordedSnapshot, readRecording, recordingsFolder, releases } from "./recording.ts";
 
-it("lists every recorded release", () => {
+it("the release list matches the recordings on disk", () => {
   expect(readdirSync(recordingsFolder).sort()).toEqual(releases.toSorted());
 });
 
@@ -37,7 +41,7 @@ describe.each(releases)("the recording of release %s", (release) => {
     expect(features.filter((feature) => !used.has(feature))).toEqual([]);
   });
 
-  it("has entries that decode to the same commands and encode to the same bytes", () => {
+  it("has entries that decode to the recorded commands and re-encode to the recorded bytes", () => {
     for (const { bytes, kind, command } of entries) {
       const entry = decodeEntry(Buffer.from(bytes, "base64"));
       const decoded = entry.kind === "command" ? decodeCommand(entry.data) : undefined;
@@ -48,7 +52,7 @@ describe.each(releases)("the recording of release %s", (release) => {
     }
   });
 
-  it("has logs that replay to the same states", () => {
+  it("has logs that reproduce the recorded states when replayed", () => {
     for (const history of histories) {
       const state = createLockState();
       for (const { bytes } of history.entries) {
@@ -62,12 +66,13 @@ describe.each(releases)("the recording of release %s", (release) => {
     }
   });
 
-  it("has snapshots that load to the same states", () => {
+  it("has snapshots that restore the recorded states", () => {
     for (const snapshot of snapshots) expectLoaded(load(snapshot), snapshot);
   });
 
-  // A member that still runs the release must be able to install a snapshot that an upgraded leader wrote.
-  it("has snapshots that the current build writes with the same bytes", () => {
+  // A member that is still running this release must be able to install a snapshot written by an upgraded
+  // leader.
+  it("has snapshots that the current build reproduces byte for byte", () => {
     for (const snapshot of snapshots) {
       const { state } = load(snapshot);
       const written = Buffer.concat([...chunksOf(snapshot.header, state, stateHash(state))]);
@@ -76,13 +81,13 @@ describe.each(releases)("the recording of release %s", (release) => {
     }
   });
 
-  it("has a backup that loads to the same state", async () => {
+  it("has a backup that restores the recorded state", async () => {
     const file = readFileSync(backupPath(release), "base64");
     const source = snapshots.find(({ bytes }) => bytes === file);
 
     const { loaded } = await readBackup(backupPath(release));
 
-    expectLoaded(loaded, present(source, "the snapshot that the backup was made of"));
+    expectLoaded(loaded, present(source, "the snapshot that the backup was copied from"));
   });
 });
 
@@ -94,20 +99,20 @@ function load({ bytes }: RecordedSnapshot): LoadedSnapshot {
 
 function expectLoaded(
   { state, clusterId, last, configuration }: LoadedSnapshot,
-  then: RecordedSnapshot,
+  recorded: RecordedSnapshot,
 ): void {
-  expect({ clusterId, last, configuration }).toEqual(then.header);
-  expectState(state, then, `snapshot ${last.index}`);
+  expect({ clusterId, last, configuration }).toEqual(recorded.header);
+  expectState(state, recorded, `snapshot ${last.index}`);
 }
 
-/** `toEqual` ignores undefined properties, so a field that a later build added passes as long as it is unset. */
-function expectState(state: LockState, { state: then }: RecordedSnapshot, where: string): void {
+/** Tolerates an unset field added by a later build, because `toEqual` ignores undefined properties. */
+function expectState(state: LockState, { state: recorded }: RecordedSnapshot, where: string): void {
   const records = Array.from(imageOf(state), withInlineTerms);
-  const now = { version: state.version, hash: stateHash(state), records };
-  expect(now, where).toEqual({ ...then, records: then.records.map(withInlineTerms) });
+  const current = { version: state.version, hash: stateHash(state), records };
+  expect(current, where).toEqual({ ...recorded, records: recorded.records.map(withInlineTerms) });
 }
 
-/** The first release kept the terms of a claim among its other fields. */
+/** Flattens `terms`, because the first release stored a claim's terms among its other fields. */
 function withInlineTerms(record: object): object {
   const { terms, ...rest } = record as { readonly terms?: object };
   return { ...rest, ...terms };

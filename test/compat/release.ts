@@ -5,7 +5,7 @@ import { runnerImport } from "vite";
 import { present } from "../../src/base/assert.ts";
 import { readSchemas, type Schema } from "./schema.ts";
 
-/** Typed as the current build. The recorder uses only what all releases have in common. */
+/** These modules use the current build's types. The recorder uses only what all releases have in common. */
 type Modules = typeof import("../../src/server/snapshots/backup-file.ts") &
   typeof import("../../src/core/codec/command.ts") &
   typeof import("../../src/core/codec/entry.ts") &
@@ -21,7 +21,10 @@ export interface Release extends Modules {
   readonly schemas: Readonly<Record<"entry" | "command" | "record", Schema>>;
 }
 
-/** Where releases keep what the recorder needs. When one of these files moves, add its new path and keep the old one. */
+/**
+ * The paths of the recorder's required modules, across all releases. When a module moves, add the new path
+ * and keep the old one.
+ */
 const paths = [
   "src/backup/file.ts",
   "src/codec/command.ts",

@@ -1,9 +1,9 @@
 /**
- * The commands about semaphores, sequencers, settings and other people's sessions, against a real cluster: what people
- * read, what programs read, and how each ends.
+ * Tests the commands for semaphores, sequencers, settings and other clients' sessions against a real cluster:
+ * text output, JSON output and exit codes.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { type Ran, run } from "../cli/process.ts";
+import { type CliResult, run } from "../cli/process.ts";
 import type { Cluster } from "./cluster.ts";
 import { createTools, startShortCluster } from "./run-harness.ts";
 
@@ -11,33 +11,36 @@ let cluster: Cluster;
 const tools = createTools(() => cluster);
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ isHere: true });
+  cluster = await startShortCluster({ inProcess: true });
 });
 
 afterAll(() => cluster.destroy());
 afterEach(() => tools.clean());
 
-/** A command against this cluster. */
-function holdfast(...words: readonly string[]): Promise<Ran> {
-  return run([...words], { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join(",") } });
+/** Runs a CLI command against the test cluster. */
+function holdfast(...args: readonly string[]): Promise<CliResult> {
+  return run([...args], { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join(",") } });
 }
 
-/** An `acquire` that gets nothing leaves nothing behind, and needs no process. */
-function refused(...words: readonly string[]): Promise<Ran> {
-  return run(["acquire", ...words], {
+/**
+ * Runs an `acquire` that is expected to fail. A failed `acquire` has nothing to clean up, so it can run
+ * in-process.
+ */
+function acquireInProcess(...args: readonly string[]): Promise<CliResult> {
+  return run(["acquire", ...args], {
     environment: { HOLDFAST_ENDPOINTS: cluster.urls.join(",") },
-    isHere: true,
+    inProcess: true,
   });
 }
 
-async function json(...words: readonly string[]): Promise<Record<string, unknown>> {
-  const ran = await holdfast(...words, "-o", "json");
-  expect(ran.code, ran.stderr).toBe(0);
-  return JSON.parse(ran.stdout) as Record<string, unknown>;
+async function json(...args: readonly string[]): Promise<Record<string, unknown>> {
+  const result = await holdfast(...args, "-o", "json");
+  expect(result.code, result.stderr).toBe(0);
+  return JSON.parse(result.stdout) as Record<string, unknown>;
 }
 
 describe("semaphore", () => {
-  test("set makes it, resizes it, and says what there is", async () => {
+  test("set creates or resizes a semaphore and prints its state", async () => {
     const name = tools.name();
 
     expect((await holdfast("semaphore", "set", name, "--capacity", "4")).stdout).toBe(
@@ -51,13 +54,24 @@ describe("semaphore", () => {
     });
   });
 
-  test("show and ls say who has permits and who waits", async () => {
+  test("show and ls report the holders and waiters", async () => {
     const name = tools.name();
     await holdfast("semaphore", "set", name, "--capacity", "3");
     const sessionId = await tools.session(60_000);
     const path = `/v1/semaphores/${name}:acquire`;
-    await tools.ask("POST", path, { sessionId, claimId: `${name}-a`, permits: 2, metadata: { job: "7" } });
-    await tools.ask("POST", path, { sessionId, permits: 2, waitMs: 60_000, pollMs: 0, onDisconnect: "keep" });
+    await tools.request("POST", path, {
+      sessionId,
+      claimId: `${name}-a`,
+      permits: 2,
+      metadata: { job: "7" },
+    });
+    await tools.request("POST", path, {
+      sessionId,
+      permits: 2,
+      waitMs: 60_000,
+      pollMs: 0,
+      onDisconnect: "keep",
+    });
 
     const shown = await holdfast("semaphore", "show", name);
 
@@ -72,68 +86,70 @@ describe("semaphore", () => {
     });
   });
 
-  test("delete refuses one that is in use, and then does it", async () => {
+  test("delete fails while the semaphore is in use, and succeeds afterwards", async () => {
     const name = tools.name();
     await holdfast("semaphore", "set", name, "--capacity", "1");
     const sessionId = await tools.session(60_000);
-    await tools.ask("POST", `/v1/semaphores/${name}:acquire`, { sessionId });
+    await tools.request("POST", `/v1/semaphores/${name}:acquire`, { sessionId });
 
-    const refused = await holdfast("semaphore", "delete", name);
-    await tools.ask("DELETE", `/v1/sessions/${sessionId}`);
+    const rejected = await holdfast("semaphore", "delete", name);
+    await tools.request("DELETE", `/v1/sessions/${sessionId}`);
     const done = await holdfast("semaphore", "delete", name);
 
-    expect(refused).toMatchObject({ code: 1, stdout: "" });
-    expect(refused.stderr).toContain("1 holders");
-    expect(done).toMatchObject({ code: 0, stdout: `${name} is deleted\n` });
+    expect(rejected).toMatchObject({ code: 1, stdout: "" });
+    expect(rejected.stderr).toContain("(holders: 1,");
+    expect(done).toMatchObject({ code: 0, stdout: `deleted ${name}\n` });
     expect(await holdfast("semaphore", "show", name)).toMatchObject({ code: 1, stdout: "" });
   });
 
-  test("wants a capacity, and a name", async () => {
+  test("rejects an invalid name and a missing or invalid capacity", async () => {
     expect((await holdfast("semaphore", "set", "x")).code).toBe(64);
-    expect((await holdfast("semaphore", "set", "x", "--capacity", "many")).stderr).toContain("whole number");
+    expect((await holdfast("semaphore", "set", "x", "--capacity", "many")).stderr).toContain(
+      "Expected an integer",
+    );
     expect((await holdfast("semaphore", "show", "_x")).code).toBe(64);
   });
 });
 
 describe("acquire", () => {
-  test("of a shared lock, of permits, for a limited time", async () => {
+  test("supports shared locks, semaphore permits and --max-hold", async () => {
     const name = tools.name();
     const shared = await json("acquire", name, "-n", "-s", "--ttl", "1m", "--max-hold", "30s");
     expect(shared).toMatchObject({ state: "held", resources: [{ lock: name, mode: "shared" }] });
     expect(shared["maxHoldLeftMs"]).toBeGreaterThan(0);
 
     expect((await holdfast("acquire", name, "-n", "-s")).stdout).toMatch(/mode +shared\n/);
-    expect(await refused(name, "-n")).toMatchObject({ code: 75, stdout: "" });
+    expect(await acquireInProcess(name, "-n")).toMatchObject({ code: 75, stdout: "" });
     const pool = tools.name();
     expect(await json("acquire", pool, "-n", "--permits", "2", "--capacity", "3")).toMatchObject({
       resources: [{ semaphore: pool, permits: 2 }],
     });
-    const taken = await refused(pool, "-n", "--permits", "2");
+    const taken = await acquireInProcess(pool, "-n", "--permits", "2");
     expect(taken.code).toBe(75);
     expect(taken.stderr).toContain("capacity");
-    expect((await refused(pool, "-n", "--permits", "4")).code).toBe(64);
-    expect((await refused(pool, "-n")).stderr).toContain("semaphore");
+    expect((await acquireInProcess(pool, "-n", "--permits", "4")).code).toBe(64);
+    expect((await acquireInProcess(pool, "-n")).stderr).toContain("semaphore");
   });
 
-  test("refuses flags that exclude each other", async () => {
-    for (const words of [
+  test("rejects incompatible flags", async () => {
+    for (const args of [
       ["-x", "-s"],
       ["-s", "--permits", "1"],
       ["--capacity", "1"],
     ]) {
-      expect((await refused("x", "-n", ...words)).code, words.join(" ")).toBe(64);
+      expect((await acquireInProcess("x", "-n", ...args)).code, args.join(" ")).toBe(64);
     }
   });
 });
 
 describe("check", () => {
-  test("is 0 while the claim is held, 1 as soon as it is not", async () => {
+  test("exits with 0 while the sequencer's claim is held, and with 1 once it is released", async () => {
     const sessionId = await tools.session(60_000);
     const name = tools.name();
-    const { body } = await tools.ask("POST", `/v1/locks/${name}:acquire`, { sessionId });
+    const { body } = await tools.request("POST", `/v1/locks/${name}:acquire`, { sessionId });
     const [{ sequencer }] = body["resources"] as [{ sequencer: string }];
     const good = await holdfast("check", sequencer);
-    await tools.ask("DELETE", `/v1/claims/${String(body["claimId"])}`, undefined, sessionId);
+    await tools.request("DELETE", `/v1/claims/${String(body["claimId"])}`, undefined, sessionId);
     const bad = await holdfast("check", sequencer, "hf1.nonsense.00000000");
 
     expect(good).toMatchObject({ code: 0, stdout: `current  ${name}, fence ${String(body["fence"])}\n` });
@@ -141,17 +157,17 @@ describe("check", () => {
       code: 1,
       stdout: `released  ${name}, fence ${String(body["fence"])}\nmalformed\n`,
     });
-    const answer = JSON.parse((await holdfast("check", sequencer, "-o", "json")).stdout) as object;
-    expect(answer).toMatchObject({ results: [{ status: "released", name }] });
+    const response = JSON.parse((await holdfast("check", sequencer, "-o", "json")).stdout) as object;
+    expect(response).toMatchObject({ results: [{ status: "released", name }] });
   });
 });
 
 describe("cluster settings", () => {
-  test("shows them with what they are, and changes one on every node", async () => {
+  test("lists the settings with their descriptions, and changes one cluster-wide", async () => {
     expect((await holdfast("cluster", "settings")).stdout).toMatch(/^lockDelayMs\t1000\t[A-Z]/m);
 
     expect((await holdfast("cluster", "settings", "set", "disconnectGraceMs", "9s")).stdout).toBe(
-      "disconnectGraceMs is 9000\n",
+      "disconnectGraceMs set to 9000\n",
     );
     expect(await json("cluster", "settings", "set", "disconnectGraceMs", "10000")).toMatchObject({
       settings: { disconnectGraceMs: 10_000 },
@@ -159,7 +175,7 @@ describe("cluster settings", () => {
     expect(await json("cluster", "settings")).toMatchObject({ settings: { disconnectGraceMs: 10_000 } });
   });
 
-  test("refuses what is no setting and what cannot be, with what would be right", async () => {
+  test("rejects an unknown setting or an invalid value, with a hint", async () => {
     const unknown = await holdfast("cluster", "settings", "set", "lockDelay", "1s");
     const tooMuch = await holdfast("cluster", "settings", "set", "lockDelayMs", "2m");
     const noNumber = await holdfast("cluster", "settings", "set", "sessions", "1h");
@@ -167,24 +183,26 @@ describe("cluster settings", () => {
     expect(unknown).toMatchObject({ code: 64, stdout: "" });
     expect(unknown.stderr).toContain("did you mean lockDelayMs?");
     expect(tooMuch.code).toBe(64);
-    expect(tooMuch.stderr).toContain("from 0 to 60000");
+    expect(tooMuch.stderr).toContain("between 0 and 60000");
     expect(noNumber.stderr).toContain("whole number");
   });
 });
 
 describe("session kill", () => {
-  test("ends somebody's session by its ref, with a reason that its owner finds", async () => {
+  test("ends another client's session by its ref, and the client receives the reason", async () => {
     const name = tools.name();
     const { sessionId } = await tools.hold(name);
-    const { body } = await tools.ask("GET", `/v1/sessions/${sessionId}`);
+    const { body } = await tools.request("GET", `/v1/sessions/${sessionId}`);
     const ref = String(body["sessionRef"]);
 
     const killed = await holdfast("session", "kill", ref, "--reason", "gone for good");
 
     expect(killed.code).toBe(0);
-    // An operator who sees the lock closed would think that it did not work.
-    expect(killed.stdout).toMatch(new RegExp(`^session ${ref} is killed\nWhat it held opens in \\d+s: `));
-    const found = await tools.ask("POST", `/v1/sessions/${sessionId}:keepalive`);
+    // The lock is still unavailable. Without this hint, an operator would think that the kill failed.
+    expect(killed.stdout).toMatch(
+      new RegExp(`^session ${ref} killed\nIts locks become available in \\d+s; `),
+    );
+    const found = await tools.request("POST", `/v1/sessions/${sessionId}:keepalive`);
     expect(found).toMatchObject({
       status: 410,
       body: { ended: { reason: "killed", note: "gone for good" } },
@@ -192,8 +210,8 @@ describe("session kill", () => {
     expect((await tools.lock(name))["state"]).toBe("delayed");
     expect((await tools.lock(name))["availableInMs"]).toBeGreaterThan(5_000);
     const gone = await holdfast("session", "kill", ref, "--reason", "burnt down", "--holder-is-gone");
-    expect(gone.stdout).toBe(`session ${ref} is killed\nWhat it held opens after its lock-delay.\n`);
-    // By default its lock-delay.
+    expect(gone.stdout).toBe(`session ${ref} killed\nIts locks become available after their lock-delay.\n`);
+    // The lock must become available within the default lock-delay.
     expect((await tools.lock(name))["availableInMs"] ?? 0).toBeLessThanOrEqual(5_000);
     expect((await holdfast("session", "kill", ref)).code).toBe(64);
     expect((await holdfast("session", "kill", "0123456789abcdef", "--reason", "x")).code).toBe(1);

@@ -1,4 +1,4 @@
-/** Clients that are connected to all nodes of a cluster, whose leader dies. */
+/** Kills the leader while clients are spread across all nodes of the cluster. */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type FrameClient, openFrames } from "../server/frontend/http/frame-client.ts";
 import { Cluster } from "./cluster.ts";
@@ -12,7 +12,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.destroy());
 
-it("the death of the leader cuts off its own clients alone, and nobody loses a lock", async () => {
+it("killing the leader disconnects only the leader's own clients, and no client loses a lock", async () => {
   const leader = await cluster.leader();
   const held = await Promise.all(
     Array.from({ length: 30 }, (_, i) => hold(cluster.urls[i % 3] as string, i)),
@@ -31,7 +31,10 @@ it("the death of the leader cuts off its own clients alone, and nobody loses a l
 
   expect(statuses).toEqual(Array.from({ length: 20 }, () => 200));
   for (const { client, fence, claimId } of held)
-    expect((await client.ask("GET", `/v1/claims/${claimId}`)).body).toMatchObject({ state: "held", fence });
+    expect((await client.request("GET", `/v1/claims/${claimId}`)).body).toMatchObject({
+      state: "held",
+      fence,
+    });
   for (const { client } of held) client.socket.terminate();
 });
 
@@ -47,16 +50,16 @@ async function hold(url: string, i: number): Promise<Held> {
   const client = await openFrames(url);
   const sessionId = `a-client-of-a-crowd-${i}`;
   const claimId = `held-${i}`;
-  await client.ask("POST", "/v1/sessions", { sessionId });
-  const { body } = await client.ask("POST", `/v1/locks/of-${i}:acquire`, { claimId }, sessionId);
+  await client.request("POST", "/v1/sessions", { sessionId });
+  const { body } = await client.request("POST", `/v1/locks/of-${i}:acquire`, { claimId }, sessionId);
   return { url, sessionId, claimId, fence: body["fence"], client };
 }
 
 let count = 0;
 
-/** In the form in which our clients write it. */
-function renew({ client, sessionId }: Held): ReturnType<FrameClient["answer"]> {
+/** Sends a keepalive in the exact format that the official clients use. */
+function renew({ client, sessionId }: Held): ReturnType<FrameClient["responseTo"]> {
   const n = ++count;
   client.send(`{"n":${n},"method":"POST","path":"/v1/sessions/${sessionId}:keepalive","body":{}}`);
-  return client.answer(n);
+  return client.responseTo(n);
 }

@@ -1,4 +1,4 @@
-/** `holdfast elect`, and `holdfast run --at-least`. */
+/** Tests `holdfast elect` and `holdfast run --at-least`. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { start, until } from "../cli/process.ts";
 import type { Cluster } from "./cluster.ts";
@@ -14,10 +14,10 @@ import {
 
 let cluster: Cluster;
 const tools = createTools(() => cluster);
-const { run, ask, lock, name } = tools;
+const { run, request, lock, name } = tools;
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ size: 1, isHere: true });
+  cluster = await startShortCluster({ size: 1, inProcess: true });
 });
 
 afterEach(() => tools.clean());
@@ -25,12 +25,12 @@ afterAll(() => cluster.destroy());
 
 const forever = "while :; do sleep 0.1; done";
 
-describe("an election", () => {
-  test("runs the command again after the lead was lost, and ends when it is told to", async () => {
+describe("`holdfast elect` failover", () => {
+  test("restarts the command after losing leadership, and exits on SIGTERM", async () => {
     const lockName = name();
-    const words = ["elect", lockName, "--value", "here:80", "--json", "--ttl", "9s", "--lock-delay", "0"];
+    const args = ["elect", lockName, "--value", "here:80", "--json", "--ttl", "9s", "--lock-delay", "0"];
     const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join() };
-    const running = start([...words, "-c", `echo "pids $$"; ${forever}`], { environment });
+    const running = start([...args, "-c", `echo "pids $$"; ${forever}`], { environment });
     const [first = 0] = await pidsAfter(running, "pids");
     const [holder] = (await lock(lockName))["holders"] as readonly {
       readonly sessionRef: string;
@@ -38,30 +38,30 @@ describe("an election", () => {
     }[];
     expect(holder?.metadata).toMatchObject({ value: "here:80" });
 
-    await ask("POST", `/v1/sessions/${holder?.sessionRef}:kill`, { reason: "a test" });
+    await request("POST", `/v1/sessions/${holder?.sessionRef}:kill`, { reason: "a test" });
     await until(() => running.stdout().split("pids").length > 2);
     expect(isRunning(first)).toBe(false);
     signal(running.pid, "SIGTERM");
 
-    const ran = await running.ended;
-    expect(eventNames(ran).filter((event) => event === "acquired" || event === "again")).toEqual([
+    const result = await running.ended;
+    expect(eventNames(result).filter((event) => event === "acquired" || event === "again")).toEqual([
       "acquired",
       "again",
       "acquired",
     ]);
-    expect(ran.code).toBe(143);
+    expect(result.code).toBe(143);
   });
 });
 
-describe("an election", () => {
-  test("ends with its command, whatever code that has", async () => {
-    const words = ["elect", name(), "-c", "echo ran; exit 90"];
-    const ran = await start(words, { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() } }).ended;
+describe("`holdfast elect`", () => {
+  test("exits with the command's exit code, even if that code is 90", async () => {
+    const args = ["elect", name(), "-c", "echo ran; exit 90"];
+    const result = await start(args, { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() } }).ended;
 
-    expect([ran.code, ran.stdout]).toEqual([90, "ran\n"]);
+    expect([result.code, result.stdout]).toEqual([90, "ran\n"]);
   });
 
-  test("keeps those who wait, through an outage that is longer than their leases", async () => {
+  test("keeps candidates waiting through an outage longer than their leases", async () => {
     const lockName = name();
     const { release } = await tools.hold(lockName);
     const campaign = (...more: readonly string[]) =>
@@ -69,13 +69,13 @@ describe("an election", () => {
         environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() },
       });
     const [waiting, plain] = [campaign("--json"), campaign()];
-    await waiting.said("stderr", /"event":"waiting"/);
+    await waiting.waitForOutput("stderr", /"event":"waiting"/);
     await until(async () => (await lock(lockName))["queueLength"] === 2);
     const [node] = cluster.nodes;
     await node?.stop();
-    await waiting.said("stderr", /"event":"again"/);
-    // People are told without asking for more words.
-    await plain.said("stderr", /campaigns again: ./);
+    await waiting.waitForOutput("stderr", /"event":"again"/);
+    // The message is printed even without -v.
+    await plain.waitForOutput("stderr", /campaigning again: ./);
     node?.start();
     await cluster.leader();
     await release();
@@ -86,7 +86,7 @@ describe("an election", () => {
 });
 
 describe("--at-least", () => {
-  test("keeps nothing closed for a command that there is not", async () => {
+  test("does not keep the lock unavailable if the command does not exist", async () => {
     const lockName = name();
     const missing = await run([lockName, "--at-least", "1m", "--", "./is-not-there"]).ended;
     const next = await run([lockName, "--at-least", "1m", "--if-held", "fail", "--", "true"]).ended;
@@ -94,7 +94,7 @@ describe("--at-least", () => {
     expect([missing.code, next.code]).toEqual([127, 0]);
   });
 
-  test("keeps the lock closed after the command: a second machine, a little later, skips it", async () => {
+  test("keeps the lock unavailable after the command exits, so that a slightly later run is skipped", async () => {
     const lockName = name();
     const first = await run([lockName, "--at-least", "5s", "--", "true"]).ended;
     const second = await run([lockName, "--at-least", "5s", "--if-held", "skip", "--", "false"]).ended;

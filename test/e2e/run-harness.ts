@@ -1,16 +1,26 @@
 /**
- * What the tests of `holdfast run` share: a cluster with short leases, plain HTTP beside the command line, and commands
- * whose processes are known by pid. Nothing is left running.
+ * Shared helpers for the `holdfast run` tests. They provide a cluster with short leases and direct HTTP
+ * requests. They also track the commands' PIDs, so that nothing is left running.
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { endAll, type Ran, type Running, type RunOptions, run, start, until } from "../cli/process.ts";
+import {
+  type CliResult,
+  endAll,
+  type RunningProcess,
+  type RunOptions,
+  run,
+  start,
+  until,
+} from "../cli/process.ts";
 import { Cluster, type ClusterOptions } from "./cluster.ts";
 
-/** Smallest ttl of this cluster: eight election timeouts. */
+/** The minimum TTL of this cluster: eight election timeouts. */
 export const shortTtl = "2s";
 
-export function startShortCluster(options: Pick<ClusterOptions, "isHere" | "size"> = {}): Promise<Cluster> {
+export function startShortCluster(
+  options: Pick<ClusterOptions, "inProcess" | "size"> = {},
+): Promise<Cluster> {
   const edit = (yaml: string): string =>
     yaml
       .replace("tickMs: 50", "tickMs: 25")
@@ -20,30 +30,39 @@ export function startShortCluster(options: Pick<ClusterOptions, "isHere" | "size
   return Cluster.start({ ...options, edit });
 }
 
-export interface Answer {
+export interface HarnessResponse {
   readonly status: number;
   readonly body: Record<string, unknown>;
 }
 
-/** One event of `--json`. */
+/** One event printed by `run --json`. */
 export type RunEvent = Readonly<Record<string, unknown>> & { readonly event: string };
 
 export interface RunTools {
-  /** `run --json …`. Its lease is as long as a user's: on a busy machine a process may stand still for two seconds. */
-  run(words: readonly string[], options?: RunOptions): Running;
-  /** As `run`, with a short ttl: for tests that wait until the lease is over, or until a renewal hears of a loss. */
-  runShort(words: readonly string[], options?: RunOptions): Running;
-  /** As `run`, to its end, in this process: where the command neither reads nor writes, and nobody sends a signal. */
-  runHere(words: readonly string[], options?: RunOptions): Promise<Ran>;
-  ask(method: string, path: string, body?: unknown, sessionId?: string): Promise<Answer>;
+  /**
+   * Starts `holdfast run --json` with the default TTL, because a process may stall for two seconds on a busy
+   * machine.
+   */
+  run(args: readonly string[], options?: RunOptions): RunningProcess;
+  /**
+   * Like `run`, with a short TTL. For tests that wait for the lease to expire, or for a keepalive to report a
+   * loss.
+   */
+  runShort(args: readonly string[], options?: RunOptions): RunningProcess;
+  /**
+   * Like `run`, but runs to completion inside the test process. Only for commands that do no I/O and receive
+   * no signals.
+   */
+  runInProcess(args: readonly string[], options?: RunOptions): Promise<CliResult>;
+  request(method: string, path: string, body?: unknown, sessionId?: string): Promise<HarnessResponse>;
   lock(name: string): Promise<Record<string, unknown>>;
-  /** Holds a lock for as long as the test lasts, or until `release`. */
+  /** Holds a lock until `release` is called or its 60-second session expires. */
   hold(name: string): Promise<{ readonly sessionId: string; release(): Promise<void> }>;
-  /** A live session that nothing renews. */
+  /** Opens a session that is never renewed. */
   session(ttlMs: number): Promise<string>;
-  /** Ends whatever the test left, by pid. */
+  /** Kills, by PID, any processes that the test left running. */
   clean(): Promise<void>;
-  /** A name that no other test uses. */
+  /** Returns a name that no other test uses. */
   name(): string;
 }
 
@@ -51,7 +70,7 @@ const strays = new Set<number>();
 let names = 0;
 
 export function createTools(cluster: () => Cluster): RunTools {
-  const ask: RunTools["ask"] = async (method, path, body, sessionId) => {
+  const request: RunTools["request"] = async (method, path, body, sessionId) => {
     const response = await fetch(`${cluster().urls[0]}${path}`, {
       method,
       headers: {
@@ -64,7 +83,7 @@ export function createTools(cluster: () => Cluster): RunTools {
   };
   const session = async (ttlMs: number) => {
     const sessionId = randomBytes(16).toString("hex");
-    const { status, body } = await ask("POST", "/v1/sessions", { sessionId, ttlMs, label: "the test" });
+    const { status, body } = await request("POST", "/v1/sessions", { sessionId, ttlMs, label: "the test" });
     if (status !== 201) throw new Error(JSON.stringify(body));
     return sessionId;
   };
@@ -72,21 +91,21 @@ export function createTools(cluster: () => Cluster): RunTools {
     ...options,
     environment: { HOLDFAST_ENDPOINTS: cluster().urls.join(","), ...environment },
   });
-  const begin = ["run", "--json"];
+  const prefix = ["run", "--json"];
   return {
-    ask,
+    request,
     session,
-    run: (words, options) => start([...begin, ...words], inCluster(options)),
-    runShort: (words, options) => start([...begin, "--ttl", shortTtl, ...words], inCluster(options)),
-    runHere: (words, options) => run([...begin, ...words], { ...inCluster(options), isHere: true }),
-    lock: async (name) => (await ask("GET", `/v1/locks/${name}`)).body,
+    run: (args, options) => start([...prefix, ...args], inCluster(options)),
+    runShort: (args, options) => start([...prefix, "--ttl", shortTtl, ...args], inCluster(options)),
+    runInProcess: (args, options) => run([...prefix, ...args], { ...inCluster(options), inProcess: true }),
+    lock: async (name) => (await request("GET", `/v1/locks/${name}`)).body,
     hold: async (name) => {
       const sessionId = await session(60_000);
-      const { status, body } = await ask("POST", `/v1/locks/${name}:acquire`, { sessionId });
+      const { status, body } = await request("POST", `/v1/locks/${name}:acquire`, { sessionId });
       if (status !== 200) throw new Error(JSON.stringify(body));
       return {
         sessionId,
-        release: async () => void (await ask("DELETE", `/v1/sessions/${sessionId}`)),
+        release: async () => void (await request("DELETE", `/v1/sessions/${sessionId}`)),
       };
     },
     clean: async () => {
@@ -100,7 +119,7 @@ export function createTools(cluster: () => Cluster): RunTools {
   };
 }
 
-/** The command may write to stderr too; what it writes is no object. */
+/** Parses the JSON events in `text`, skipping lines that the command itself wrote to stderr. */
 export function eventsOf(text: string): readonly RunEvent[] {
   return text
     .split("\n")
@@ -108,29 +127,29 @@ export function eventsOf(text: string): readonly RunEvent[] {
     .map((line) => JSON.parse(line) as RunEvent);
 }
 
-export function eventNames(ran: Ran): readonly string[] {
-  return eventsOf(ran.stderr).map(({ event }) => event);
+export function eventNames(result: CliResult): readonly string[] {
+  return eventsOf(result.stderr).map(({ event }) => event);
 }
 
-export function eventOf(ran: Ran | Running, name: string): RunEvent | undefined {
-  const text = typeof ran.stderr === "string" ? ran.stderr : ran.stderr();
+export function eventOf(result: CliResult | RunningProcess, name: string): RunEvent | undefined {
+  const text = typeof result.stderr === "string" ? result.stderr : result.stderr();
   return eventsOf(text.slice(0, text.lastIndexOf("\n") + 1)).find(({ event }) => event === name);
 }
 
-export function happened(running: Running, event: string): Promise<string> {
-  return running.said("stderr", new RegExp(`"event":"${event}".*\n`));
+export function waitForRunEvent(running: RunningProcess, event: string): Promise<string> {
+  return running.waitForOutput("stderr", new RegExp(`"event":"${event}".*\n`));
 }
 
-/** The words that the command printed after `word`, as numbers; they are ended with the test. */
-export async function pidsAfter(running: Running, word: string): Promise<readonly number[]> {
-  const text = await running.said("stdout", new RegExp(`^${word} .*\n`, "m"));
+/** Returns the PIDs that the command printed after `word`, and registers them for cleanup. */
+export async function pidsAfter(running: RunningProcess, word: string): Promise<readonly number[]> {
+  const text = await running.waitForOutput("stdout", new RegExp(`^${word} .*\n`, "m"));
   const line = text.split("\n").find((one) => one.startsWith(`${word} `)) ?? "";
   const pids = line.split(" ").slice(1).map(Number);
   for (const pid of pids) strays.add(pid);
   return pids;
 }
 
-/** A process that does something: one that ended and was not asked for is none. */
+/** Returns true if the process exists and is not a zombie. */
 export function isRunning(pid: number): boolean {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
@@ -140,11 +159,11 @@ export function isRunning(pid: number): boolean {
   }
 }
 
-export function gone(pid: number): Promise<void> {
+export function waitForExit(pid: number): Promise<void> {
   return until(() => !isRunning(pid));
 }
 
-/** `process.kill`, of a process that the test knows to run. */
+/** Sends a signal to a process that the test knows to be running. */
 export function signal(pid: number, name: NodeJS.Signals): void {
   process.kill(pid, name);
 }

@@ -1,4 +1,6 @@
-/** Proxies in front of the nodes, configured as people do it, and Prometheus' own checks. */
+/**
+ * Tests the nodes behind reverse proxies in common configurations, and validates the metrics with promtool.
+ */
 import { execFile, execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -27,40 +29,43 @@ afterAll(() => cluster.destroy());
 
 const hostOf = (url: string): string => new URL(url).host;
 
-/** nginx on a port of its own, with this inside of its `server`. */
-async function startNginx(inside: (upstream: string) => string): Promise<string> {
+/** Starts nginx on a free port. `serverBlock` returns the contents of its `server` block. */
+async function startNginx(serverBlock: (upstream: string) => string): Promise<string> {
   const [port = 0] = await freePorts(1);
-  const place = join(cluster.place, `nginx-${port}`);
-  mkdirSync(place);
-  const config = join(place, "nginx.conf");
+  const directory = join(cluster.directory, `nginx-${port}`);
+  mkdirSync(directory);
+  const config = join(directory, "nginx.conf");
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
-    .map((name) => `${name}_temp_path ${place};`)
+    .map((name) => `${name}_temp_path ${directory};`)
     .join(" ");
   writeFileSync(
     config,
-    `daemon off; pid ${place}/pid; error_log ${place}/error.log; events {}
-     http { access_log off; ${paths} server { listen 127.0.0.1:${port}; ${inside(cluster.urls[0] as string)} } }`,
+    `daemon off; pid ${directory}/pid; error_log ${directory}/error.log; events {}
+     http { access_log off; ${paths} server { listen 127.0.0.1:${port}; ${serverBlock(cluster.urls[0] as string)} } }`,
   );
-  startFile(nginx as string, ["-c", config, "-p", place]);
+  startFile(nginx as string, ["-c", config, "-p", directory]);
   const url = `http://127.0.0.1:${port}`;
   await eventually(
     async () => (await statusOf(url)) !== undefined,
-    () => "nginx does not answer",
+    () => "nginx is not responding",
   );
   return url;
 }
 
-it.skipIf(nginx === undefined)("nginx with a bare proxy_pass: the library, and the page", async () => {
-  const url = await startNginx((upstream) => `location / { proxy_pass ${upstream}; }`);
-  const holdfast = createHoldfast({ endpoints: url });
+it.skipIf(nginx === undefined)(
+  "the client library and the status page work behind nginx with a bare proxy_pass",
+  async () => {
+    const url = await startNginx((upstream) => `location / { proxy_pass ${upstream}; }`);
+    const holdfast = createHoldfast({ endpoints: url });
 
-  expect(await holdfast.withLock("clients/nginx", ({ fence }) => fence > 0)).toBe(true);
-  expect(await (await fetch(url)).text()).toContain("page/main.js");
-  await holdfast.close();
-});
+    expect(await holdfast.withLock("clients/nginx", ({ fence }) => fence > 0)).toBe(true);
+    expect(await (await fetch(url)).text()).toContain("page/main.js");
+    await holdfast.close();
+  },
+);
 
 it.skipIf(nginx === undefined)(
-  "nginx under a path, with a login: the page and all that it loads",
+  "the status page and its assets load behind nginx with a path prefix and basic auth",
   async () => {
     const auth = `Basic ${Buffer.from("me:secret").toString("base64")}`;
     const url = await startNginx(
@@ -76,7 +81,7 @@ it.skipIf(nginx === undefined)(
   },
 );
 
-/** Takes a lock, and once more after a word on stdin. */
+/** Acquires a lock, then acquires it again after reading a line from stdin. */
 const twice = `
 from holdfast import Holdfast
 with Holdfast(ttl=60, timeout=60) as holdfast:
@@ -87,14 +92,14 @@ with Holdfast(ttl=60, timeout=60) as holdfast:
 `;
 
 it.skipIf(traefik === undefined || python === undefined)(
-  "Traefik with its defaults: the library and a Python program, also while the node restarts",
+  "the TypeScript and Python clients work behind Traefik with default settings, even across a node restart",
   async () => {
-    // Of a single node nothing goes past the proxy.
+    // With a single node, no request can bypass the proxy.
     const single = await Cluster.start({ size: 1 });
     const [node] = single.nodes as readonly [ClusterNode];
     const [port] = await freePorts(1);
     const url = `http://127.0.0.1:${port}`;
-    const config = join(cluster.place, "traefik.yaml");
+    const config = join(cluster.directory, "traefik.yaml");
     writeFileSync(
       config,
       `http:
@@ -111,20 +116,20 @@ it.skipIf(traefik === undefined || python === undefined)(
     ]);
     await eventually(
       async () => (await statusOf(`${url}/readyz`)) === 200,
-      () => `Traefik does not answer: ${proxy.stdout()}`,
+      () => `Traefik is not responding: ${proxy.stdout()}`,
     );
     const holdfast = createHoldfast({ endpoints: url, timeoutMs: 60_000 });
     const environment = { HOLDFAST_ENDPOINTS: url, PYTHONPATH: join(root, "src/clients/python") };
     const program = startFile(python as string, ["-c", twice], { environment });
     const fence = await holdfast.withLock("clients/library", (lock) => lock.fence);
-    await program.said("stdout", /^\d+\n/);
+    await program.waitForOutput("stdout", /^\d+\n/);
 
     await node.stop();
     const again = holdfast.withLock("clients/library", (lock) => lock.fence);
     program.child.stdin?.end("\n\n");
-    // The library names no user agent.
-    await proxy.said("stdout", /" 502 \d+ "-" "Python/);
-    await proxy.said("stdout", /" 502 \d+ "-" "-"/);
+    // The TypeScript client sends no User-Agent header.
+    await proxy.waitForOutput("stdout", /" 502 \d+ "-" "Python/);
+    await proxy.waitForOutput("stdout", /" 502 \d+ "-" "-"/);
     node.start();
 
     expect(await again).toBeGreaterThan(fence);
@@ -138,19 +143,21 @@ it.skipIf(traefik === undefined || python === undefined)(
   },
 );
 
-it.skipIf(haproxy === undefined)("HAProxy with its checks for Redis", async () => {
-  const ports = await freePorts(3);
-  const config = join(cluster.place, "haproxy.cfg");
-  const servers = cluster.urls
-    .map((url, i) => `server n${i + 1} ${hostOf(url)} check inter 200 rise 1`)
-    .join("\n  ");
-  const lines = ["PING", "+PONG", "info\\ replication", "role:master", "QUIT", "+OK"];
-  const checks = lines.map((text, i) =>
-    i % 2 === 0 ? `tcp-check send ${text}\\r\\n` : `tcp-check expect string ${text}`,
-  );
-  writeFileSync(
-    config,
-    `defaults
+it.skipIf(haproxy === undefined)(
+  "nodes pass HAProxy's Redis health checks and serve Redis clients through HAProxy",
+  async () => {
+    const ports = await freePorts(3);
+    const config = join(cluster.directory, "haproxy.cfg");
+    const servers = cluster.urls
+      .map((url, i) => `server n${i + 1} ${hostOf(url)} check inter 200 rise 1`)
+      .join("\n  ");
+    const lines = ["PING", "+PONG", "info\\ replication", "role:master", "QUIT", "+OK"];
+    const checks = lines.map((text, i) =>
+      i % 2 === 0 ? `tcp-check send ${text}\\r\\n` : `tcp-check expect string ${text}`,
+    );
+    writeFileSync(
+      config,
+      `defaults
   mode tcp
   timeout connect 5s
   timeout client 1m
@@ -170,34 +177,35 @@ listen stats
   stats enable
   stats uri /
 `,
-  );
-  startFile(haproxy as string, ["-db", "-f", config]);
-  const stateOf = async (): Promise<readonly string[]> => {
-    const text = await fetch(`http://127.0.0.1:${ports[2]}/;csv`).then(
-      (answer) => answer.text(),
-      () => "",
     );
-    return text
-      .split("\n")
-      .filter((line) => /^(builtin|lines),n\d/.test(line))
-      .map((line) => line.split(",")[17] ?? "");
-  };
+    startFile(haproxy as string, ["-db", "-f", config]);
+    const stateOf = async (): Promise<readonly string[]> => {
+      const text = await fetch(`http://127.0.0.1:${ports[2]}/;csv`).then(
+        (response) => response.text(),
+        () => "",
+      );
+      return text
+        .split("\n")
+        .filter((line) => /^(builtin|lines),n\d/.test(line))
+        .map((line) => line.split(",")[17] ?? "");
+    };
 
-  await eventually(
-    async () => {
-      const states = await stateOf();
-      return states.length === 6 && states.every((state) => state === "UP");
-    },
-    () => "HAProxy takes nodes for down",
-  );
-  const client = new Redis(ports[1] as number, "127.0.0.1");
+    await eventually(
+      async () => {
+        const states = await stateOf();
+        return states.length === 6 && states.every((state) => state === "UP");
+      },
+      () => "HAProxy reports nodes as down",
+    );
+    const client = new Redis(ports[1] as number, "127.0.0.1");
 
-  expect(await client.set("clients/haproxy", "me", "PX", 10_000, "NX")).toBe("OK");
-  client.disconnect();
-});
+    expect(await client.set("clients/haproxy", "me", "PX", 10_000, "NX")).toBe("OK");
+    client.disconnect();
+  },
+);
 
-it.skipIf(promtool === undefined)("promtool reads the metrics and the alerts", async () => {
-  const alerts = join(root, "docs/grafana/alerts.yaml");
+it.skipIf(promtool === undefined)("promtool accepts the metrics and the alerting rules", async () => {
+  const alerts = join(root, "docs/deploy/monitoring/alerts.yaml");
   const { stdout } = await runFile(promtool as string, ["check", "rules", alerts]);
   const metrics = await (await fetch(`${cluster.urls[0]}/metrics`)).text();
   const check = (): string => {
@@ -213,21 +221,17 @@ it.skipIf(promtool === undefined)("promtool reads the metrics and the alerts", a
   };
 
   expect(stdout).toContain("SUCCESS");
-  // It wants no label `quantile` on a gauge. Dashboards of released versions use it.
-  const complaints = check()
-    .split("\n")
-    .filter((line) => line !== "" && !/quantile|event_loop/.test(line));
-  expect(complaints).toEqual([]);
+  expect(check()).toBe("");
 });
 
 it.skipIf(promtool === undefined)(
-  "promtool reads the configuration of docs/METRICS.md, with the lines for certificates",
+  "promtool accepts the Prometheus configuration in docs/operations/monitoring.md, including the TLS settings",
   async () => {
-    const page = readFileSync(join(root, "docs/METRICS.md"), "utf8");
-    const config = join(cluster.place, "prometheus.yml");
+    const page = readFileSync(join(root, "docs/operations/monitoring.md"), "utf8");
+    const config = join(cluster.directory, "prometheus.yml");
     writeFileSync(config, [...page.matchAll(/```yaml\n([^]*?)```/g)].map(([, lines]) => lines).join(""));
-    copyFileSync(join(root, "docs/grafana/alerts.yaml"), join(cluster.place, "alerts.yaml"));
-    for (const file of ["ca.crt", "monitor.token"]) writeFileSync(join(cluster.place, file), "");
+    copyFileSync(join(root, "docs/deploy/monitoring/alerts.yaml"), join(cluster.directory, "alerts.yaml"));
+    for (const file of ["ca.crt", "monitor.token"]) writeFileSync(join(cluster.directory, file), "");
 
     const { stdout } = await runFile(promtool as string, ["check", "config", "--syntax-only", config]);
 

@@ -1,8 +1,11 @@
-/** Certificates for tests: made when they are needed, with any dates, so that none ever ends. */
+/**
+ * Test certificates with arbitrary validity periods. They are generated at run time, because fixtures could
+ * expire.
+ */
 import type { NodeCertificates } from "../../src/server/certs/folder.ts";
 import {
   createAuthority,
-  type Issued,
+  type IssuedCertificate,
   issueMember,
   type Validity,
   validFor,
@@ -13,14 +16,21 @@ export const dayMs = 86_400_000;
 export const tenDays = validFor(10, now);
 
 export const authority = createAuthority("test", tenDays);
-/** Another one, of the same cluster's name. */
-export const stranger = createAuthority("test", tenDays);
+/** An unrelated CA with the same cluster name. */
+export const foreignCa = createAuthority("test", tenDays);
 
-export function issued(id: string, by: Issued = authority, validity: Validity = tenDays): Issued {
+export function issued(
+  id: string,
+  by: IssuedCertificate = authority,
+  validity: Validity = tenDays,
+): IssuedCertificate {
   return issueMember(by, { clusterName: "test", id, hosts: ["127.0.0.1", "localhost"] }, validity);
 }
 
-export function filesOf({ certificate, key }: Issued, ca = authority.certificate): NodeCertificates {
+export function filesOf(
+  { certificate, key }: IssuedCertificate,
+  ca = authority.certificate,
+): NodeCertificates {
   const pair = { certificate, key, expiresAt: tenDays.to };
   return {
     ca,
@@ -32,22 +42,22 @@ export function filesOf({ certificate, key }: Issued, ca = authority.certificate
   };
 }
 
-/** The certificates of a node, which a test may replace. */
+/** A node's certificates, which a test can replace to simulate rotation. */
 export class Files {
   current: NodeCertificates;
-  readonly #users: ((certificates: NodeCertificates) => void)[] = [];
+  readonly #subscribers: ((certificates: NodeCertificates) => void)[] = [];
 
-  constructor(pair: Issued) {
+  constructor(pair: IssuedCertificate) {
     this.current = filesOf(pair);
   }
 
   follow(use: (certificates: NodeCertificates) => void): void {
-    this.#users.push(use);
+    this.#subscribers.push(use);
     use(this.current);
   }
 
   replace(certificates: NodeCertificates): void {
     this.current = certificates;
-    for (const use of this.#users) use(certificates);
+    for (const use of this.#subscribers) use(certificates);
   }
 }

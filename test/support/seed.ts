@@ -1,6 +1,6 @@
 /**
- * Every property of fast-check begins with the same seed, so that a run that fails can be had again and a change is judged by its own merits.
- * `FC_SEED` gives another one.
+ * Gives every fast-check property the same seed. This makes failures reproducible and prevents random
+ * failures on unrelated changes. `FC_SEED` overrides the seed.
  */
 import fc from "fast-check";
 

@@ -1,176 +1,197 @@
 /**
- * The declarations of the commands that create, run and examine nodes: `dev`, `init`, `server`, `doctor`, `log …`, `config …`.
+ * Declares the commands that create, run and inspect nodes: `dev`, `init`, `server`, `doctor`, `log …`,
+ * `config …`.
  */
 import type { CommandTable } from "../declare.ts";
-import { clusterFile, filled, overrides, ownNode, required, whole } from "../options.ts";
+import { clusterFile, integerRange, nonEmpty, overrides, ownNode, required } from "../options.ts";
 
 export const nodeCommands: CommandTable = {
   dev: {
-    summary: "run a whole cluster on this machine, to develop against",
+    summary: "run a local cluster for development",
     details: [
-      "Starts the nodes as processes of their own, waits for a leader and says how to go on. Data is kept between",
-      "starts. On a terminal q stops everything, k kills the leader, r starts what is down again.",
-      "HTTP is on PORT and the ports after it, traffic between the nodes on PORT + 10 and after it.",
+      "Starts each node as a separate process, waits for a leader, and prints example commands. Data is kept between",
+      "runs. In a terminal, q quits, k kills the leader, and r restarts stopped nodes.",
+      "HTTP ports start at PORT, and peer ports at PORT + 10.",
     ],
     options: {
-      "--nodes <count>": ["how many nodes (default: 3, or as many as the data has)", whole(1, 9)],
-      "--data <dir>": ["where their data is kept", filled, (option) => option.default("./.holdfast-dev")],
-      "--port <port>": ["HTTP port of the first node (default: 7400, or as before)", whole(1, 65500)],
-      "--secure": "with TLS and a first token, as in production; kept as long as the data is",
-      "--fresh": "begin with empty data: removes what an earlier `dev` left there",
+      "--nodes <count>": [
+        "number of nodes (default: 3, or the number in the existing data directory)",
+        integerRange(1, 9),
+      ],
+      "--data <dir>": [
+        "directory for the nodes' data",
+        nonEmpty,
+        (option) => option.default("./.holdfast-dev"),
+      ],
+      "--port <port>": [
+        "HTTP port of the first node (default: 7400, or the port of the previous run)",
+        integerRange(1, 65500),
+      ],
+      "--secure":
+        "enable TLS and create an admin token, as in production; later runs on the same data keep TLS",
+      "--fresh": "delete the data of earlier `dev` runs first",
     },
     examples: {
-      "holdfast dev": "three nodes on ports 7400, 7401 and 7402",
-      "holdfast dev --nodes 5 --port 7500 --fresh": "five new ones elsewhere",
-      "holdfast dev -o json": "one JSON object a line: ready, leader, node-down",
+      "holdfast dev": "start three nodes on ports 7400, 7401 and 7402",
+      "holdfast dev --nodes 5 --port 7500 --fresh": "start a new five-node cluster on other ports",
+      "holdfast dev -o json": "print events (ready, leader, node-down) as one JSON object per line",
     },
     load: async () => (await import("./dev.ts")).dev,
   },
   init: {
-    summary: "create the data directory of one node",
+    summary: "initialize a node's data directory",
     details: [
-      "Once for each node, before its first start. `server` never does this by itself. A node that is to join a cluster that",
-      "there is, or to take the place of one whose directory is lost, is made with --join: the cluster file names its addresses",
-      "and those of members, and `holdfast cluster add` or `replace` lets it in.",
+      "Run this once per node, before its first start; `server` never initializes a directory. Use --join for a node that will join",
+      "an existing cluster or replace a member whose data is lost. Its cluster file must list its own addresses and those of existing",
+      "members. Then admit it with `holdfast cluster add` or `replace`.",
     ],
     options: {
       ...clusterFile,
       ...ownNode,
-      "--join": "of a node that joins a cluster, instead of founding one",
+      "--join": "join an existing cluster instead of bootstrapping a new one",
       "--if-needed":
-        "for containers, at every start: keep an existing data directory, but let it join if its cluster refused it as new",
+        "for containers that run init on every start: keep an existing data directory, but switch it to join mode if bootstrap failed because the cluster already exists",
       ...overrides,
     },
     examples: {
-      "holdfast init --join --config cluster.yaml --id n4 --data /var/lib/holdfast": "a fourth node's",
-      "holdfast init --config cluster.yaml --id n1 --data /var/lib/holdfast": "make n1's directory",
+      "holdfast init --join --config cluster.yaml --id n4 --data /var/lib/holdfast":
+        "initialize a fourth node that will join the cluster",
+      "holdfast init --config cluster.yaml --id n1 --data /var/lib/holdfast":
+        "initialize the data directory of n1",
     },
     load: async () => (await import("./server.ts")).init,
   },
   server: {
-    summary: "run one node",
+    summary: "run a node",
     details: [
-      "Runs in the foreground and logs on stderr, one line an event. TERM and INT stop it in good order.",
-      "Keys of the cluster file can be given in the environment too: HOLDFAST_TIMING_TICK_MS=20.",
+      "Runs in the foreground and logs one line per event to stderr. TERM and INT shut it down gracefully.",
+      "Cluster file keys can also be set in the environment, for example HOLDFAST_TIMING_TICK_MS=20.",
     ],
     options: {
       ...clusterFile,
       ...ownNode,
       ...overrides,
       "--until-stdin-ends": [
-        "end when stdin does, and leave INT to the parent",
+        "exit when stdin is closed, and let the parent process handle INT",
         (option) => option.hideHelp(),
       ],
     },
     examples: {
       "holdfast server --config cluster.yaml --id n1 --data /var/lib/holdfast": "run n1",
-      "holdfast server --config cluster.yaml --id n1 --data d1 -o ndjson": "log in JSON",
+      "holdfast server --config cluster.yaml --id n1 --data d1 -o ndjson": "log as JSON",
     },
     load: async () => (await import("./server.ts")).server,
   },
   cert: {
-    summary: "make the certificates of a cluster, and renew those that are due",
+    summary: "create, renew and rotate the cluster's TLS certificates",
     details: [
-      "Fills a folder with an authority of the cluster's own and one folder for each member, to be copied to its node. With",
-      "`security: { tls: tls }` in the cluster file both ports speak TLS then. Run it again for new members and other addresses, and",
-      "now and then: it changes only what is due. Nodes take up new files while they run.",
+      "Creates a private CA and one directory per member, to be copied to that node. With `security: { tls: tls }` in the cluster",
+      "file, both the HTTP and the peer port then use TLS. Run it again after adding members or changing addresses, and",
+      "periodically: it renews only what is due. Nodes reload new files without a restart.",
     ],
     options: {
       ...clusterFile,
-      "--to <dir>": ["the folder (default: security.tls, else tls beside the cluster file)", filled],
-      "--renew": "make new certificates for all members, due or not",
-      "--rotate":
-        "change to another authority while the cluster runs: three times, with the folders copied after each",
-      "--new-admin": "make another first token; the old one ends when a node has the new folder",
+      "--to <dir>": ["output directory (default: security.tls, or tls next to the cluster file)", nonEmpty],
+      "--renew": "renew all member certificates, even if they are not due",
+      "--rotate": "rotate the CA without downtime: run three times, copying the directories after each run",
+      "--new-admin":
+        "replace the initial admin token; a node rejects the old token once its updated directory has been copied to it",
       ...overrides,
     },
     examples: {
-      "holdfast cert --config cluster.yaml": "make tls/ beside the cluster file",
-      "holdfast cert --config cluster.yaml --renew": "new certificates for all, of the same authority",
+      "holdfast cert --config cluster.yaml": "create tls/ next to the cluster file",
+      "holdfast cert --config cluster.yaml --renew": "renew all certificates with the same CA",
     },
     load: async () => (await import("./cert.ts")).cert,
   },
   "doctor <data>": {
-    summary: "look at the data directory of a stopped node",
+    summary: "check the data directory of a stopped node for corruption",
     details: [
-      "Says whether it would start, and what stands in each part: identity, anchor, store, snapshots. Changes nothing:",
-      "it reads a copy in the folder for temporary files (TMPDIR; twice the room of the store). Exits with what a",
-      "start would exit with: 0 sound or new, 70 damaged or lost, 73 no data directory, or a process has it open.",
+      "Reports whether the node would start, and the contents of its identity, anchor, store and snapshots. Read-only:",
+      "it works on a copy in TMPDIR, which needs twice the size of the store. Exits with the same code as the",
+      "server would: 0 if healthy or new, 70 if corrupt or data is lost, 73 if it is not a data directory or is in use.",
     ],
-    operands: { data: "the data directory" },
+    operands: { data: "data directory" },
     examples: {
-      "holdfast doctor /var/lib/holdfast": "why it does not start",
-      "holdfast doctor /var/lib/holdfast -o json": "the same for programs",
+      "holdfast doctor /var/lib/holdfast": "find out why a node does not start",
+      "holdfast doctor /var/lib/holdfast -o json": "print the report as JSON",
     },
     load: async () => (await import("./doctor.ts")).doctor,
   },
   "recover <data...>": {
-    summary: "make a backup of what is left of a cluster that has lost its majority",
+    summary: "disaster recovery: build a backup from a cluster that has lost quorum",
     details: [
-      "For when a majority of the nodes is gone for good and there is no newer backup. Takes the data directories of stopped nodes,",
-      "says how far each goes, and writes the state of the one that goes furthest as a backup for `cluster restore`. Says too",
-      "whether anything acknowledged may be missing. Changes nothing: it reads copies, as `doctor` does. The new cluster has",
-      "another id: a node of the old one that comes back is refused.",
+      "Use this when a majority of the nodes is permanently lost and there is no newer backup. Reads the data directories of stopped nodes,",
+      "reports the last log entry of each, and writes the most up-to-date state as a backup for `cluster restore`. Also reports",
+      "whether acknowledged writes may be missing. Read-only: like `doctor`, it works on copies. The restored cluster has",
+      "a new ID and rejects any node of the old cluster that comes back.",
     ],
-    operands: { data: "data directories, as many as there are" },
+    operands: { data: "all surviving data directories" },
     options: {
-      "--to <file>": ["the backup to write", filled, required],
-      "--force": "overwrite a file that is there",
+      "--to <file>": ["backup file to write", nonEmpty, required],
+      "--force": "overwrite an existing file",
     },
-    examples: { "holdfast recover --to saved.backup n1-data n2-data": "two of three, one of them damaged" },
+    examples: {
+      "holdfast recover --to saved.backup n1-data n2-data":
+        "recover from two of three directories, even if one is corrupt",
+    },
     load: async () => (await import("./backup.ts")).recover,
   },
   log: {
-    summary: "look at the log of a stopped node",
-    examples: { "holdfast log dump /var/lib/holdfast": "print its entries" },
+    summary: "inspect the Raft log of a stopped node",
+    examples: { "holdfast log dump /var/lib/holdfast": "print the log entries" },
   },
   "log dump <data>": {
-    summary: "print the entries of a stopped node's log, one JSON object a line",
+    summary: "print a stopped node's log entries, one JSON object per line",
     details: [
-      "First where the log begins and its newest snapshot. Reads a copy, as `doctor` does, and exits as it does; with 70",
-      "too when an entry cannot be decoded. Sessions are shown by their ref: their ids are secrets.",
+      "The first line shows where the log starts and its latest snapshot. Works on a copy and uses the same exit codes as `doctor`; also exits",
+      "with 70 if an entry cannot be decoded. Sessions are shown by ref, because their IDs are secrets.",
     ],
-    operands: { data: "the data directory" },
+    operands: { data: "data directory" },
     options: {
-      "--from <index>": ["the first entry (default: the first that is held)", whole(0, 9007199254740991)],
-      "--to <index>": ["the last entry (default: the last)", whole(0, 9007199254740991)],
+      "--from <index>": [
+        "first index to print (default: the first retained entry)",
+        integerRange(0, 9007199254740991),
+      ],
+      "--to <index>": ["last index to print (default: the last entry)", integerRange(0, 9007199254740991)],
     },
     examples: {
-      "holdfast log dump /var/lib/holdfast": "all that is held",
-      "holdfast log dump /var/lib/holdfast --from 120 --to 140 | jq .command": "what was asked there",
+      "holdfast log dump /var/lib/holdfast": "print all retained entries",
+      "holdfast log dump /var/lib/holdfast --from 120 --to 140 | jq .command":
+        "print the commands of entries 120 to 140",
     },
     load: async () => (await import("./doctor.ts")).logDump,
   },
   config: {
-    summary: "look at cluster files",
-    examples: { "holdfast config check cluster.yaml": "say everything that is wrong with it" },
+    summary: "validate and inspect cluster files",
+    examples: { "holdfast config check cluster.yaml": "validate a cluster file" },
   },
   "config check <file>": {
-    summary: "say everything that is wrong with a cluster file, and where",
+    summary: "validate a cluster file and report every error with its location",
     details:
-      "Counts the environment (HOLDFAST_…) and --set in, as `server` does. Exits with 78 if it is wrong.",
-    operands: { file: "the cluster file" },
+      "Applies the environment (HOLDFAST_…) and --set, as `server` does. Exits with 78 if the configuration is invalid.",
+    operands: { file: "cluster file" },
     options: overrides,
     examples: {
-      "holdfast config check cluster.yaml": "check it",
-      "holdfast config check cluster.yaml --set timing.tickMs=20": "check it with another tick",
+      "holdfast config check cluster.yaml": "validate cluster.yaml",
+      "holdfast config check cluster.yaml --set timing.tickMs=20": "validate it with an override",
     },
     load: async () => (await import("./config.ts")).configCheck,
   },
   "config show <file>": {
-    summary: "print every value that a cluster file comes to",
-    details: "With defaults, the environment (HOLDFAST_…) and --set counted in, as `server` does.",
-    operands: { file: "the cluster file" },
+    summary: "print the effective configuration",
+    details: "Applies defaults, the environment (HOLDFAST_…) and --set, as `server` does.",
+    operands: { file: "cluster file" },
     options: {
-      "--origin": "say where each value is from: default, file:line:column, environment, flag",
+      "--origin": "show the source of each value: default, file:line:column, environment or flag",
       ...overrides,
     },
-    examples: { "holdfast config show cluster.yaml --origin": "what counts, and why" },
+    examples: { "holdfast config show cluster.yaml --origin": "show each value and its source" },
     load: async () => (await import("./config.ts")).configShow,
   },
   "config schema": {
     summary: "print the JSON Schema of the cluster file, for editors",
-    examples: { "holdfast config schema > cluster.schema.json": "keep it beside the file" },
+    examples: { "holdfast config schema > cluster.schema.json": "save the schema next to the cluster file" },
     load: async () => (await import("./config.ts")).configSchema,
   },
 };

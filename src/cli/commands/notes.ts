@@ -4,7 +4,7 @@ import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { usageError } from "../exit-codes.ts";
 import { connect } from "../http-client.ts";
-import { noteText } from "../messages.ts";
+import { formatNoteLine } from "../messages.ts";
 import { lockNameOf } from "../operands.ts";
 import { type ListOptions, listAll } from "./resources.ts";
 
@@ -18,7 +18,7 @@ export function list(invocation: Online<ListOptions & Filters>): Promise<void> {
   const { lock, ofToken, olderThan } = invocation.options;
   const filters = { lock: lock && lockNameOf(lock), token: ofToken, olderThanMs: olderThan?.toString() };
   const row = ({ lock: name, noteAt, token, keys, bytes, note }: NoteView) => {
-    return { lock: name, written: noteAt, token, keys, bytes, note: noteText(note) };
+    return { lock: name, written: noteAt, token, keys, bytes, note: formatNoteLine(note) };
   };
   return listAll(invocation, "/v1/notes", row, filters);
 }
@@ -29,10 +29,10 @@ export async function remove({
   output,
 }: Online<Filters & { readonly all?: boolean }>): Promise<void> {
   const { lock, ofToken, olderThan, all = false } = options;
-  // An unset variable as the prefix must not remove everything.
+  // An empty prefix, for example from an unset shell variable, must not remove every note.
   const isFiltered = prefix !== "" || lock !== undefined || ofToken !== undefined || Boolean(olderThan);
   if (isFiltered === all)
-    throw usageError("give either --all, or a filter: a prefix, --lock, --of-token or --older-than");
+    throw usageError("pass either --all or a filter (a prefix, --lock, --of-token or --older-than)");
   const body = { prefix, lock: lock && lockNameOf(lock), token: ofToken, olderThanMs: olderThan };
   const client = connect(options);
   for (let removed = 0, requests = 1; ; requests++) {

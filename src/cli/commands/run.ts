@@ -1,6 +1,7 @@
 /**
- * `holdfast run`: runs a command under a lock or semaphore. Waits for the claim, starts and supervises the command, and releases the claim
- * when the last process of its group is gone. docs/RUN.md has the rules and their reasons.
+ * `holdfast run`: runs a command under a lock or semaphore. Waits for the claim, then starts and supervises
+ * the command. Releases the claim once the command's whole process group has exited. See
+ * docs/reference/run.md for the rules and their rationale.
  */
 
 import { printable } from "../../base/printable.ts";
@@ -13,12 +14,12 @@ import { type HeldClaim, sessionLost } from "../claiming.ts";
 import type { Invocation } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
-import { age, noteText, quoted } from "../messages.ts";
-import { Acquisition, holderAround, type RunParts, staysWithName } from "../run/acquisition.ts";
+import { age, formatNoteLine, shellQuote } from "../messages.ts";
+import { Acquisition, enclosingHolder, isKeptByNamedHolder, type RunParts } from "../run/acquisition.ts";
 import { checkCommand, isOnTerminal, startGroup, startWitness } from "../run/child-group.ts";
 import { CoverWatch } from "../run/cover-watch.ts";
 import { isDue } from "../run/once.ts";
-import { childExitCode, planRun, type RunOptions, type RunPlan, refusalExitCode } from "../run/plan.ts";
+import { childExitCode, exitCodeBeforeStart, planRun, type RunOptions, type RunPlan } from "../run/plan.ts";
 import { createRunReport } from "../run/report.ts";
 import { retryUntilDecided } from "../run/retry.ts";
 import { type Acquired, childEnvironment } from "../run/session.ts";
@@ -26,41 +27,44 @@ import { type SupervisionEnd, supervise } from "../run/supervise.ts";
 import { type StopReason, signalExitCode, watchRunSignals } from "../signals.ts";
 
 export async function run(invocation: Invocation<RunOptions>): Promise<number> {
-  return runUnder(invocation, (parts) => new Run(parts).toTheEnd());
+  return runUnder(invocation, (parts) => new Run(parts).execute());
 }
 
-/** Campaigns and runs the command as leader, again after each loss, until the command ends by itself or this process is told to stop. */
+/**
+ * Campaigns for leadership and runs the command while elected. Campaigns again whenever leadership is lost.
+ * Ends when the command exits on its own or this process is signaled to stop.
+ */
 export async function elect(invocation: Invocation<RunOptions>): Promise<number> {
   return runUnder(invocation, async (parts) => {
     const { plan, report, signals } = parts;
-    let isOutageTold = false;
+    let isOutageReported = false;
     for (let isKnown = false; ; ) {
       const attempt = new Run(parts);
       try {
-        const exitCode = await attempt.toTheEnd();
+        const exitCode = await attempt.execute();
         if (!attempt.isLost) return exitCode;
-        report.warn("again", `${plan.name}: leads no more, and campaigns again`);
-        isOutageTold = false;
+        report.warn("again", `${plan.name}: lost leadership; campaigning again`);
+        isOutageReported = false;
       } catch (error) {
         isKnown ||= attempt.hasSession;
-        const isPassing = error instanceof CliError && passingCodes.has(error.failure.exitCode);
-        // If no cluster has ever answered, the cause is probably a wrong address and not an outage.
-        if (!isKnown || !isPassing) throw error;
-        const text = `${plan.name}: campaigns again: ${error.failure.detail}`;
-        if (isOutageTold) report.tell("again", text);
+        const isTransient = error instanceof CliError && transientCodes.has(error.failure.exitCode);
+        // If the cluster has never responded, the cause is probably a wrong address rather than an outage.
+        if (!isKnown || !isTransient) throw error;
+        const text = `${plan.name}: campaigning again: ${error.failure.detail}`;
+        if (isOutageReported) report.info("again", text);
         else report.warn("again", text);
-        isOutageTold = true;
-        await sleep(againMs, signals.untilStopped()).catch(() => undefined);
+        isOutageReported = true;
+        await sleep(retryDelayMs, signals.untilStopped()).catch(() => undefined);
       }
       isKnown = true;
-      const wish = signals.wishToEnd();
-      if (wish !== undefined) return signalExitCode(wish);
+      const stopSignal = signals.lastStopSignal();
+      if (stopSignal !== undefined) return signalExitCode(stopSignal);
     }
   });
 }
 
-const againMs = 1_000;
-const passingCodes: ReadonlySet<number> = new Set([exitCodes.unavailable, exitCodes.notAcquired]);
+const retryDelayMs = 1_000;
+const transientCodes: ReadonlySet<number> = new Set([exitCodes.unavailable, exitCodes.notAcquired]);
 
 async function runUnder(
   { operands, options, output, argv }: Invocation<RunOptions>,
@@ -68,7 +72,7 @@ async function runUnder(
 ): Promise<number> {
   const words = operands.filter((word) => word !== undefined);
   const report = createRunReport(output, options);
-  // From here on, no signal ends this process before the claim is released.
+  // From this point until the claim is released, signals do not terminate this process.
   const signals = watchRunSignals(options.ignore);
   let plan: RunPlan | undefined;
   try {
@@ -77,32 +81,36 @@ async function runUnder(
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     const { failure } = error;
-    const exitCode = refusalExitCode(failure, plan?.refusalCodes);
-    // A superseded deploy must not look like one that was done.
-    const say = failure.code === "superseded" ? report.warn : report.hint;
-    if (exitCode === exitCodes.ok) say("skipped", `skipped: ${failure.detail.replace(/\n\s*/g, ", ")}`);
+    const exitCode = exitCodeBeforeStart(failure, plan?.refusalCodes);
+    // Always warn on `superseded`: a skipped deploy must not look like a completed one.
+    const log = failure.code === "superseded" ? report.warn : report.hint;
+    if (exitCode === exitCodes.ok)
+      log("skipped", `skipped: ${failure.detail.replace(/\n\s*(?=[A-Z])/g, ". ").replace(/\n\s*/g, ", ")}`);
     else report.failure({ ...failure, exitCode });
     return exitCode;
   }
 }
 
-/** The exit code when the command was ended before the hold was over. */
+/** Exit codes for a command that was terminated because its hold was about to end. */
 const endedCodes = { "max-hold": exitCodes.maxHold, revoked: exitCodes.lost } as const;
 
-/** How long the acknowledgement of an ended hold may take. */
+/** Timeout for acknowledging that a hold has ended. */
 const acknowledgeMsMax = 2_000;
 
-/** How often a command asks whether its name still has the lock. With a long ttl, the next renewal may be an hour away. */
-const lookEveryMs = 5_000;
+/**
+ * How often to verify that a named holder still holds the lock. With a long TTL, the next renewal may be an
+ * hour away.
+ */
+const verifyIntervalMs = 5_000;
 
-/** How often a covered command asks whether its hold was released. */
-const coveredLookEveryMs = 1_000;
+/** How often a run that is covered by an outer hold checks whether that hold has been released. */
+const coveredPollIntervalMs = 1_000;
 
 class Run {
   readonly #parts: RunParts;
   readonly #acquisition: Acquisition;
   #isStarted = false;
-  /** True when the command was ended because its lock was lost. */
+  /** True if the command was terminated because its lock was lost. */
   isLost = false;
 
   constructor(parts: RunParts) {
@@ -114,22 +122,27 @@ class Run {
     return this.#acquisition.hasSession;
   }
 
-  async toTheEnd(): Promise<number> {
+  async execute(): Promise<number> {
     const { plan, signals, report } = this.#parts;
-    // With a min-hold, checks the command first. If it cannot run on this machine, the lock must stay open for one where it can.
+    // With a minimum hold time, check that the command is runnable before acquiring. Otherwise a host unable
+    // to run the command would lock out the hosts that can run it.
     if (plan.minHoldMs !== undefined) checkCommand(plan.file);
     const stopped = signals.untilStopped();
     try {
       const acquired = await this.#acquisition.acquire(stopped);
-      if (await this.#isDue(acquired, stopped)) return await this.#under(acquired, stopped);
-      if (staysWithName(this.#parts) && !acquired.held.isCovered) this.#tellKept(plan.name, acquired.session);
+      if (await this.#isDue(acquired, stopped)) return await this.#runCommand(acquired, stopped);
+      if (isKeptByNamedHolder(this.#parts) && !acquired.held.isCovered)
+        this.#reportKept(plan.name, acquired.session);
       await this.#acquisition.abandon();
       return exitCodes.ok;
     } catch (error) {
       if (!this.#isStarted) await this.#acquisition.abandon();
       if (!stopped.aborted) throw error;
       const { signal, exitCode } = stopped.reason as StopReason;
-      report.tell("cancelled", `cancelled by ${signal}; nothing was run`, { signal, lock: plan.name });
+      report.info("cancelled", `cancelled by ${signal}; the command was not run`, {
+        signal,
+        lock: plan.name,
+      });
       return exitCode;
     } finally {
       await this.#acquisition.releaseGuard();
@@ -139,37 +152,40 @@ class Run {
   async #isDue({ session, held, guard }: Acquired, signal: AbortSignal): Promise<boolean> {
     const { client, plan, report } = this.#parts;
     if (plan.once === undefined) return true;
-    const request: HttpClient["request"] = (asked) => client.request({ ...asked, signal });
+    const request: HttpClient["request"] = (apiRequest) => client.request({ ...apiRequest, signal });
     const hold = jobHoldOf(session, held.hold);
     return isDue({ request, report, hold, job: plan.once, isShared: guard !== undefined });
   }
 
-  async #under(acquired: Acquired, stopped: AbortSignal): Promise<number> {
+  async #runCommand(acquired: Acquired, stopped: AbortSignal): Promise<number> {
     const { plan, client, signals, report } = this.#parts;
     const { held, session, isNested, lockDelayMs, guard } = acquired;
     const { hold, isCovered } = held;
     const { file, args, ignored, maxHoldMs = Infinity } = plan;
-    // If an outer hold covers this run, the cluster knows only the limit of the outer hold, so the limit of this run is counted here.
+    // Under an outer hold, this run's limit is tracked locally. The cluster enforces only the outer hold's
+    // limit.
     const maxHoldUntilMs = Math.min(session.clock.now() + maxHoldMs, isCovered ? Infinity : hold.untilMs);
     const isTerminal = isOnTerminal();
     const environment = childEnvironment(acquired, client);
-    // Lets this process handle signals that have already arrived, before the last check.
+    // Yield to the event loop so that pending signals are handled before the final check.
     await new Promise((resolve) => setImmediate(resolve));
     await new Promise((resolve) => setImmediate(resolve));
     stopped.throwIfAborted();
-    for (const standing of [session.standingOf(hold.claimId), guard?.()])
-      if (standing?.kind === "over") throw sessionLost(standing.over);
+    for (const status of [session.statusOf(hold.claimId), guard?.()])
+      if (status?.kind === "over") throw sessionLost(status.over);
     const watch =
-      isCovered || staysWithName(this.#parts) ? new CoverWatch(client, session, hold.claimId) : undefined;
+      isCovered || isKeptByNamedHolder(this.#parts)
+        ? new CoverWatch(client, session, hold.claimId)
+        : undefined;
     const isOwnGroup = !isTerminal && !isNested;
     const group = await startGroup({ file, args, ignored, environment, isOwnGroup });
     this.#isStarted = true;
-    report.tell("started", `started ${file}, process ${group.pid}`, { pid: group.pid });
+    report.info("started", `started ${file} (pid ${group.pid})`, { pid: group.pid });
     const supervising = supervise({
       group,
       session,
       hold,
-      alsoNeeds: [() => guard?.(), () => watch?.standing],
+      alsoNeeds: [() => guard?.(), () => watch?.status],
       plan,
       lockDelayMs,
       maxHoldUntilMs,
@@ -178,40 +194,42 @@ class Run {
       signals,
       report,
     });
-    const look = (): void => {
-      if (session.isOfName) void session.verify(lookEveryMs);
-      void watch?.poll(lookEveryMs);
+    const poll = (): void => {
+      if (session.isOfName) void session.verify(verifyIntervalMs);
+      void watch?.poll(verifyIntervalMs);
     };
-    const isLooking = session.isOfName || watch !== undefined;
-    const looking = isLooking
-      ? setInterval(look, session.isOfName ? lookEveryMs : coveredLookEveryMs)
+    const isPolling = session.isOfName || watch !== undefined;
+    const pollTimer = isPolling
+      ? setInterval(poll, session.isOfName ? verifyIntervalMs : coveredPollIntervalMs)
       : undefined;
     const end = await supervising
       .catch((error: unknown) => {
-        // This is a bug of `run`. Nothing renews the lock any more, so the command must not go on.
+        // An error here is a bug in `run`. The lock is no longer being renewed, so the command must not
+        // continue.
         group.signal("SIGKILL");
         throw error;
       })
-      .finally(() => clearInterval(looking));
-    return await this.#afterwards(held, end, watch);
+      .finally(() => clearInterval(pollTimer));
+    return await this.#finish(held, end, watch);
   }
 
-  async #afterwards(held: HeldClaim, end: SupervisionEnd, watch: CoverWatch | undefined): Promise<number> {
+  async #finish(held: HeldClaim, end: SupervisionEnd, watch: CoverWatch | undefined): Promise<number> {
     const { client, report, signals } = this.#parts;
     const stopped = signals.untilStopped();
     const { hold, isCovered } = held;
     const { name, claimId } = hold;
     const { cause, session } = end;
-    const wish = signals.wishToEnd();
+    const stopSignal = signals.lastStopSignal();
     const isKept = watch !== undefined;
-    // There is no release whose answer would tell whether the lock was held to the end.
+    // No release will be sent, so check explicitly that the lock was held until the end.
     if (isKept && cause === undefined)
       await Promise.all([session.isOfName && session.verify(acknowledgeMsMax), watch.poll(acknowledgeMsMax)]);
     watch?.stop();
-    // The command no longer acts on the hold, so its end may be acknowledged.
+    // The command no longer relies on the hold, so it is safe to acknowledge that the hold has ended.
     session.remove(hold);
     if (cause?.kind === "lost") {
-      // The group is gone. Only now may the end be acknowledged, which lets the next client in. SEMANTICS §4.
+      // The process group has exited. Only now is it safe to acknowledge the end of the hold. The
+      // acknowledgment lets the next client acquire the lock (Guarantees §4).
       if (cause.over.kind !== "lapsed" || !cause.isOwnLease) {
         if (session.isOwn) await session.verify(acknowledgeMsMax);
         await session.close();
@@ -224,17 +242,19 @@ class Run {
     }
     this.isLost = cause?.kind === "revoked";
     const endCode = cause === undefined ? childExitCode(end.child) : endedCodes[cause.kind];
-    // The lease may end while the cluster is asked below. The command no longer needs it then.
-    const standing = watch?.standing ?? session.standingOf(claimId);
+    // The lease may expire during the requests below. That is harmless, because the command no longer needs
+    // the lease.
+    const status = watch?.status ?? session.statusOf(claimId);
     const isSuccess = cause === undefined && endCode === exitCodes.ok;
-    const ownCode = isSuccess ? await this.#noteDone(hold, session, { wish, stopped }) : endCode;
+    const ownCode = isSuccess ? await this.#recordDone(hold, session, { stopSignal, stopped }) : endCode;
     if (typeof ownCode !== "number") {
       if (!isKept) await session.close();
-      return this.#unprotected(ownCode.lost);
+      return this.#reportUnprotected(ownCode.lost);
     }
     if (isKept) {
-      if (standing.kind !== "held") return this.#unprotected(`${holderAround(this.#parts)} lost ${name}`);
-      if (!isCovered) this.#tellKept(name, session);
+      if (status.kind !== "held")
+        return this.#reportUnprotected(`${enclosingHolder(this.#parts)} lost ${name}`);
+      if (!isCovered) this.#reportKept(name, session);
       return ownCode;
     }
     const outcome = await retryUntilDecided(session, stopped, ({ timeoutMs, signal }) =>
@@ -242,58 +262,68 @@ class Run {
     );
     if (outcome.kind === "lost") {
       await session.close();
-      return cause === undefined ? this.#unprotected(outcome.detail) : ownCode;
+      return cause === undefined ? this.#reportUnprotected(outcome.detail) : ownCode;
     }
-    if (outcome.kind === "untold") {
-      if (standing.kind === "over") return this.#unprotected(outcome.detail);
-      const text = `${name} could not be released and ends by itself within ${age(outcome.leftMs)}: ${outcome.detail}`;
+    if (outcome.kind === "undecided") {
+      if (status.kind === "over") return this.#reportUnprotected(outcome.detail);
+      const text = `could not release ${name}; it expires within ${age(outcome.leftMs)}: ${outcome.detail}`;
       report.warn("unreleased", text, { lock: name, leftMs: Math.floor(outcome.leftMs) });
       return ownCode;
     }
     await session.close();
-    report.tell("released", `released ${name}`, { lock: name });
+    report.info("released", `released ${name}`, { lock: name });
     return ownCode;
   }
 
-  /** Notes that work is done which is done only once. Gives the exit code of a command that has succeeded, or why the lock was lost. */
-  async #noteDone(
+  /**
+   * Records a `--once` or `--newer` job as done after the command has succeeded. Returns the exit code or, if
+   * the lock was lost, the reason for the loss.
+   */
+  async #recordDone(
     hold: Hold,
     session: ClientSession,
-    { wish, stopped }: { readonly wish: NodeJS.Signals | undefined; readonly stopped: AbortSignal },
+    {
+      stopSignal,
+      stopped,
+    }: { readonly stopSignal: NodeJS.Signals | undefined; readonly stopped: AbortSignal },
   ): Promise<number | { readonly lost: string }> {
     const { client, plan, report } = this.#parts;
     const { once } = plan;
     const { name } = hold;
     if (once === undefined) return exitCodes.ok;
-    if (wish !== undefined) {
-      // Many programs end with 0 when they are told to end, as at a shutdown, in the middle of their work.
-      const text = `${name}: ${wish} told the command to end, so ${noteText(once.note)} does not count as done, though it ended with 0`;
-      report.warn("unnoted", text, { lock: name, signal: wish });
-      return signalExitCode(wish);
+    if (stopSignal !== undefined) {
+      // Exit code 0 does not prove that the work is complete. Many programs exit with 0 when signaled to
+      // stop, for example at shutdown.
+      const text = `${name}: the command exited with 0 but was interrupted by ${stopSignal}, so ${formatNoteLine(once.note)} is not recorded as done`;
+      report.warn("unnoted", text, { lock: name, signal: stopSignal });
+      return signalExitCode(stopSignal);
     }
     const written = await retryUntilDecided(session, stopped, (limits) =>
-      recordJob((asked) => client.request({ ...asked, ...limits }), jobHoldOf(session, hold), once),
+      recordJob((apiRequest) => client.request({ ...apiRequest, ...limits }), jobHoldOf(session, hold), once),
     );
     if (written.kind === "done") return exitCodes.ok;
     if (written.kind === "lost") return { lost: written.detail };
-    const text = `${name}: the command has succeeded, but the cluster does not know it, so it may run again: ${written.detail}`;
+    const text = `${name}: the command succeeded, but that could not be recorded, so it may run again: ${written.detail}`;
     report.warn("unnoted", text, { lock: name });
     return exitCodes.unavailable;
   }
 
-  /** Another command of the same name may work under this claim, so only `holdfast release --as` gives it back. */
-  #tellKept(name: string, session: ClientSession): void {
+  /**
+   * Reports that the claim remains held. Only `holdfast release --as` releases it, because another command of
+   * the same named holder may be working under it.
+   */
+  #reportKept(name: string, session: ClientSession): void {
     const leftMs = session.leftMs();
     const { as = "" } = this.#parts.options;
-    const text = `${name} stays with ${printable(as)} for ${age(leftMs)}: end that with \`holdfast release --as ${quoted(as)}\``;
-    this.#parts.report.tell("kept", text, { lock: name, leftMs: Math.floor(leftMs) });
+    const text = `${name} remains held by ${printable(as)} for ${age(leftMs)}: release it with \`holdfast release --as ${shellQuote(as)}\``;
+    this.#parts.report.info("kept", text, { lock: name, leftMs: Math.floor(leftMs) });
   }
 
-  #unprotected(why: string): number {
+  #reportUnprotected(why: string): number {
     const { plan, report } = this.#parts;
     const { name } = plan;
-    const detail = `${name} was lost while the command ran, and it ran on unprotected: ${why}`;
-    report.failure({ exitCode: exitCodes.lost, code: "claim-lost", detail, facts: { lock: name } });
+    const detail = `${name} was lost while the command was running, so it ran unprotected: ${why}`;
+    report.failure({ exitCode: exitCodes.lost, code: "claim-lost", detail, fields: { lock: name } });
     return exitCodes.lost;
   }
 }

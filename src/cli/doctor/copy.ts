@@ -1,9 +1,10 @@
 /**
- * Copies a data directory, so that the copy can be opened, and checks whether a process has the original open. Changes nothing in the
- * original.
+ * Copies a data directory so that the copy can be opened. Also checks whether a process has the original
+ * open. Never modifies the original.
  *
- * LevelDB writes when it opens a store: it renames its own log (`LOG`) before it tries to take the lock. So this tries the lock in an empty
- * folder, in which `LOCK` is a link to the real one. The lock belongs to the file, whatever path leads to it.
+ * To probe the lock, this module opens an empty directory whose `LOCK` is a symlink to the real file. A file
+ * lock applies to the file itself, regardless of the path used to open it. Opening the real store would
+ * modify it: LevelDB renames its own log (`LOG`) before trying to take the lock.
  */
 import {
   constants,
@@ -17,52 +18,58 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { removedAtTheEnd } from "../../server/snapshots/backup-file.ts";
+import { removeOnExit } from "../../server/snapshots/backup-file.ts";
 import { anchorFileName } from "../../server/storage/anchor.ts";
 import { storeDirectoryName } from "../../server/storage/data-directory.ts";
 import {
   type DataDirectoryError,
   failure,
+  formatStorageError,
   isEnvironmentError,
   isLocked,
-  storageErrorText,
 } from "../../server/storage/failure.ts";
 import { identityFileName } from "../../server/storage/identity.ts";
 import { openDatabase } from "../../server/storage/store-check.ts";
 
-/** A temporary folder. It is removed whenever the process ends, except by SIGKILL. */
+/** A temporary directory that is removed on any process exit except SIGKILL. */
 export interface TempDirectory {
   readonly path: string;
   remove(): void;
 }
 
-/** Only this user can read the folder (`mkdtemp` ensures that), because the log contains session ids. */
-export function createWorkshop(): TempDirectory {
+/**
+ * Creates a temporary directory. Only this user can read it (`mkdtemp` ensures that), because the copied Raft
+ * log contains session IDs.
+ */
+export function createTempDirectory(): TempDirectory {
   let path: string | undefined;
   const remove = (): void => {
     if (path !== undefined) removeFolder(path);
   };
-  // Registered before the folder exists. Otherwise a signal right after its creation would leave it there.
-  const forget = removedAtTheEnd(remove);
+  // Register the cleanup first. Otherwise a signal just after creation would leave the directory behind.
+  const unregister = removeOnExit(remove);
   try {
     path = createFolder();
   } catch (error) {
-    forget();
+    unregister();
     throw error;
   }
   return {
     path,
     remove: () => {
-      forget();
+      unregister();
       remove();
     },
   };
 }
 
-/** How often the removal is tried, 10 ms apart. */
+/** Maximum number of removal attempts, 10 ms apart. */
 const removalsMax = 200;
 
-/** Retries, because a thread of LevelDB, or a process that was told to end, may write into the folder for a moment longer. */
+/**
+ * Removes the directory with retries, because a LevelDB thread or a terminating process may briefly keep
+ * writing to it.
+ */
 function removeFolder(path: string): void {
   for (let tries = 1; ; tries++) {
     try {
@@ -75,21 +82,21 @@ function removeFolder(path: string): void {
   }
 }
 
-/** Throws DataDirectoryError. */
+/** Throws DataDirectoryError on failure. */
 function createFolder(): string {
   try {
     return mkdtempSync(join(tmpdir(), "holdfast-doctor-"));
   } catch (error) {
-    const what = `cannot make a temporary folder in ${tmpdir()}, where TMPDIR says: ${storageErrorText(error)}`;
+    const what = `cannot create a temporary directory in ${tmpdir()} (TMPDIR): ${formatStorageError(error)}`;
     throw failure("unusable", tmpdir(), what, error);
   }
 }
 
-/** Rejects with DataDirectoryError when a process has the directory open, or when that cannot be found out. */
-export async function checkNotHeld(path: string, workshop: TempDirectory): Promise<void> {
+/** Rejects with DataDirectoryError if a process has the directory open, or if that cannot be determined. */
+export async function checkNotHeld(path: string, tempDir: TempDirectory): Promise<void> {
   const lock = join(path, storeDirectoryName, "LOCK");
   if (!existsSync(lock)) return;
-  const probe = join(workshop.path, "probe");
+  const probe = join(tempDir.path, "probe");
   rmSync(probe, { recursive: true, force: true });
   mkdirSync(probe);
   symlinkSync(lock, join(probe, "LOCK"));
@@ -97,30 +104,37 @@ export async function checkNotHeld(path: string, workshop: TempDirectory): Promi
     const db = await openDatabase(probe, false);
     await db.close();
   } catch (error) {
-    if (isLocked(error)) throw failure("in-use", path, `${path} is open in another process`, error);
-    // On a read-only file system, no process can have the lock. Any other error is that of opening the empty folder, so the lock was free.
-    const text = storageErrorText(error).replaceAll(probe, join(path, storeDirectoryName));
+    if (isLocked(error)) throw failure("in-use", path, `${path} is in use by another process`, error);
+    // Two kinds of error mean that the lock was free. On a read-only file system, no process can hold the
+    // lock. A non-environmental error means that LevelDB took the lock and then failed on the empty probe
+    // directory.
+    const text = formatStorageError(error).replaceAll(probe, join(path, storeDirectoryName));
     if (isEnvironmentError(error) && !text.includes("Read-only file system"))
       throw failure("unusable", path, `cannot use ${path}: ${text}`, error);
   }
 }
 
 export interface DirectoryCopy {
-  /** The copy to open. It has all that an open reads, except for snapshots and REFUSED. */
+  /**
+   * The copy to open. It contains everything that is read at startup, except the snapshots and the REFUSED
+   * file.
+   */
   readonly path: string;
-  /** A second copy of the store, because opening the first one changes it. Undefined when there is no store. */
+  /**
+   * A second copy of the store, needed because opening a store modifies it. Undefined if there is no store.
+   */
   readonly store: string | undefined;
 }
 
-/** Throws DataDirectoryError or the system's error. */
-export function copyDirectory(path: string, workshop: TempDirectory): DirectoryCopy {
-  const copy = join(workshop.path, "copy");
+/** Throws DataDirectoryError or a system error on failure. */
+export function copyDirectory(path: string, tempDir: TempDirectory): DirectoryCopy {
+  const copy = join(tempDir.path, "copy");
   mkdirSync(copy);
   for (const name of [identityFileName, anchorFileName, storeDirectoryName]) {
     if (existsSync(join(path, name))) copyOne(join(path, name), join(copy, name));
   }
   if (!existsSync(join(path, storeDirectoryName))) return { path: copy, store: undefined };
-  const store = join(workshop.path, "store");
+  const store = join(tempDir.path, "store");
   copyOne(join(path, storeDirectoryName), store);
   return { path: copy, store };
 }
@@ -129,16 +143,16 @@ function copyOne(from: string, to: string): void {
   try {
     cpSync(from, to, { recursive: true, dereference: true, mode: constants.COPYFILE_FICLONE });
   } catch (error) {
-    throw isRoomError(storageErrorText(error)) ? noRoom(storageErrorText(error)) : error;
+    throw isOutOfSpace(formatStorageError(error)) ? outOfSpaceError(formatStorageError(error)) : error;
   }
 }
 
-export function isRoomError(text: string): boolean {
+export function isOutOfSpace(text: string): boolean {
   return /no space left|quota exceeded|file too large/i.test(text);
 }
 
-export function noRoom(text: string): DataDirectoryError {
-  const what = `there is no room for a copy of the store in ${tmpdir()}, where TMPDIR says: ${text}`;
+export function outOfSpaceError(text: string): DataDirectoryError {
+  const what = `not enough space for a copy of the store in ${tmpdir()} (TMPDIR): ${text}`;
   return failure("unusable", tmpdir(), what);
 }
 

@@ -1,5 +1,6 @@
 /**
- * The stable shape of `holdfast doctor -o json`. Plain data without secrets. A field is absent when its part of the directory is.
+ * The stable schema of `holdfast doctor -o json`: plain data without secrets. A field is absent if the
+ * corresponding component is missing from the directory.
  */
 import type { Identity } from "../../base/identity.ts";
 import type { LogBoundary } from "../../core/raft/types.ts";
@@ -7,103 +8,112 @@ import type { DataDirectoryCode } from "../../server/storage/failure.ts";
 
 export interface DoctorReport {
   readonly path: string;
-  readonly verdict: Verdict;
-  /** Messages that a start would log before it goes on, and facts that the doctor could not prove. */
+  readonly verdict: DoctorVerdict;
+  /** Non-fatal warnings that the node would log at startup, and anything that `doctor` could not verify. */
   readonly warnings: readonly string[];
-  readonly identity?: Readable<IdentityFacts> | undefined;
-  readonly anchor?: Readable<AnchorFacts> | undefined;
-  readonly store?: Readable<StoreFacts> | undefined;
-  /** The finished files in the order of their index, also damaged ones. */
-  readonly snapshots: readonly SnapshotFacts[];
-  /** Files of a transfer or of a snapshot that was being made. A start continues the first and deletes the second. */
+  readonly identity?: ReadResult<IdentityReport> | undefined;
+  readonly anchor?: ReadResult<AnchorReport> | undefined;
+  readonly store?: ReadResult<StoreReport> | undefined;
+  /** The complete snapshot files in index order, including corrupt ones. */
+  readonly snapshots: readonly SnapshotReport[];
+  /**
+   * Partial files left by a snapshot transfer or by snapshot creation. At startup, the node resumes a partial
+   * transfer and deletes a partially created snapshot.
+   */
   readonly unfinished: readonly { readonly file: string; readonly bytes: number }[];
-  /** The file REFUSED, in which an earlier start wrote why it found the directory damaged. */
-  readonly refused?: RefusedFacts | undefined;
+  /** The REFUSED file, which records why the node found the directory corrupt at an earlier startup. */
+  readonly refused?: RefusedFileReport | undefined;
 }
 
-/** The result of a start. With `sound` and `new` the node starts. Any other kind is a refusal, with the node's text and exit code. */
-export interface Verdict {
+/**
+ * The result of a trial start. The node would start if the kind is `sound` or `new`. Any other kind is a
+ * failure, and carries the node's own message and exit code.
+ */
+export interface DoctorVerdict {
   readonly kind: "sound" | "new" | DataDirectoryCode;
   readonly exitCode: number;
-  /** One sentence. Further lines say what to do. */
+  /** The first line says what happened; any further lines say what to do. */
   readonly text: string;
 }
 
-export type Readable<Facts> =
-  | ({ readonly readable: true } & Facts)
+export type ReadResult<Details> =
+  | ({ readonly readable: true } & Details)
   | { readonly readable: false; readonly why: string };
 
-export type IdentityFacts = Pick<
+export type IdentityReport = Pick<
   Identity,
   "clusterName" | "name" | "incarnation" | "state" | "clusterId" | "founders"
 >;
 
-/** Facts of the newest slot. */
-export interface AnchorFacts extends SlotFacts {
+/** The anchor's contents, taken from its newest slot. */
+export interface AnchorReport extends AnchorSlotReport {
   readonly clusterId: string;
   readonly memberId: string;
-  /** Both slots, in their order in the file. */
-  readonly slots: readonly Readable<SlotFacts>[];
+  /** Both slots, in file order. */
+  readonly slots: readonly ReadResult<AnchorSlotReport>[];
 }
 
-export interface SlotFacts {
+export interface AnchorSlotReport {
   readonly step: number;
   readonly term: number;
   readonly vote?: string | undefined;
 }
 
-/** The facts that can be read. `faults` says what is missing or cannot be read. */
-export interface StoreFacts {
+/** Everything that could be read from the store. `faults` lists what is missing or unreadable. */
+export interface StoreReport {
   readonly step?: number | undefined;
   readonly term?: number | undefined;
   readonly vote?: string | undefined;
-  /** The log begins after this entry. */
-  readonly boundary: PlaceFacts;
-  /** The newest snapshot that the store names. */
-  readonly snapshot?: PlaceFacts | undefined;
-  readonly first?: PlaceFacts | undefined;
-  readonly last?: PlaceFacts | undefined;
+  /** The log starts after this entry. */
+  readonly boundary: EntryPosition;
+  /** The latest snapshot recorded in the store. */
+  readonly snapshot?: EntryPosition | undefined;
+  readonly first?: EntryPosition | undefined;
+  readonly last?: EntryPosition | undefined;
   readonly entries: number;
-  /** The size of the entries, as the limit `node.logBytes` counts it. */
+  /** Total size of the entries, as counted against `node.logBytes`. */
   readonly logBytes: number;
-  /** Size of the store's files. */
+  /** Total size of the store's files. */
   readonly fileBytes: number;
-  /** Files that end in the middle of a write, as after a crash: the data of that write was never acknowledged. */
+  /** Files that end in a partial write, as after a crash. That write was never acknowledged. */
   readonly torn: readonly string[];
-  /** Lines of LevelDB's own log which say that it ignored some data. */
+  /** Lines in LevelDB's own log that report dropped data. */
   readonly complaints: readonly string[];
   readonly faults: readonly string[];
 }
 
-/** The facts of an entry without its data. `time` is cluster time in milliseconds. */
-export type PlaceFacts = LogBoundary;
+/** An entry's position, without its data. `time` is cluster time in milliseconds. */
+export type EntryPosition = LogBoundary;
 
-export interface SnapshotFacts {
+export interface SnapshotReport {
   readonly file: string;
   readonly index: number;
   readonly bytes: number;
   /**
-   * `newest`: a start loads it. `older`: a start loads it when the newest one cannot be read. `unknown`: the store does not name it, and a
-   * start removes it. Absent when the store cannot be read.
+   * `newest`: loaded at startup. `older`: loaded if the newest is unreadable. `unknown`: not recorded in the
+   * store, and removed at startup. Absent if the store is unreadable.
    */
   readonly place?: "newest" | "older" | "unknown" | undefined;
   readonly whole: boolean;
-  /** Why the snapshot cannot be used. */
+  /** Why the snapshot is unusable. */
   readonly why?: string | undefined;
-  /** The term of the last entry. This field and the next ones are absent when they cannot be read. */
+  /** The term of the last entry. This and the following fields are absent if they are unreadable. */
   readonly term?: number | undefined;
   /** Cluster time in milliseconds. */
   readonly time?: number | undefined;
   readonly voters?: readonly string[] | undefined;
-  /** The old half, while members change. */
+  /** The outgoing voters, during joint consensus. */
   readonly outgoing?: readonly string[] | undefined;
-  /** The voters of the target, while some of them catch up. */
+  /** The voters of the target configuration, while some of them are still catching up. */
   readonly wished?: readonly string[] | undefined;
   readonly stateHash?: string | undefined;
 }
 
-interface RefusedFacts {
+interface RefusedFileReport {
   readonly text: string;
-  /** The verdict without that file. `sound` proves nothing, because the open that found the fault may have removed its traces. */
-  readonly without: Verdict;
+  /**
+   * The verdict if the REFUSED file is ignored. A `sound` verdict proves nothing here. The node may have
+   * erased the evidence when it first found the corruption.
+   */
+  readonly without: DoctorVerdict;
 }

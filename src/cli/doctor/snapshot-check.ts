@@ -1,6 +1,4 @@
-/**
- * Examines the snapshot files of a stopped node in their place. Opens them for reading only.
- */
+/** Examines the snapshot files of a stopped node in place. Opens them read-only. */
 import { createReadStream, readdirSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { SnapshotDecoder, type SnapshotHeader } from "../../core/codec/snapshot.ts";
@@ -12,32 +10,35 @@ import {
   SnapshotReader,
   type SnapshotScope,
 } from "../../server/node/snapshot-reader.ts";
-import { storageErrorText } from "../../server/storage/failure.ts";
+import { formatStorageError } from "../../server/storage/failure.ts";
 import { shownConfiguration } from "./dump.ts";
-import type { SnapshotFacts } from "./report.ts";
+import type { SnapshotReport } from "./report.ts";
 
-/** The facts of one snapshot, before they are compared with the log. */
-export type LookedAt = Omit<SnapshotFacts, "place"> & {
+/** The details of one snapshot, before it is checked against the log. */
+export type ExaminedSnapshot = Omit<SnapshotReport, "place"> & {
   readonly loaded: LoadedSnapshot["last"] | undefined;
 };
 
-const inPieces = { highWaterMark: 256 * 1024 };
+const readOptions = { highWaterMark: 256 * 1024 };
 
-/** `scope`: the cluster to which the snapshots should belong. Undefined when it is unknown: then the header of each file counts. */
-export async function lookAtSnapshots(path: string, scope: SnapshotScope | undefined) {
+/**
+ * Examines all snapshots in a directory. `scope` identifies the cluster that they should belong to. If
+ * `scope` is undefined, it is taken from each file's header.
+ */
+export async function examineSnapshots(path: string, scope: SnapshotScope | undefined) {
   const names = namesIn(path);
   const unfinished = names
     .filter((name) => /\.(part|tmp)$/.test(name))
     .map((file) => ({ file, bytes: statSync(join(path, file)).size }));
-  const whole: LookedAt[] = [];
+  const whole: ExaminedSnapshot[] = [];
   for (const file of names) {
     const index = /^(\d{1,16})\.snap$/.exec(file)?.[1];
-    if (index !== undefined) whole.push(await lookAt(join(path, file), Number(index), scope));
+    if (index !== undefined) whole.push(await examineSnapshot(join(path, file), Number(index), scope));
   }
   return { whole: whole.sort((a, b) => a.index - b.index), unfinished };
 }
 
-/** Empty when the folder cannot be read. The start that is tried reports this fault. */
+/** Returns an empty list if the directory is unreadable. The trial start reports that error. */
 function namesIn(path: string): readonly string[] {
   try {
     return readdirSync(path).sort();
@@ -46,11 +47,15 @@ function namesIn(path: string): readonly string[] {
   }
 }
 
-async function lookAt(path: string, index: LogIndex, scope: SnapshotScope | undefined): Promise<LookedAt> {
+async function examineSnapshot(
+  path: string,
+  index: LogIndex,
+  scope: SnapshotScope | undefined,
+): Promise<ExaminedSnapshot> {
   const file = basename(path);
   let bytes = 0;
   let header: SnapshotHeader | undefined;
-  const described = (): Partial<SnapshotFacts> => {
+  const described = (): Partial<SnapshotReport> => {
     if (header === undefined) return {};
     const { term, time } = header.last;
     return { term, time, ...shownConfiguration(header.configuration.configuration) };
@@ -61,31 +66,31 @@ async function lookAt(path: string, index: LogIndex, scope: SnapshotScope | unde
     const { last, state } = await loadSnapshot(path, scope ?? header ?? { clusterId: "" }, index);
     return { file, index, bytes, whole: true, ...described(), stateHash: stateHash(state), loaded: last };
   } catch (error) {
-    const why = error instanceof SnapshotDamage ? error.message : storageErrorText(error);
+    const why = error instanceof SnapshotDamage ? error.message : formatStorageError(error);
     return { file, index, bytes, whole: false, why, ...described(), loaded: undefined };
   }
 }
 
-/** Rejects with SnapshotDamage, OutgrownError or the system's error. */
+/** Loads a snapshot file. Rejects with SnapshotDamage, NewerVersionError or a system error. */
 export async function loadSnapshot(
   path: string,
   scope: SnapshotScope,
   index: LogIndex,
 ): Promise<LoadedSnapshot> {
   const reader = new SnapshotReader(scope, index);
-  for await (const piece of createReadStream(path, inPieces)) reader.add(piece);
+  for await (const chunk of createReadStream(path, readOptions)) reader.add(chunk);
   return reader.end();
 }
 
-/** The header of the file, if it is sound. */
+/** Returns the file's header, if it is intact. */
 async function headerOf(path: string): Promise<SnapshotHeader | undefined> {
   let found: SnapshotHeader | undefined;
   const decoder = new SnapshotDecoder({ header: (header) => (found = header), record: () => {} });
-  for await (const piece of createReadStream(path, inPieces)) {
+  for await (const chunk of createReadStream(path, readOptions)) {
     try {
-      decoder.add(piece);
+      decoder.add(chunk);
     } catch {
-      // The reader reports its faults.
+      // SnapshotReader reports decoding errors.
     }
     break;
   }

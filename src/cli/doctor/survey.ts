@@ -1,31 +1,35 @@
 /**
- * Reads as much of a store as possible, for people. It continues after faults at which a start would stop. It decides nothing: the verdict
- * comes from a real open (`store-child.ts`). Opening the database writes to it, so this must always get a copy.
+ * Reads as much of a store as possible for the report, continuing past errors that would be fatal at startup.
+ * Purely informational: the verdict comes from a trial start (`store-child.ts`). Opening the database writes
+ * to it, so always pass a copy.
  */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { decodeEntry } from "../../core/codec/entry.ts";
 import { emptyBoundary } from "../../core/raft/chain.ts";
 import type { Entry, LogBoundary, LogIndex } from "../../core/raft/types.ts";
-import { storageErrorText } from "../../server/storage/failure.ts";
+import { formatStorageError } from "../../server/storage/failure.ts";
 import { checkLevelLogs, type TornFiles } from "../../server/storage/level-log.ts";
 import { decodeHead, decodeKey, decodeStart, type LogStart } from "../../server/storage/records.ts";
 import { openDatabase, readComplaints, type StoreDatabase } from "../../server/storage/store-check.ts";
-import { misfitOf } from "../../server/storage/store-reader.ts";
-import type { PlaceFacts, SlotFacts, StoreFacts } from "./report.ts";
+import { discontinuityOf } from "../../server/storage/store-reader.ts";
+import type { AnchorSlotReport, EntryPosition, StoreReport } from "./report.ts";
 
 export interface Survey {
-  readonly facts: StoreFacts;
-  /** The entries at the requested indexes. */
-  readonly places: readonly LogBoundary[];
+  readonly summary: StoreReport;
+  /** The positions of the entries at the requested indexes. */
+  readonly positions: readonly LogBoundary[];
 }
 
-/** The decoded form of one record of a store. Data of entries are views that are valid until the next record. */
+/**
+ * One decoded store record. An entry's data is a buffer view that is valid only until the next record is
+ * read.
+ */
 export type SeenRecord =
-  | { readonly kind: "head"; readonly facts: SlotFacts }
+  | { readonly kind: "head"; readonly head: AnchorSlotReport }
   | { readonly kind: "start"; readonly start: LogStart }
   | { readonly kind: "entry"; readonly entry: Entry; readonly bytes: number }
-  /** An entry that was not requested, or that the log has dropped. It is not decoded. */
+  /** An entry that was not requested or has been compacted, and is therefore not decoded. */
   | { readonly kind: "ignored" }
   | {
       readonly kind: "unreadable";
@@ -36,19 +40,19 @@ export type SeenRecord =
 
 const faultsMax = 5;
 
-/** `path` is that of a copy of the store. Never rejects because of the content. */
+/** Surveys the store at `path`, which must be a copy. Never rejects because of the store's contents. */
 export async function surveyStore(path: string, indexes: readonly LogIndex[]): Promise<Survey> {
   const faults: string[] = [];
-  const places: LogBoundary[] = [];
-  const seen: { head?: SlotFacts; start?: LogStart; first?: LogBoundary; last?: LogBoundary } = {};
+  const positions: LogBoundary[] = [];
+  const seen: { head?: AnchorSlotReport; start?: LogStart; first?: LogBoundary; last?: LogBoundary } = {};
   const counts = { entries: 0, logBytes: 0, unreadable: 0 };
-  /** The entry before the current one, or the beginning of the log. */
-  let before: Parameters<typeof misfitOf>[0] = emptyBoundary;
+  /** The previous entry, or the start of the log. */
+  let before: Parameters<typeof discontinuityOf>[0] = emptyBoundary;
   let torn: TornFiles = [];
   let complaints: readonly string[] = [];
   const fileBytes = bytesBelow(path);
   const take = (record: SeenRecord): void => {
-    if (record.kind === "head") seen.head = record.facts;
+    if (record.kind === "head") seen.head = record.head;
     else if (record.kind === "start") {
       seen.start = record.start;
       before = record.start.boundary;
@@ -56,22 +60,22 @@ export async function surveyStore(path: string, indexes: readonly LogIndex[]): P
       if (++counts.unreadable <= faultsMax) faults.push(record.why);
       if (record.index !== undefined) before = { index: record.index };
     } else if (record.kind === "entry") {
-      const misfit = misfitOf(before, record.entry);
+      const misfit = discontinuityOf(before, record.entry);
       if (misfit !== undefined && faults.length < 2 * faultsMax) faults.push(misfit);
       before = record.entry;
-      const place = placeOf(record.entry);
-      seen.last = place;
-      seen.first ??= place;
+      const position = entryPositionOf(record.entry);
+      seen.last = position;
+      seen.first ??= position;
       counts.entries++;
       counts.logBytes += record.bytes;
-      if (indexes.includes(place.index)) places.push(place);
+      if (indexes.includes(position.index)) positions.push(position);
     }
   };
-  const tried = (look: () => Promise<void>): Promise<void> =>
-    look().catch((error: unknown) => void faults.push(storageErrorText(error)));
+  const collectErrors = (step: () => Promise<void>): Promise<void> =>
+    step().catch((error: unknown) => void faults.push(formatStorageError(error)));
 
-  await tried(async () => void (torn = checkLevelLogs(path)));
-  await tried(async () => {
+  await collectErrors(async () => void (torn = checkLevelLogs(path)));
+  await collectErrors(async () => {
     const db = await openDatabase(path, false);
     try {
       for await (const record of recordsOf(db)) take(record);
@@ -83,12 +87,12 @@ export async function surveyStore(path: string, indexes: readonly LogIndex[]): P
   const { entries, logBytes, unreadable } = counts;
   if (unreadable > faultsMax) faults.push(`${unreadable - faultsMax} more records are unreadable`);
   const { head, start, first, last } = seen;
-  const boundary = placeOf(start?.boundary ?? emptyBoundary);
-  if (indexes.includes(boundary.index)) places.push(boundary);
-  const facts: StoreFacts = {
+  const boundary = entryPositionOf(start?.boundary ?? emptyBoundary);
+  if (indexes.includes(boundary.index)) positions.push(boundary);
+  const summary: StoreReport = {
     ...head,
     boundary,
-    snapshot: start?.last && placeOf(start.last),
+    snapshot: start?.last && entryPositionOf(start.last),
     first,
     last,
     entries,
@@ -98,11 +102,12 @@ export async function surveyStore(path: string, indexes: readonly LogIndex[]): P
     complaints: [...complaints],
     faults,
   };
-  return { facts, places };
+  return { summary, positions };
 }
 
 /**
- * Gives the records in the order of their keys, but only the entries `from … to`. Throws the error of the database when it finds damage.
+ * Yields the records in key order, decoding only the entries in `from … to`. Throws the database's error on
+ * corruption.
  */
 export async function* recordsOf(
   db: StoreDatabase,
@@ -111,7 +116,7 @@ export async function* recordsOf(
   let { from } = range;
   for await (const [key, value] of db.iterator({ fillCache: false })) {
     const record = recordOf(key, value, { from, to: range.to });
-    // The key of this record comes before those of the entries.
+    // The start record sorts before all entries.
     if (record.kind === "start") from = Math.max(from, record.start.boundary.index + 1);
     yield record;
   }
@@ -131,20 +136,20 @@ function recordOf(
     if (decoded.kind === "head") {
       const { step, hardState } = decodeHead(value);
       const { currentTerm: term, votedFor: vote } = hardState;
-      return { kind: "head", facts: { step, term, vote } };
+      return { kind: "head", head: { step, term, vote } };
     }
     if (decoded.index < range.from || decoded.index > range.to) return { kind: "ignored" };
     index = decoded.index;
     const entry = decodeEntry(value);
     if (entry.index === index) return { kind: "entry", entry, bytes };
-    return { kind: "unreadable", index, bytes, why: `entry ${entry.index} stands at ${index}` };
+    return { kind: "unreadable", index, bytes, why: `entry ${entry.index} is stored at index ${index}` };
   } catch (error) {
-    const why = `${index === undefined ? "" : `entry ${index}: `}${storageErrorText(error)}`;
+    const why = `${index === undefined ? "" : `entry ${index}: `}${formatStorageError(error)}`;
     return { kind: "unreadable", index, bytes, why };
   }
 }
 
-export function placeOf({ index, term, time, chain }: LogBoundary): PlaceFacts {
+export function entryPositionOf({ index, term, time, chain }: LogBoundary): EntryPosition {
   return { index, term, time, chain };
 }
 

@@ -1,23 +1,30 @@
 /**
- * The names that the hook gives to agents. A main agent is named after its session. Each subagent has a name of its own, so that the tools
- * keep subagents apart. The edit locks of a session have one holder, so that an agent can hand a file to a subagent and back.
+ * The names that the hook assigns to agents. A main agent is named after its session. Each subagent has its
+ * own name, so that the tools can distinguish subagents. All of a session's edit locks share one holder, so
+ * that a file can pass between an agent and its subagents.
  */
 import { createHash } from "node:crypto";
 
 const subagentSuffix = /\/sub-[0-9a-f]{8}$/;
 
-/** `subagentId` is empty for the main agent. It is hashed because the model has to repeat the name in every call. */
+/**
+ * Returns an agent's name. `subagentId` is empty for the main agent. A subagent's ID is shortened to a hash:
+ * the model has to repeat the name in every call.
+ */
 export function agentName(session: string, subagentId: string): string {
   if (subagentId === "") return session;
   return `${session}/sub-${createHash("sha256").update(subagentId).digest("hex").slice(0, 8)}`;
 }
 
-/** The named holder of the edit locks of `agent`'s session. */
+/** Returns the named holder that owns the edit locks for `agent`'s session. */
 export function editorOf(agent: string): string {
   return `agent ${sessionOf(agent)}`;
 }
 
-/** True for the same agent, and for a main agent and its subagent. False for two subagents. */
+/**
+ * Returns true if the two names refer to the same agent, or to a main agent and one of its subagents. Returns
+ * false for two different subagents.
+ */
 export function canShareFiles(one: string, other: string): boolean {
   return sessionOf(one) === other || one === sessionOf(other) || one === other;
 }

@@ -1,71 +1,81 @@
 /**
- * The agents of one program. They share a session, and exclude each other like the agents of two programs. A program may have several
- * conversations at once, and its requests do not say which of them asks. So a call without a name never counts as that of a known agent.
+ * The agents of one MCP client. They share a session, but their locks conflict just like those of agents in
+ * different clients. A call without an agent name is never attributed to an existing agent. The reason is
+ * that a client may run several conversations concurrently, and requests do not identify their conversation.
  */
 import { randomBytes } from "node:crypto";
 import type { ClusterView } from "../../api/types.ts";
 import { sleep } from "../../clients/typescript/abort.ts";
 import type { Holdfast } from "../../clients/typescript/holdfast.ts";
-import { Others, type Read } from "./holders.ts";
+import { type ClusterRead, HolderLookup } from "./holders.ts";
 import { Holdings, type HoldingsOptions } from "./holdings.ts";
-import type { Things } from "./lock-names.ts";
+import type { ResourceResolver } from "./lock-names.ts";
 import { cloneName } from "./repository.ts";
-import { type Agent, type Cluster, hasAnything } from "./tools.ts";
+import { type Agent, type ClusterAddress, holdsOrAwaits } from "./tools.ts";
 
-export interface AgentsOptions extends Pick<Agent, "things" | "explain">, Omit<HoldingsOptions, "agent"> {
+export interface AgentsOptions extends Pick<Agent, "explain">, Omit<HoldingsOptions, "agent"> {
   readonly holdfast: Holdfast;
-  readonly things: Things;
-  readonly read: Read;
+  readonly resolver: ResourceResolver;
+  readonly read: ClusterRead;
 }
 
-/** An answer does not wait longer for the name of the cluster. */
-const clusterMs = 2_000;
+/** Maximum time to delay a response while fetching the cluster name. */
+const clusterTimeoutMs = 2_000;
 
 export class Agents {
   readonly #options: AgentsOptions;
   readonly #agents = new Map<string, Agent>();
-  #isClusterTold = false;
+  #isClusterReported = false;
 
   constructor(options: AgentsOptions) {
     this.#options = options;
   }
 
-  /** `name` is empty for a caller that gives no name. It is a new agent, and gets a name for its next calls. */
+  /**
+   * Returns the agent with this name. If `name` is empty, creates a new agent and assigns it a name to use in
+   * later calls.
+   */
   of(name: string): Agent {
     if (name !== "") return this.#agents.get(name) ?? this.#create(name, name);
-    const given = `agent-${randomBytes(3).toString("hex")}`;
-    const agent = this.#create(given, this.#freeLabel());
-    const isBusy = (other: Agent): boolean => other.holdings !== agent.holdings && hasAnything(other);
+    const assignedName = `agent-${randomBytes(3).toString("hex")}`;
+    const agent = this.#create(assignedName, this.#freeLabel());
+    const isBusy = (other: Agent): boolean => other.holdings !== agent.holdings && holdsOrAwaits(other);
     return {
       ...agent,
       newcomer: {
-        name: given,
+        name: assignedName,
         hasCompany: () => [...this.#agents.values()].some(isBusy),
         leave: async () => {
-          this.#agents.delete(given);
+          this.#agents.delete(assignedName);
           const { holdings } = agent;
-          const things = [...holdings.held.map(({ thing }) => thing), ...holdings.awaited];
-          await Promise.all(things.map((thing) => holdings.release(thing).catch(() => undefined)));
+          const resources = [...holdings.held.map(({ resource }) => resource), ...holdings.awaited];
+          await Promise.all(resources.map((resource) => holdings.release(resource).catch(() => undefined)));
         },
       },
     };
   }
 
-  /** Others see the label. They must not see the name that a caller was given, because it proves who asks. */
+  /**
+   * The label is visible to other clients. An assigned name must stay private, because it authenticates the
+   * caller.
+   */
   #create(name: string, label: string): Agent {
-    const { holdfast, things, read, explain } = this.#options;
+    const { holdfast, resolver, read, explain } = this.#options;
     const holdings = new Holdings(holdfast, {
       ...this.#options,
       agent: label,
-      clone: cloneName(things.root),
+      clone: cloneName(resolver.root),
     });
-    const others = new Others({ read, things, holdings });
-    const agent = { holdings, others, things, explain, cluster: () => this.#cluster() };
+    const others = new HolderLookup({ read, resolver, holdings });
+    const agent = { holdings, others, resolver, explain, cluster: () => this.#cluster() };
     this.#agents.set(name, agent);
     return agent;
   }
 
-  /** Most programs have one conversation. It needs no label beside that of the program. */
+  /**
+   * Returns an unused label. Most clients have a single conversation, which needs no label beyond the
+   * client's own.
+   */
   #freeLabel(): string {
     const used = new Set([...this.#agents.values()].map(({ holdings }) => holdings.agent));
     if (!used.has("")) return "";
@@ -74,22 +84,22 @@ export class Agents {
     return `unnamed ${number}`;
   }
 
-  /** Only the first call gets an answer. */
-  async #cluster(): Promise<Cluster | undefined> {
-    if (this.#isClusterTold) return undefined;
-    this.#isClusterTold = true;
+  /** Returns the cluster's name and address on the first call, and undefined after that. */
+  async #cluster(): Promise<ClusterAddress | undefined> {
+    if (this.#isClusterReported) return undefined;
+    this.#isClusterReported = true;
     const view = this.#options.read<ClusterView>("/v1/cluster").catch(() => undefined);
-    const { name, node, members } = (await Promise.race([view, sleep(clusterMs)])) ?? {};
+    const { name, node, members } = (await Promise.race([view, sleep(clusterTimeoutMs)])) ?? {};
     const address = members?.find(({ id }) => id === node)?.http;
     return name === undefined || address === undefined ? undefined : { name, address };
   }
 
-  /** Gives up all places in queues. */
+  /** Cancels all waiting claims. */
   async stopWaiting(): Promise<void> {
     await Promise.all([...this.#agents.values()].map(({ holdings }) => holdings.stopWaiting()));
   }
 
-  /** Frees all locks at once. Their end is not reported as a loss. */
+  /** Releases all locks immediately, without reporting them as lost. */
   async close(): Promise<void> {
     for (const { holdings } of this.#agents.values()) holdings.forget();
     await this.#options.holdfast.close();

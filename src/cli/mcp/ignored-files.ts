@@ -1,16 +1,19 @@
-/** Files that git ignores, such as `.env`, are never merged, so each clone has its own lock for them. */
+/**
+ * Each clone has its own locks for git-ignored files, such as `.env`, because those files are never merged.
+ */
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { dirname, relative } from "node:path";
-import type { Thing } from "./lock-names.ts";
-import { cloneName, topOf } from "./repository.ts";
+import type { AgentResource } from "./lock-names.ts";
+import { cloneName, repositoryRootOf } from "./repository.ts";
 
 /**
- * Takes the locks of files by absolute path, and narrows those of ignored files to their clone. The narrowed lock lies below the file's
- * usual one, so an explicit lock on the file or on a folder still excludes the edit. Without git, nothing is narrowed.
+ * Takes file locks keyed by absolute path, and scopes the locks of git-ignored files to their clone. A
+ * clone-scoped lock is nested under the file's usual lock. An explicit lock on the file or a parent directory
+ * therefore still blocks the edit. If git is unavailable, the locks are left unchanged.
  */
-export function narrowIgnored(files: ReadonlyMap<string, Thing>): readonly Thing[] {
-  const topOfFile = new Map([...files.keys()].map((path) => [path, topOf(dirname(path))]));
+export function narrowIgnored(files: ReadonlyMap<string, AgentResource>): readonly AgentResource[] {
+  const topOfFile = new Map([...files.keys()].map((path) => [path, repositoryRootOf(dirname(path))]));
   const narrowed = new Map(files);
   for (const top of new Set(topOfFile.values())) {
     if (top === undefined) continue;

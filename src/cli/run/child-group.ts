@@ -1,11 +1,14 @@
 /**
- * The command and all processes that it starts, as one unit that can be signalled and waited for. Knows nothing of locks.
+ * Treats the command and all its descendants as one unit that can be signaled and awaited. Contains no lock
+ * logic.
  *
- * Where possible, the command gets its own process group (a session of its own, setsid). Then one kill reaches all of it, and the system
- * tells when the group is gone. On a terminal it stays in the foreground group, because only this group may read the terminal, and the
- * terminal stops and continues only this group. The command of a nested run stays in the group of the outer run, so that signals of the
- * outer run reach it too. In these two cases its processes are looked up (`processes.ts`): descendants, and orphans of the same group. A
- * process that leaves by setsid and a second fork is never reached.
+ * Where possible, the command gets its own process group (a new session, via setsid). A single kill then
+ * reaches all of its processes, and the kernel reports when the group is empty. There are two exceptions. On
+ * a terminal, the command stays in the foreground group, because only that group may read from the terminal
+ * and is subject to job control. The command of a nested run stays in the outer run's group, so that the
+ * outer run's signals reach it too. In these two cases, the command's processes are found in the process
+ * table (`processes.ts`): its descendants, plus orphans in the same group. A process that escapes with setsid
+ * and a double fork is never reached.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { accessSync, constants, readFileSync, statSync } from "node:fs";
@@ -13,7 +16,7 @@ import { join } from "node:path";
 import { isatty } from "node:tty";
 import { CliError } from "../exit-codes.ts";
 import { spawnExitCode } from "./plan.ts";
-import { type Delivery, isGroupGone, livingIn, membersOf, readProcesses } from "./processes.ts";
+import { isGroupGone, livingIn, membersOf, readProcesses, type SignalDelivery } from "./processes.ts";
 
 export interface ChildEnd {
   readonly code: number | null;
@@ -22,52 +25,55 @@ export interface ChildEnd {
 
 export interface ChildGroup {
   readonly pid: number;
-  /** The end of the command itself. Other processes of its group may go on. */
+  /** Resolves when the command itself exits. Other processes in its group may still be running. */
   readonly ended: Promise<ChildEnd>;
-  /** Sends a signal to all processes of the group. Those that have ended are skipped. */
+  /** Sends a signal to all processes in the group, skipping those that have exited. */
   signal(signal: NodeJS.Signals): void;
-  /** True when no process of the group lives. */
+  /** Returns true if no process in the group is alive. */
   isGone(): boolean;
-  /** The living processes of the group, as far as they can be seen. `/proc` may hide some. */
+  /** Returns the group's live processes. The list may be incomplete if `/proc` hides some processes. */
   members(): readonly number[];
 }
 
 export interface Launch {
   readonly file: string;
   readonly args: readonly string[];
-  /** Names of signals without SIG. */
+  /** Signal names, without the SIG prefix. */
   readonly ignored: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly isOwnGroup: boolean;
 }
 
 /**
- * Whether one of the standard streams is a terminal. This does not read `process.stdin`, because that creates a stream and makes a pipe
- * non-blocking, and the command reads the same pipe.
+ * Returns true if any standard stream is a terminal. Avoids `process.stdin`, because accessing it creates a
+ * stream and makes a piped stdin non-blocking. That would affect the command, which reads from the same pipe.
  */
 export function isOnTerminal(): boolean {
   return isatty(0) || isatty(1) || isatty(2);
 }
 
-/** Throws the CliError with which the start of this command would fail: 126 or 127. */
+/** If spawning this command would fail, throws the corresponding CliError (126 or 127). */
 export function checkCommand(file: string): void {
-  const places = file.includes("/")
+  const candidates = file.includes("/")
     ? [file]
     : (process.env["PATH"] ?? "").split(":").map((at) => join(at, file));
   let code = "ENOENT";
-  for (const place of file === "" ? [] : places) {
+  for (const candidate of file === "" ? [] : candidates) {
     try {
-      accessSync(place, constants.X_OK);
-      if (statSync(place).isFile()) return;
+      accessSync(candidate, constants.X_OK);
+      if (statSync(candidate).isFile()) return;
       code = "EACCES";
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "EACCES") code = "EACCES";
     }
   }
-  throw cannotExecute(file, Object.assign(new Error("it cannot be run"), { code }));
+  throw cannotExecute(file, Object.assign(new Error("not executable"), { code }));
 }
 
-/** Spawns the command synchronously, so nothing runs between the caller's last check and the start. Rejects with CliError 126 or 127. */
+/**
+ * Spawns the command synchronously: no other code runs between the caller's last check and the spawn. Rejects
+ * with CliError (126 or 127).
+ */
 export async function startGroup(launch: Launch): Promise<ChildGroup> {
   const before = launch.isOwnGroup ? undefined : snapshot();
   const child = tryToSpawn(launch);
@@ -79,7 +85,7 @@ export async function startGroup(launch: Launch): Promise<ChildGroup> {
   const ended = new Promise<ChildEnd>((resolve) => {
     child.once("exit", (code, signal) => resolve({ code, signal }));
   });
-  // A signal that could not be sent is no failure to start.
+  // Ignore errors after the spawn. They only mean that a signal could not be sent.
   child.on("error", () => {});
   return before === undefined ? ownGroup(pid, ended) : sharedGroup(pid, ended, child, before);
 }
@@ -94,7 +100,10 @@ function tryToSpawn(launch: Launch): ChildProcess {
   }
 }
 
-/** Node resets ignored signals in its children. So a shell ignores them and then executes the command, which keeps them ignored. */
+/**
+ * Wraps the command in a shell, because Node.js resets ignored signals in its child processes. The shell sets
+ * the signals to be ignored and then execs the command.
+ */
 function ignoring({ file, args, ignored }: Launch): Pick<Launch, "file" | "args"> {
   const script = `trap '' ${ignored.join(" ")}; exec "$@"`;
   return { file: "/bin/sh", args: ["-c", script, "holdfast", file, ...args] };
@@ -104,15 +113,11 @@ function cannotExecute(file: string, { code, message }: NodeJS.ErrnoException): 
   const isEmpty = file === "";
   const exitCode = spawnExitCode(isEmpty ? "ENOENT" : code);
   const why =
-    isEmpty || code === "ENOENT"
-      ? "there is no such command"
-      : code === "EACCES"
-        ? "it may not be executed"
-        : message;
+    isEmpty || code === "ENOENT" ? "command not found" : code === "EACCES" ? "permission denied" : message;
   const isMissing = exitCode === 127;
   const remedy = isMissing
-    ? "Correct the name after --, or see where PATH leads; a line for the shell goes with -c."
-    : "Correct the name after --, or make the file executable (chmod +x).";
+    ? "Check the command name after -- and your PATH. To run a shell command line, use -c."
+    : "Check the command name after --, or make the file executable (chmod +x).";
   const name = isMissing ? "command-not-found" : "command-not-executable";
   const detail = `cannot run ${JSON.stringify(file)}: ${why}\n${remedy}`;
   return new CliError({ exitCode, code: name, detail });
@@ -124,8 +129,8 @@ function ownGroup(pid: number, ended: Promise<ChildEnd>): ChildGroup {
     ended,
     signal: (signal) => void kill(-pid, signal),
     isGone: () => {
-      const answer = kill(-pid, 0);
-      return answer === "nobody" || isGroupGone(answer, readProcesses(), pid);
+      const delivery = kill(-pid, 0);
+      return delivery === "no-process" || isGroupGone(delivery, readProcesses(), pid);
     },
     members: () => livingIn(readProcesses() ?? [], pid),
   };
@@ -136,7 +141,7 @@ interface Snapshot {
   readonly members: ReadonlySet<number>;
 }
 
-/** The members of this process's own group. Empty where they cannot be seen. */
+/** Returns the members of this process's own group, or none if the process table is unavailable. */
 function snapshot(): Snapshot {
   const rows = readProcesses() ?? [];
   const pgid = rows.find(({ pid }) => pid === process.pid)?.pgid ?? -1;
@@ -153,7 +158,8 @@ function sharedGroup(
     const rows = readProcesses() ?? [];
     const found = membersOf(rows, { child: pid, pgid, self: process.pid, before: members });
     const hasEnded = child.exitCode !== null || child.signalCode !== null;
-    // The end of the command itself is known without the table of processes, which may hide the command.
+    // The command itself may be hidden from the process table, so use the child process handle to determine
+    // whether it has exited.
     return hasEnded || found.includes(pid) ? found : [pid, ...found];
   };
   return {
@@ -167,86 +173,87 @@ function sharedGroup(
   };
 }
 
-/** Signals one process, or a group if `pid` is negative. Signal 0 only checks whether it exists. */
-function kill(pid: number, signal: NodeJS.Signals | 0): Delivery {
+/** Signals one process, or a group if `pid` is negative. Signal 0 only checks for existence. */
+function kill(pid: number, signal: NodeJS.Signals | 0): SignalDelivery {
   try {
     process.kill(pid, signal);
     return "sent";
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "ESRCH" ? "nobody" : "refused";
+    return (error as NodeJS.ErrnoException).code === "ESRCH" ? "no-process" : "refused";
   }
 }
 
 /**
- * A signal to all processes reaches them within a millisecond. The report that the witness has ended takes a few, and more on a busy
- * machine.
+ * How long to wait for the witness's exit event. A broadcast signal reaches all processes within a
+ * millisecond. The exit event takes several milliseconds, and longer on a busy host.
  */
-const newsMsMax = 50;
+const exitEventMsMax = 50;
 
-interface Standing {
+interface WitnessProcess {
   readonly child: ChildProcess | undefined;
   readonly ended: Promise<void>;
-  /** When the witness ended, by the monotonic clock. Undefined while it lives. */
+  /** When the witness exited, on the monotonic clock. Undefined while it is alive. */
   endedAtMs: number | undefined;
-  /** True when a signal ended it. */
+  /** True if a signal killed the witness. */
   isKilled: boolean;
 }
 
 export type Witness = ReturnType<typeof startWitness>;
 
 /**
- * Starts an idle process, the witness, beside the command. Nobody would send a signal to the witness alone. So if it gets one, the signal
- * was sent to all processes, as systemd does when it stops a unit. Then the command has the signal already, and must not get it twice: many
- * programs stop at once after a second one. Where processes cannot be compared (`/proc`), or where there is no `cat`, the answer is always
- * that the witness got no signal.
+ * Starts the witness, an idle process that runs alongside the command and detects broadcast signals. For
+ * example, systemd signals all processes when it stops a unit. The witness is never signaled individually, so
+ * the command has also received any signal that reaches the witness. Such a signal must not be forwarded:
+ * many programs abort on a second signal. Without `/proc` or `cat`, the witness always reports no signal.
  */
 export function startWitness() {
-  let standing = begin();
-  let isOver = false;
+  let witness = spawnWitness();
+  let isStopped = false;
   return {
-    /** Whether a signal that this process has just received was sent to all processes, and so to `pids` too. */
+    /** Returns true if the signal just received was broadcast to all processes, including `pids`. */
     async hasGot(pids: readonly number[]): Promise<boolean> {
-      // A witness that ended before this signal was sent cannot tell anything about it, so a new one is started.
-      if (performance.now() - (standing.endedAtMs ?? Infinity) > newsMsMax) standing = begin();
-      const asked = standing;
-      // After a pause of this process, the timer may fire before the event for the end of the witness. `setImmediate` lets that event come
-      // first.
-      const isLate = new Promise((resolve) => setTimeout(() => setImmediate(resolve), newsMsMax));
-      await Promise.race([asked.ended, isLate]);
-      if ((!asked.isKilled && !hasSignal(asked.child?.pid)) || isOver) return false;
-      // Several signals may be sent to all processes. The next witness starts after them.
+      // Start a new witness if the old one exited before this signal was sent. The old witness cannot show
+      // whether the signal was broadcast.
+      if (performance.now() - (witness.endedAtMs ?? Infinity) > exitEventMsMax) witness = spawnWitness();
+      const current = witness;
+      // If this process was paused, the timer may fire before the witness's exit event. `setImmediate` lets
+      // that event run first.
+      const timeout = new Promise((resolve) => setTimeout(() => setImmediate(resolve), exitEventMsMax));
+      await Promise.race([current.ended, timeout]);
+      if ((!current.isKilled && !hasPendingSignal(current.child?.pid)) || isStopped) return false;
+      // Several signals may be broadcast in quick succession, so wait before starting the next witness.
       setTimeout(() => {
-        if (standing === asked && !isOver) standing = begin();
-      }, newsMsMax).unref();
-      return pids.every(isBeside);
+        if (witness === current && !isStopped) witness = spawnWitness();
+      }, exitEventMsMax).unref();
+      return pids.every(sharesCgroup);
     },
-    /** Ends the witness. Resolves when it is gone and has closed the files that it inherited. */
+    /** Stops the witness. Resolves once it has exited and closed its inherited file descriptors. */
     async end(): Promise<void> {
-      isOver = true;
-      // `unref` was called at the start, so without this the process would not wait for the end of the witness.
-      standing.child?.ref();
-      standing.child?.kill("SIGKILL");
-      await standing.ended;
+      isStopped = true;
+      // Undo the initial `unref`, or this process would exit without waiting for the witness.
+      witness.child?.ref();
+      witness.child?.kill("SIGKILL");
+      await witness.ended;
     },
   };
 }
 
-function begin(): Standing {
+function spawnWitness(): WitnessProcess {
   let child: ChildProcess;
   try {
-    // `cat` ends when this process ends for any reason, because its stdin closes.
+    // `cat` exits whenever this process does, because its stdin closes.
     child = spawn("cat", { stdio: ["pipe", "ignore", "ignore"], detached: true });
   } catch {
-    // There may be too little memory. The command already runs, and is supervised without a witness.
+    // The spawn may fail if memory is low. The command is already running, so supervise it without a witness.
     return { child: undefined, ended: Promise.resolve(), endedAtMs: 0, isKilled: false };
   }
   child.unref();
-  const standing: Standing = {
+  const witness: WitnessProcess = {
     child,
     ended: new Promise((resolve) => {
       const end = (isKilled: boolean): void => {
-        standing.endedAtMs = performance.now();
-        standing.isKilled = isKilled;
+        witness.endedAtMs = performance.now();
+        witness.isKilled = isKilled;
         resolve();
       };
       child.once("exit", (_code, signal) => end(signal !== null));
@@ -255,11 +262,14 @@ function begin(): Standing {
     endedAtMs: undefined,
     isKilled: false,
   };
-  return standing;
+  return witness;
 }
 
-/** True when a signal has been sent to this process, although it did not run since. On a busy machine that may take long. */
-function hasSignal(pid: number | undefined): boolean {
+/**
+ * Returns true if the process has a pending signal. On a busy host, it can take a long time before the
+ * process is scheduled and handles the signal.
+ */
+function hasPendingSignal(pid: number | undefined): boolean {
   try {
     return /^(SigPnd|ShdPnd):\s*0*[1-9a-f]/m.test(readFileSync(`/proc/${pid}/status`, "latin1"));
   } catch {
@@ -268,14 +278,14 @@ function hasSignal(pid: number | undefined): boolean {
 }
 
 /**
- * True for a process of the same control group and user as this one, because a signal to all processes reaches it too. Also true for a
- * process that has ended.
+ * Returns true if the given process has the same cgroup and user as the current process. A broadcast signal
+ * then reaches both. Also returns true if the given process has exited.
  */
-function isBeside(pid: number): boolean {
+function sharesCgroup(pid: number): boolean {
   try {
     const [own, its] = ["self", pid].map((who) => readFileSync(`/proc/${who}/cgroup`, "utf8"));
     return own === its && statSync(`/proc/${pid}`).uid === process.getuid?.();
   } catch {
-    return kill(pid, 0) === "nobody";
+    return kill(pid, 0) === "no-process";
   }
 }

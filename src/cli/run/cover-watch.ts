@@ -1,4 +1,7 @@
-/** A covered command runs under a hold that another process releases. No renewal of the session reports a release, so the run polls. */
+/**
+ * Watches a hold that covers the command but will be released by another process. Session renewals do not
+ * report releases, so the run polls the claim.
+ */
 
 import type { ClaimView } from "../../api/types.ts";
 import type { ClaimStatus } from "../../clients/typescript/lease.ts";
@@ -8,8 +11,8 @@ import type { ClientSession } from "../../clients/typescript/session.ts";
 import type { HttpClient } from "../http-client.ts";
 
 export class CoverWatch {
-  /** Undefined while the hold is not known to be released. */
-  standing: ClaimStatus | undefined;
+  /** Undefined until the hold is known to have been released. */
+  status: ClaimStatus | undefined;
   readonly #client: HttpClient;
   readonly #session: ClientSession;
   readonly #claimId: string;
@@ -21,7 +24,10 @@ export class CoverWatch {
     this.#claimId = claimId;
   }
 
-  /** Never rejects: while no node responds, the lease of the session decides. */
+  /**
+   * Checks the claim once. Never rejects: if no node responds, the session's lease still limits how long the
+   * command runs.
+   */
   async poll(timeoutMs: number): Promise<void> {
     const { signal } = this.#stopped;
     const { plain } = this.#client;
@@ -31,10 +37,11 @@ export class CoverWatch {
     const reason =
       response?.status === 404 ? "forgotten" : claim?.state === "ended" ? claim.reason : undefined;
     if (reason === undefined) return;
-    // After any other end, a renewal also reports how long the command has to stop.
+    // For any other end reason, renew the session. The renewal response reports how much time the command has
+    // left to stop.
     if (reason !== "released" && reason !== "forgotten") return void (await this.#session.verify(timeoutMs));
     const knownUntilMs = this.#session.clock.now();
-    this.standing ??= { kind: "over", over: { kind: "claim-ended", reason }, knownUntilMs };
+    this.status ??= { kind: "over", over: { kind: "claim-ended", reason }, knownUntilMs };
   }
 
   stop(): void {

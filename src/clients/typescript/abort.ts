@@ -1,10 +1,13 @@
 /**
- * Waits that can be aborted. They use plain listeners and not `AbortSignal.any`, because such a signal may be garbage-collected while code
- * still waits for it.
+ * Helpers for abortable waiting. They use plain listeners instead of `AbortSignal.any`. A signal from that
+ * method may be garbage-collected while code is still waiting on it.
  */
 import { type ClientHost, machineHost } from "./host.ts";
 
-/** A controller that is also aborted when `parent` is. `release` removes this link and may be called twice. */
+/**
+ * Creates a controller that is aborted automatically when `parent` is aborted. `release` unlinks the
+ * controller from `parent` and is idempotent.
+ */
 export function deriveController(parent: AbortSignal | undefined): {
   readonly controller: AbortController;
   release(): void;
@@ -16,14 +19,14 @@ export function deriveController(parent: AbortSignal | undefined): {
   return { controller, release: () => parent?.removeEventListener("abort", abort) };
 }
 
-/** Rejects with the signal's reason when it is aborted. */
+/** Sleeps for `ms` milliseconds. Rejects with the signal's reason if it is aborted. */
 export function sleep(ms: number, signal?: AbortSignal, host: ClientHost = machineHost): Promise<void> {
   return new Promise((resolve, reject) => {
     const abort = () => {
-      callOff();
+      cancelTimer();
       reject(signal?.reason);
     };
-    const callOff = host.after(ms, () => {
+    const cancelTimer = host.after(ms, () => {
       signal?.removeEventListener("abort", abort);
       resolve();
     });
@@ -32,23 +35,29 @@ export function sleep(ms: number, signal?: AbortSignal, host: ClientHost = machi
   });
 }
 
-/** A sleep that `wake` ends early. It does not keep the process alive. Only one sleep at a time. */
-export class Nap {
+/**
+ * A timer that `wake` can end early. It does not keep the process alive. Supports only one sleeping caller at
+ * a time.
+ */
+export class WakeableSleep {
   #end = (): void => undefined;
   readonly wake = (): void => this.#end();
 
   sleep(ms: number, host: ClientHost): Promise<void> {
     return new Promise((resolve) => {
-      const callOff = host.after(ms, resolve, true);
+      const cancelTimer = host.after(ms, resolve, true);
       this.#end = () => {
-        callOff();
+        cancelTimer();
         resolve();
       };
     });
   }
 }
 
-/** Rejects with the signal's reason when it is aborted. The work goes on, and the caller must undo its result. */
+/**
+ * Waits for `work`. If the signal is aborted first, rejects with the signal's reason. The work is not
+ * cancelled: if it completes later, the caller must undo its effects.
+ */
 export function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return work;
   return new Promise((resolve, reject) => {

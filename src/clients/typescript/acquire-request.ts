@@ -1,4 +1,4 @@
-/** What a call of `acquire` asks for, and what it needs from its client. */
+/** The inputs to `acquire`: the request, and the services that `acquire` needs from the client. */
 import type { ElapsedClock } from "./elapsed-clock.ts";
 import type { LockEvent } from "./options.ts";
 import type { Undoing } from "./owners.ts";
@@ -8,40 +8,52 @@ import type { ClientSession } from "./session.ts";
 
 export interface AcquireRequest {
   readonly wanted: RequestedResources;
-  /** 0: only try. Undefined: wait without limit. */
+  /** 0 means try without waiting. Undefined means wait indefinitely. */
   readonly waitMs: number | undefined;
   readonly maxHoldMs: number | undefined;
   readonly minHoldMs?: number | undefined;
   readonly lockDelayMs: number | undefined;
-  /** The id of a claim of the same session that is held (SEMANTICS §7). */
+  /** The ID of a claim that the same session already holds (Guarantees §7). */
   readonly beside?: string | undefined;
   readonly latest?: string | undefined;
   readonly latestNumber?: number | undefined;
   readonly metadata: Readonly<Record<string, string>> | undefined;
   readonly owner: string | undefined;
-  /** True when other programs may say the same owner: then what the owner has already counts as acquired. */
+  /**
+   * True if other processes may use the same owner. In that case, the acquire succeeds if the owner already
+   * holds the lock.
+   */
   readonly isOneOfMany?: boolean;
-  /** True for permits that a program of a name takes for its own work. Their release gives them back, and not the end of the name. */
+  /**
+   * True if one process of a named holder is acquiring permits for its own work. That process frees the
+   * permits by releasing them. They are not kept until the named holder's session ends.
+   */
   readonly isForWork?: boolean;
-  /** True for a claim in a borrowed session that the caller releases when its work ends (`isScopedClaim`). */
+  /**
+   * True if the claim is in a borrowed session and the caller releases the claim when its work ends (see
+   * `isScopedClaim`).
+   */
   readonly isScoped?: boolean | undefined;
-  /** For a caller that may call again for the same wish. */
-  readonly wish?: Wish;
+  /** Lets a caller that retries `acquire` preserve the time at which it first started waiting. */
+  readonly waitOrigin?: WaitOrigin;
   readonly signal: AbortSignal | undefined;
   readonly undoing: Undoing;
-  readonly told?: ((event: LockEvent) => void) | undefined;
+  readonly onEvent?: ((event: LockEvent) => void) | undefined;
 }
 
-/** The revision at which the first claim of a call began to wait. A later one of the same call is no newer wish (`latest`). */
-export interface Wish {
+/**
+ * The revision at which a call's first claim started waiting. Later claims from the same call send this
+ * revision, so that `latest` does not treat those claims as newer.
+ */
+export interface WaitOrigin {
   since: number | undefined;
 }
 
 export interface AcquireContext {
   readonly clock: ElapsedClock;
   readonly queueing: Queueing;
-  /** The live session. Opens a new one when the last one is over, and rejects when that fails. */
+  /** Returns the live session, opening a new one if the last one has ended. Rejects if that fails. */
   session(): Promise<ClientSession>;
-  /** How long one claim may wait at the most. */
+  /** Returns the cluster's maximum wait time per claim. */
   waitMsMax(): Promise<number>;
 }

@@ -1,7 +1,10 @@
-/** Sends one claim, and follows it until it is granted or denied, or its session is over. `acquire.ts` decides whether to send another. */
+/**
+ * Sends one claim and tracks it until it is granted or denied, or its session ends. `acquire.ts` decides
+ * whether to retry.
+ */
 import type { HeldClaimView, WaitingClaimView } from "../../api/types.ts";
 import { sleep, untilAborted } from "./abort.ts";
-import type { AcquireContext, AcquireRequest, Wish } from "./acquire-request.ts";
+import type { AcquireContext, AcquireRequest, WaitOrigin } from "./acquire-request.ts";
 import type { ClaimFields } from "./claims.ts";
 import type { Denied } from "./denials.ts";
 import type { LockLostError } from "./errors.ts";
@@ -16,26 +19,34 @@ export type AttemptResult =
   | { readonly kind: "denied"; readonly response: Denied }
   | { readonly kind: "session-over" };
 
-/** `maxHoldLeftMs` counts from when the request was sent. After a slower response, the client would give up the hold too early. */
+/**
+ * If the grant takes longer than this to arrive, the claim is fetched again. Without a fresh response, the
+ * client would give up the hold too early: it measures `maxHoldLeftMs` from the request's send time.
+ */
 const freshMs = 100;
-/** After a wait has timed out, the call may take this much longer to find out which claims were in the way. */
+/** Extra time allowed after a wait times out, for looking up the blocking claims. */
 const explainedMsMax = 1_000;
 
 export class ClaimAttempt {
   readonly #context: AcquireContext;
   readonly #session: ClientSession;
   readonly #request: AcquireRequest;
-  readonly #wish: Wish;
+  readonly #waitOrigin: WaitOrigin;
   readonly #claimId: string;
-  /** When the request was sent whose response grants the claim. */
+  /** When the request that returned the grant was sent. */
   #sentAtMs: number;
   #isWaitReported = false;
 
-  constructor(context: AcquireContext, session: ClientSession, request: AcquireRequest, wish: Wish) {
+  constructor(
+    context: AcquireContext,
+    session: ClientSession,
+    request: AcquireRequest,
+    waitOrigin: WaitOrigin,
+  ) {
     this.#context = context;
     this.#session = session;
     this.#request = request;
-    this.#wish = wish;
+    this.#waitOrigin = waitOrigin;
     this.#claimId = session.nextClaimId(request.isScoped);
     this.#sentAtMs = context.clock.now();
   }
@@ -43,7 +54,8 @@ export class ClaimAttempt {
   async run(waitMs: number): Promise<AttemptResult> {
     const response = await untilAborted(this.#decide(this.#fields(waitMs)), this.#request.signal).catch(
       (error: unknown) => {
-        // The claim may be granted already, or later, and no caller would release it.
+        // The claim may already have been granted, or may be granted later. No caller would release it, so
+        // release it here.
         void this.#giveUp();
         throw error;
       },
@@ -57,26 +69,27 @@ export class ClaimAttempt {
   #fields(waitMs: number): ClaimFields {
     const { wanted, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside, metadata, owner } =
       this.#request;
-    const { since } = this.#wish;
+    const { since } = this.#waitOrigin;
     return {
       sessionId: this.#session.id,
       claimId: this.#claimId,
       waitMs,
       ...wanted,
       ...omitUndefined({ maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside, metadata, owner }),
-      // Other clients renew the session of a named holder, so it does not end when this one is killed.
+      // Cancel the claim on disconnect. Killing this process would not expire a named holder's session,
+      // because other clients keep renewing it.
       ...(this.#session.isOfName && { onDisconnect: "cancel" }),
       ...(since !== undefined && { latestSince: since }),
     };
   }
 
-  /** Undefined if the session ends first. */
+  /** Sends the claim and waits for the decision. Returns undefined if the session ends first. */
   async #decide(fields: ClaimFields): Promise<ClaimResponse | undefined> {
     const { queueing, clock } = this.#context;
-    const { told, latest, maxHoldMs } = this.#request;
+    const { onEvent, latest, maxHoldMs } = this.#request;
     const session = this.#session;
-    const isFollowed = told !== undefined || latest !== undefined;
-    const first = await queueing.ask(session, fields, isFollowed ? () => this.#queued() : undefined);
+    const isFollowed = onEvent !== undefined || latest !== undefined;
+    const first = await queueing.submit(session, fields, isFollowed ? () => this.#queued() : undefined);
     if (first === undefined) return undefined;
     let response = parseClaim(first);
     if (response.kind === "waiting") {
@@ -94,7 +107,10 @@ export class ClaimAttempt {
     return fresh && parseClaim(fresh);
   }
 
-  /** The node holds the request until the claim is decided, so no response says whom it waits for. */
+  /**
+   * Fetches the claims that block the waiting claim. This needs a separate request: the acquire request gets
+   * no response until the claim is granted or denied.
+   */
   #queued(): void {
     void this.#session.claims.get(this.#claimId).then(
       (raw) => {
@@ -108,25 +124,28 @@ export class ClaimAttempt {
   #reportWait({ revision, blockedBy = [] }: WaitingClaimView): void {
     if (this.#isWaitReported) return;
     this.#isWaitReported = true;
-    const { latest, told, wanted } = this.#request;
-    if (latest !== undefined) this.#wish.since ??= revision;
-    told?.({ kind: "waiting", name: wantedName(wanted), blockedBy });
+    const { latest, onEvent, wanted } = this.#request;
+    if (latest !== undefined) this.#waitOrigin.since ??= revision;
+    onEvent?.({ kind: "waiting", name: wantedName(wanted), blockedBy });
   }
 
-  /** Repeats the request of a wait that has ended: its rejection names the claims that were in the way. Undefined without one. */
+  /**
+   * Resends the acquire request after the wait has ended, because the resulting rejection lists the blocking
+   * claims. Returns undefined if there is no such rejection.
+   */
   async #explanation(fields: ClaimFields): Promise<ClaimResponse | undefined> {
     const { queueing, clock } = this.#context;
     const again =
-      this.#request.latest === undefined ? fields : { ...fields, latestSince: this.#wish.since ?? 0 };
-    const asking = queueing.ask(this.#session, again).then(
+      this.#request.latest === undefined ? fields : { ...fields, latestSince: this.#waitOrigin.since ?? 0 };
+    const pending = queueing.submit(this.#session, again).then(
       (raw) => {
-        // If the cluster has forgotten the claim, the request has made a new one.
+        // If the cluster had forgotten the claim, this request created a new one, which must be released.
         if ((raw?.status ?? 0) < 300) void this.#giveUp();
         return raw && parseClaim(raw);
       },
       () => undefined,
     );
-    const response = await Promise.race([asking, sleep(explainedMsMax, undefined, clock.host)]);
+    const response = await Promise.race([pending, sleep(explainedMsMax, undefined, clock.host)]);
     if (response?.kind !== "rejected") return undefined;
     const { status, problem } = response;
     return status === 423 || (status === 409 && problem.code !== "claim-conflict") ? response : undefined;
@@ -134,9 +153,9 @@ export class ClaimAttempt {
 
   #hold(claim: HeldClaimView): AttemptResult {
     const session = this.#session;
-    const { wanted, told, isForWork } = this.#request;
+    const { wanted, onEvent, isForWork } = this.#request;
     const name = wantedName(wanted);
-    const lost = told && ((error: LockLostError): void => told({ kind: "lost", name, error }));
+    const lost = onEvent && ((error: LockLostError): void => onEvent({ kind: "lost", name, error }));
     const hold = new Hold({
       session,
       names: namesIn(wanted),
@@ -147,10 +166,10 @@ export class ClaimAttempt {
     });
     const loss = hold.checkLoss();
     if (loss === undefined) {
-      told?.({ kind: "granted", name, fence: hold.fence, waitedMs: claim.waitedMs });
+      onEvent?.({ kind: "granted", name, fence: hold.fence, waitedMs: claim.waitedMs });
       return { kind: "hold", hold };
     }
-    // The hold was over before its grant arrived, so the caller does not get it.
+    // The hold ended before the grant response arrived, so do not return it to the caller.
     session.remove(hold);
     const released = this.#giveUp();
     if (session.isOver) return { kind: "session-over" };
@@ -159,7 +178,8 @@ export class ClaimAttempt {
   }
 
   async #giveUp(): Promise<void> {
-    // Another client of the named holder may work under this claim by now. If none does, the cluster cancels the undelivered grant.
+    // Another client using the same named holder may already be working under this claim. If not, the cluster
+    // cancels the undelivered grant.
     const { isForWork, isScoped } = this.#request;
     if (this.#session.isOfName && isForWork !== true && isScoped !== true) return;
     const released = this.#session.releaseInTheEnd(this.#claimId);

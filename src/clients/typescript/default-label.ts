@@ -1,7 +1,10 @@
-/** The default label of a session. People whose clients wait for a lock of this session see the label, and know whom to ask. */
+/**
+ * The default session label, `user@host`. Waiting clients see it, which tells their operators whom to
+ * contact.
+ */
 import { hostname, userInfo } from "node:os";
 
-export function whoAndWhere(): string {
+export function defaultLabel(): string {
   try {
     return `${userInfo().username}@${hostname()}`.slice(0, 256);
   } catch {

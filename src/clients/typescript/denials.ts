@@ -1,4 +1,7 @@
-/** Why a claim was not granted: the kind that decides whether to retry, and the error for a caller who gets no retry. */
+/**
+ * Classifies why a claim was not granted. The resulting `Denial` determines whether to retry. Also builds the
+ * caller's error for a claim that is not retried.
+ */
 import type { HeldClaimView } from "../../api/types.ts";
 import type { AcquireRequest } from "./acquire-request.ts";
 import { AlreadyHeldError, LockLostError, NotAcquiredError, RefusedError } from "./errors.ts";
@@ -8,23 +11,26 @@ import { type ClaimResponse, isInvalidField } from "./responses.ts";
 
 export type Denied = Exclude<ClaimResponse, { readonly kind: "held" }>;
 
-export type Denial =
+export type ClientDenial =
   /** The session has ended, or the semaphore does not exist. */
   | { readonly kind: "not-found" }
-  /** The request was retried so late that the cluster has forgotten its result. That claim is over. */
+  /** The claim has ended, and the retry arrived so late that the cluster no longer has a record of it. */
   | { readonly kind: "forgotten" }
-  /** The cluster's settings do not allow so long a wait. */
+  /** The requested wait time exceeds the limit in the cluster's settings. */
   | { readonly kind: "wait-too-long" }
-  /** Not all members are known to support a field of the request. */
+  /** The request has a field that some members are not yet known to support. */
   | { readonly kind: "unsupported" }
-  /** The cluster ended the wait, at its deadline or because the client had lost its connection. */
+  /**
+   * The cluster removed the claim from the queue, either because the wait timed out or because the client
+   * disconnected.
+   */
   | { readonly kind: "wait-over" }
   | { readonly kind: "lost" }
   | { readonly kind: "already-held"; readonly claim: HeldClaimView }
   | { readonly kind: "already-waiting" }
   | { readonly kind: "final" };
 
-export function denialOf(response: Denied): Denial {
+export function denialOf(response: Denied): ClientDenial {
   if (response.kind === "waiting") return { kind: "final" };
   if (response.kind === "ended") {
     const { reason } = response.claim;
@@ -55,7 +61,7 @@ export function denialOf(response: Denied): Denial {
   }
 }
 
-/** `ownRef`: that of the session that sent the claim. */
+/** Returns the error for a denied claim. `ownRef` is the ref of the session that sent the claim. */
 export function errorOf({ wanted, waitMs }: AcquireRequest, response: Denied, ownRef: string): Error {
   const name = wantedName(wanted);
   const isRejected = response.kind === "rejected";
@@ -75,16 +81,18 @@ export function errorOf({ wanted, waitMs }: AcquireRequest, response: Denied, ow
     });
   if (code !== "locked" && denialOf(response).kind !== "wait-over") return new RefusedError(body);
   return new NotAcquiredError(name, {
-    // If opening the session took all of `waitMs`, the cluster was asked not to wait and responds with `locked`. The caller did wait.
+    // If opening the session used up `waitMs`, the claim was sent as a try-lock and rejected as `locked`.
+    // From the caller's point of view, this is still a timeout.
     code: waitMs === 0 ? "locked" : "wait-timeout",
     ownRef,
-    // In a rejection, `reason` says what is in the way. That of an ended claim says why it ended, and is left out.
+    // Omit the `reason` of an ended claim, which describes why the claim ended. Here `reason` must describe
+    // what blocked the claim, as it does in a rejection.
     ...omitUndefined({ reason: problem.reason, blockedBy, availableInMs, delayedBy }),
   });
 }
 
 export function alreadyHeld(name: string): AlreadyHeldError {
   return new AlreadyHeldError(
-    `the callback around this call has ${name} already, or waits for it: use the lock that it was given, or ask for it outside`,
+    `the enclosing callback already holds or is waiting for ${name}: use the lock passed to that callback, or acquire it outside the callback`,
   );
 }

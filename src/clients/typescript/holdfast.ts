@@ -1,22 +1,22 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /**
- * The library: locks and semaphores of a Holdfast cluster for programs. A client has one session, which it opens for its first lock and
- * renews. When the session is lost, all its locks are lost, and each of them is told so. The next call opens a new session. The library
- * never acquires a lost lock again by itself.
+ * The client library for Holdfast's locks and semaphores. Each client has one session, which is opened on the
+ * first acquire and renewed from then on. If the session is lost, all of its locks are lost and their signals
+ * are aborted; the next call opens a new session. The library never reacquires a lost lock automatically.
  */
 
 import { setMaxListeners } from "node:events";
 import { localEndpoints } from "../../api/endpoints.ts";
-import { lockNameFault } from "../../api/names.ts";
+import { lockNameErrorOf } from "../../api/names.ts";
 import type { ChangesView, ChangeView, ClusterView, LockView } from "../../api/types.ts";
 import { sleep } from "./abort.ts";
 import { acquire, waitMsMaxIn } from "./acquire.ts";
 import type { AcquireContext } from "./acquire-request.ts";
 import type { ApiRequest, ApiResponse } from "./attempt.ts";
-import { askForChanges, eachChange, follow, type MissedChanges } from "./changes.ts";
+import { eachChange, follow, type MissedChanges, pollChanges } from "./changes.ts";
 import { type Claims, createClaims, failureOf } from "./claims.ts";
 import { createConnectedHost } from "./connection.ts";
-import { authorityFor, tokenFor } from "./credentials.ts";
+import { caFor, tokenFor } from "./credentials.ts";
 import { alreadyHeld } from "./denials.ts";
 import { createElapsedClock, type ElapsedClock } from "./elapsed-clock.ts";
 import { type ElectionContext, elect, observe } from "./elections.ts";
@@ -24,7 +24,7 @@ import {
   ClosedError,
   expectView,
   HoldfastError,
-  isPassing,
+  isWorthRetrying,
   LockLostError,
   NotAcquiredError,
   RefusedError,
@@ -59,8 +59,8 @@ import {
   workIn,
   workOptions,
 } from "./options.ts";
-import { heldAlready, inTurn, type Owner, Owners } from "./owners.ts";
-import { patientQueueing } from "./queueing.ts";
+import { type ClientOwner, heldAlready, Owners, runInOrder } from "./owners.ts";
+import { persistentQueueing } from "./queueing.ts";
 import { createRequests, learnEveryMs, originOf, type Requests } from "./requests.ts";
 import {
   isOnlyPermits,
@@ -68,96 +68,129 @@ import {
   namesIn,
   normalizeName,
   type RequestedResources,
+  type Resource,
   requestedResources,
-  type Thing,
 } from "./resources.ts";
 import { parseProblem, problemOf, viewOf } from "./responses.ts";
 import { ClientSession } from "./session.ts";
 import { createWebLocks, type WebLocks } from "./web-locks.ts";
 
+/** A handle to a counting semaphore, returned by `Holdfast.semaphore`. */
 export interface Semaphore {
+  /** Waits for the permits and acquires them. */
   acquire(options?: PermitOptions): Promise<Lock>;
-  /** Gives undefined when the permits are not free at once. */
+  /** Acquires the permits without waiting. Resolves with undefined if they are not available. */
   tryAcquire(options?: Omit<PermitOptions, "waitMs">): Promise<Lock | undefined>;
+  /**
+   * Acquires the permits, runs `work`, and releases the permits. Rejects with the same errors as
+   * `Holdfast.withLock`.
+   */
   withPermits<T>(work: Work<T>): Promise<T>;
   withPermits<T>(options: PermitOptions & WorkOptions, work: Work<T>): Promise<T>;
 }
 
+/** A client of a Holdfast cluster, returned by `createHoldfast`. */
 export interface Holdfast {
   /**
-   * Waits for the lock. Several locks and permits are granted together, and none of them is held before: `lock(["acct/1", "acct/2"])`. So
-   * calls that name them in another order never wait for each other for ever.
+   * Waits for the lock and acquires it. Multiple locks and permits are acquired atomically, as in
+   * `lock(["acct/1", "acct/2"])`. None is held until all are granted, so calls that list them in different
+   * orders cannot deadlock.
    */
-  lock(what: string | readonly Thing[], options?: LockOptions): Promise<Lock>;
-  /** Gives undefined when the lock is not free at once. */
-  tryLock(what: string | readonly Thing[], options?: Omit<LockOptions, "waitMs">): Promise<Lock | undefined>;
+  lock(resources: string | readonly Resource[], options?: LockOptions): Promise<Lock>;
+  /** Acquires the lock without waiting. Resolves with undefined if it is not available. */
+  tryLock(
+    resources: string | readonly Resource[],
+    options?: Omit<LockOptions, "waitMs">,
+  ): Promise<Lock | undefined>;
   /**
-   * Waits for the lock, runs `work` while it is held, and releases it. Rejects with LockLostError when the lock was lost before `work` was
-   * done, even if `work` succeeded, because another holder may have run at the same time.
+   * Acquires the lock, runs `work`, and releases the lock. Rejects with LockLostError if the lock was lost
+   * before `work` finished. This applies even if `work` succeeded, because another holder may have run
+   * concurrently.
    */
-  withLock<T>(what: string | readonly Thing[], work: Work<T>): Promise<T>;
-  withLock<T>(what: string | readonly Thing[], options: LockOptions & WorkOptions, work: Work<T>): Promise<T>;
+  withLock<T>(resources: string | readonly Resource[], work: Work<T>): Promise<T>;
+  withLock<T>(
+    resources: string | readonly Resource[],
+    options: LockOptions & WorkOptions,
+    work: Work<T>,
+  ): Promise<T>;
   /**
-   * Waits for the lock, and runs `work` unless it has succeeded before with this key, on any machine. A lock remembers its last 400 keys.
-   * With `{ newer: n }`, runs it only if no number as high has succeeded. If `work` throws or the process dies, nothing is recorded and the
-   * next caller runs it. Rejects as `withLock` does, and with RefusedError before `work` starts if there is no space for the record.
+   * Acquires the lock and runs `work`, unless `work` has already succeeded with this key on any machine. A
+   * lock remembers its last 400 keys. With `{ newer: n }`, runs `work` only if no job with an equal or higher
+   * number has succeeded. If `work` throws or the process crashes, nothing is recorded and the next caller
+   * runs the job.
+   *
+   * Rejects with the same errors as `withLock`. Also rejects with RefusedError, before `work` starts, if
+   * there is no space to record the result.
    */
   once<T>(name: string, key: OnceKey, work: Work<T>): Promise<OnceResult<T>>;
   once<T>(name: string, key: OnceKey, options: OnceOptions, work: Work<T>): Promise<OnceResult<T>>;
-  /** `options` are the defaults for the calls of this semaphore: `semaphore("jobs", { capacity: 3 })`. */
+  /**
+   * Returns a handle to a semaphore. `options` are the defaults for calls on the handle, as in
+   * `semaphore("jobs", { capacity: 3 })`.
+   */
   semaphore(name: string, options?: PermitOptions): Semaphore;
   /**
-   * Waits until this instance is elected, runs `lead` while it leads, and waits for the next election when it has lost the lead. Resolves
-   * with the result of `lead`, or with undefined when `signal` is aborted.
+   * Campaigns for leadership, runs `lead` once elected, and campaigns again if leadership is lost. Resolves
+   * with the result of `lead`, or with undefined if `signal` is aborted.
    */
   elect<T>(name: string, lead: (term: Term) => Promise<T> | T): Promise<T | undefined>;
   elect<T>(name: string, options: ElectOptions, lead: (term: Term) => Promise<T> | T): Promise<T | undefined>;
   /**
-   * Gives the current leader, and then each new one, or undefined while there is none:
-   * `for await (const leader of holdfast.observe("mailer")) …`
+   * Yields the current leader and then each new leader, or undefined when there is no leader: `for await
+   * (const leader of holdfast.observe("mailer")) …`
    */
   observe(name: string, options?: ObserveOptions): AsyncIterable<Leader | undefined>;
   /**
-   * Gives each change of a lock or semaphore below a prefix, as it happens: who waits, who holds, and why it ended.
-   * `for await (const change of holdfast.changes("deploy/")) …` Each change comes once and in order, also when nodes die. Where the cluster
-   * has forgotten some, because the program was away for long, it gives `{ state: "missed" }` in their place.
+   * Yields the changes to every lock and semaphore under the prefix: `for await (const change of
+   * holdfast.changes("deploy/")) …`
+   *
+   * A change occurs whenever a claim starts waiting, is granted or ends. Each change is delivered exactly
+   * once and in order, even across node failures. After a long disconnection, the cluster may no longer
+   * retain some changes. `{ state: "missed" }` is then yielded in their place.
    */
   changes(prefix?: string, options?: ChangesOptions): AsyncIterable<ChangeView | MissedChanges>;
   /**
-   * Gives back everything that the name of the option `as` has, whoever acquired it. Rejects with LockLostError when it was lost before, and
-   * with TypeError without `as`.
+   * Releases all locks and permits held by the named holder (the `as` option), regardless of which process
+   * acquired them. Rejects with LockLostError if any of them had already been lost. Rejects with TypeError if
+   * `as` is not set.
    */
   releaseAll(): Promise<void>;
-  /** For the health check of a program. Never rejects, and takes two seconds at most. */
+  /**
+   * Reports the client's health, for use in an application's health check. Never rejects, and takes at most
+   * two seconds.
+   */
   health(): Promise<Health>;
-  /** The same locks with the interface of the Web Locks API (`navigator.locks`). */
+  /** The same locks, exposed through the Web Locks API (`navigator.locks`). */
   readonly locks: WebLocks;
   /**
-   * Releases everything at once: `process.once("SIGTERM", () => holdfast.close())`. Call it when the work is done, because locks that are
-   * still held then count as lost, and their signals are aborted.
+   * Closes the client and releases all its locks immediately:
+   * `process.once("SIGTERM", () => holdfast.close())`. Call this only after all work has finished. Any lock
+   * that is still held counts as lost, and its signal is aborted.
    */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
 export interface Health {
-  /** True when a node answers, the cluster has a leader, and the lease of this client's locks is not in danger. */
+  /** True if a node is reachable, the cluster has a leader, and this client's lease is not in jeopardy. */
   readonly ok: boolean;
-  /** The phase of this client's lease. `none`: the client has no session at the moment. */
+  /** The phase of this client's lease, or `none` if it currently has no session. */
   readonly session: LeasePhase | "none";
   /** Why `ok` is false. */
   readonly reason?: string;
 }
 
+/** Creates a client. It does not contact the cluster until its first call. */
 export function createHoldfast(options: HoldfastOptions = {}): Holdfast {
   const { ca, token } = options;
-  // Reports a wrong `ca` or `token` now. With the first lock, it would look as if no node answered.
-  authorityFor(ca);
+  // Fail fast on an invalid `ca` or `token`. If the error surfaced only at the first acquire, it would look
+  // like an unreachable cluster.
+  caFor(ca);
   tokenFor(token);
   return createHoldfastOn(createConnectedHost(undefined, { ca, token }), options);
 }
 
-/** As `createHoldfast`, with the clocks, timers and requests of `host`. */
+/** Like `createHoldfast`, but uses the clocks, timers and transport of `host`. */
 export function createHoldfastOn(host: ClientHost, options: HoldfastOptions): Holdfast {
   checkOptions("createHoldfast", options, clientOptions);
   return new Client(host, options);
@@ -166,9 +199,9 @@ export function createHoldfastOn(host: ClientHost, options: HoldfastOptions): Ho
 const defaultTimeoutMs = 10_000;
 const defaultStallMs = 60_000;
 const healthMs = 2_000;
-const againMs = 100;
-/** How long requests under way may go on after `close`. */
-const goodbyeMs = 1_000;
+const retryBaseMs = 100;
+/** Grace period for in-flight requests after `close`. */
+const closeGraceMs = 1_000;
 
 type AnyOptions = LockOptions & PermitOptions;
 type HoldWork<T> = (hold: Hold) => Promise<T> | T;
@@ -185,7 +218,7 @@ class Client implements Holdfast {
   readonly locks: WebLocks;
   #session: Promise<ClientSession> | undefined;
   #lastSession: ClientSession | undefined;
-  /** Sessions that take no new claims, and still have holds. */
+  /** Sessions that accept no new claims but still have holds. */
   #retired: readonly ClientSession[] = [];
   #closing: Promise<void> | undefined;
   readonly #ownsHost: boolean;
@@ -196,16 +229,16 @@ class Client implements Holdfast {
     this.#options = options;
     this.#host = host;
     this.#clock = createElapsedClock(host);
-    const { endpoints = endpointsAround() } = options;
+    const { endpoints = endpointsFromEnvironment() } = options;
     const timeoutMs = timeoutIn(options) ?? defaultTimeoutMs;
     this.#timeoutMs = timeoutMs;
     const { signal: ended } = this.#ended;
-    // Each request that waits to be repeated listens to this signal, so there is no limit for listeners.
+    // Every request that is waiting to retry listens to this signal, so remove the listener limit.
     setMaxListeners(0, ended);
     this.#requests = createRequests({
       endpoints: originsOf(endpoints),
       timeoutMs,
-      isPatient: timeoutIn(options) !== undefined,
+      usesFullTimeout: timeoutIn(options) !== undefined,
       learnEveryMs,
       host,
       ended,
@@ -221,18 +254,18 @@ class Client implements Holdfast {
     path: string,
     limits: Pick<ApiRequest, "timeoutMs" | "heldMs" | "signal"> = {},
   ): Promise<ApiResponse> {
-    if (this.#closing !== undefined) throw new ClosedError("this client was closed");
+    if (this.#closing !== undefined) throw new ClosedError("the client is closed");
     return this.#requests.request({ method: "GET", path, ...limits }).catch((error: unknown) => {
       throw failureOf(error);
     });
   }
 
-  // ---- the session ---------------------------------------------------------------------------------------------------
+  // ---- the session ----------------------------------------------------------------------------------------
 
-  /** The live session. All callers that ask while it is being opened get the same one. */
+  /** Returns the live session, opening one if necessary. Concurrent callers share the same session. */
   async #live(): Promise<ClientSession> {
     for (;;) {
-      if (this.#closing !== undefined) throw new ClosedError("this client was closed");
+      if (this.#closing !== undefined) throw new ClosedError("the client is closed");
       const opening = this.#session ?? this.#open();
       this.#session = opening;
       const session = await opening;
@@ -262,53 +295,54 @@ class Client implements Holdfast {
     const opening = as === undefined ? ClientSession.open(options) : ClientSession.openNamed(options, as);
     return opening.catch((error: unknown) => {
       this.#session = undefined;
-      throw lossOfName(as, failureOf(error));
+      throw namedHolderLoss(as, failureOf(error));
     });
   }
 
   #context(): AcquireContext {
     return {
       clock: this.#clock,
-      queueing: patientQueueing,
+      queueing: persistentQueueing,
       session: () => this.#live(),
       waitMsMax: async () => waitMsMaxIn(await this.#get("/v1/cluster")),
     };
   }
 
-  readonly #tell = (event: LockEvent): void => {
+  readonly #emit = (event: LockEvent): void => {
     try {
       this.#options.onLock?.(event);
     } catch (error) {
-      // The lock must not be lost because a listener throws.
+      // An exception in a listener must not cause the lock to be lost.
       process.emitWarning(error instanceof Error ? error : String(error));
     }
   };
 
-  // ---- holding -------------------------------------------------------------------------------------------------------
+  // ---- acquiring and holding ------------------------------------------------------------------------------
 
-  /** `isForWork`: the hold ends with the callback for which it is. */
+  /** `isForWork` is true if the hold is released when its callback ends. */
   async #acquire(
     wanted: RequestedResources,
     options: AnyOptions,
-    owner: Owner | undefined,
+    owner: ClientOwner | undefined,
     isForWork = false,
   ): Promise<Hold> {
     const names = namesIn(wanted);
     for (const name of names.length === 0 ? [""] : names) {
-      const fault = typeof name === "string" ? lockNameFault(name) : "must be a text";
-      if (fault !== undefined) throw new RefusedError({ code: "invalid", detail: `A name ${fault}.` });
+      const problem = typeof name === "string" ? lockNameErrorOf(name) : "must be a string";
+      if (problem !== undefined) throw new RefusedError({ code: "invalid", detail: `The name ${problem}.` });
     }
     const signal = signalIn(options);
     const { waitMs, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, metadata } = options;
     const beside = options.beside?.claimId;
     const limits = { waitMs, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside };
-    const told = this.#options.onLock && this.#tell;
-    const request = { wanted, ...limits, metadata, signal, told };
+    const onEvent = this.#options.onLock && this.#emit;
+    const request = { wanted, ...limits, metadata, signal, onEvent };
     const { as } = this.#options;
     if (as !== undefined) {
       const ofWork = isForWork && isOnlyPermits(wanted);
       if (owner !== undefined) owner.hasPermits ||= ofWork;
-      // A wait inside of this work names the same owner, so that it is known to keep these permits.
+      // Claims made inside this callback use the same owner. The cluster then knows that the waiting caller
+      // holds these permits.
       const around = owner?.hasPermits === true ? owner.id : ownerOf(as);
       const named = { ...request, isOneOfMany: true, isForWork: ofWork, undoing: () => undefined };
       return acquire(this.#context(), {
@@ -316,7 +350,7 @@ class Client implements Holdfast {
         owner: isOnlyPermits(wanted) && !ofWork ? undefined : around,
       });
     }
-    return inTurn(owner, signal, async (undoing) => {
+    return runInOrder(owner, signal, async (undoing) => {
       const held = owner && heldAlready(owner, locksIn(wanted));
       if (held !== undefined) throw alreadyHeld(held);
       const hold = await acquire(this.#context(), { ...request, owner: owner?.id, undoing });
@@ -344,9 +378,10 @@ class Client implements Holdfast {
       try {
         return await this.#attempt(wanted, options, work);
       } catch (error) {
-        const isRefused = error instanceof NotAcquiredError;
-        if (!isPassing(error) || isRefused || attempt >= attempts || this.#closing !== undefined) throw error;
-        await sleep(againMs * 2 ** Math.min(attempt, 6) * jitter(this.#host), signal, this.#host);
+        const isNotAcquired = error instanceof NotAcquiredError;
+        if (!isWorthRetrying(error) || isNotAcquired || attempt >= attempts || this.#closing !== undefined)
+          throw error;
+        await sleep(retryBaseMs * 2 ** Math.min(attempt, 6) * jitter(this.#host), signal, this.#host);
       }
     }
   }
@@ -360,7 +395,8 @@ class Client implements Holdfast {
       result = await this.#owners.run(owner, async () => work(hold));
     } catch (error) {
       const loss = await lossUntilRelease(hold);
-      // An error that the signal caused is reported as the loss. Any other error says more than the loss does.
+      // If `work` was aborted because the lock was lost, throw the LockLostError instead. Any other error
+      // from `work` is more informative than the loss, so rethrow it.
       throw loss !== undefined && isAbort(error, loss) ? loss : error;
     } finally {
       if (around === undefined) owner.isOver = true;
@@ -370,26 +406,26 @@ class Client implements Holdfast {
     return result;
   }
 
-  async lock(what: string | readonly Thing[], options: LockOptions = {}): Promise<Lock> {
+  async lock(resources: string | readonly Resource[], options: LockOptions = {}): Promise<Lock> {
     checkOptions("lock", options, lockOptions);
-    return this.#acquire(requestedResources(what, options.mode), options, this.#owners.current());
+    return this.#acquire(requestedResources(resources, options.mode), options, this.#owners.current());
   }
 
   async tryLock(
-    what: string | readonly Thing[],
+    resources: string | readonly Resource[],
     options: Omit<LockOptions, "waitMs"> = {},
   ): Promise<Lock | undefined> {
     checkOptions("tryLock", options, lockOptions);
-    return this.#try(requestedResources(what, options.mode), options);
+    return this.#try(requestedResources(resources, options.mode), options);
   }
 
   async withLock<T>(
-    what: string | readonly Thing[],
+    resources: string | readonly Resource[],
     ...rest: [Work<T>] | [LockOptions & WorkOptions, Work<T>]
   ): Promise<T> {
     const [options, work] = workIn("withLock", rest);
     checkOptions("withLock", options, { ...lockOptions, ...workOptions });
-    return this.#with(requestedResources(what, options.mode), options, work);
+    return this.#with(requestedResources(resources, options.mode), options, work);
   }
 
   async once<T>(
@@ -411,9 +447,12 @@ class Client implements Holdfast {
     return once(context, { name, job: jobOf(key), options }, work);
   }
 
-  /** Its session has the default TTL, so that the guard of a job is free soon after this process dies. It shares this client's host. */
+  /**
+   * Returns a client without `as` that shares this client's host. The new client's session has the default
+   * TTL. A job's guard lock is therefore freed soon after this process dies.
+   */
   #unnamedClient(): Client {
-    if (this.#closing !== undefined) throw new ClosedError("this client was closed");
+    if (this.#closing !== undefined) throw new ClosedError("the client is closed");
     const { as: _, ttlMs: __, onState: ___, ...options } = this.#options;
     this.#unnamed ??= new Client(this.#host, options, false);
     return this.#unnamed;
@@ -446,13 +485,13 @@ class Client implements Holdfast {
     return {
       host: this.#host,
       withLock: (name, options, work) => this.withLock(name, options, work),
-      look: async (name, signal) => {
+      getLock: async (name, signal) => {
         const path = `/v1/locks/${encodeURIComponent(name)}`;
         return expectView<LockView>(await this.#get(path, { signal }));
       },
       change: async (name, since, signal) => {
-        const ask = (path: string, heldMs: number) => this.#get(path, { heldMs, signal });
-        const response = await askForChanges(ask, `name=${encodeURIComponent(name)}`, since);
+        const get = (path: string, heldMs: number) => this.#get(path, { heldMs, signal });
+        const response = await pollChanges(get, `name=${encodeURIComponent(name)}`, since);
         return viewOf<ChangesView>(response)?.revision;
       },
     };
@@ -464,7 +503,9 @@ class Client implements Holdfast {
   ): Promise<T | undefined> {
     const [options, lead] = workIn("elect", rest);
     if (this.#options.as !== undefined)
-      throw new TypeError("elect: all programs of one name would lead: use a client without `as`");
+      throw new TypeError(
+        "elect: all processes that share a named holder would be the leader at the same time: use a client without `as`",
+      );
     checkOptions("elect", options, electOptions);
     return elect(this.#elections(), normalizeName(name), options, lead);
   }
@@ -477,44 +518,45 @@ class Client implements Holdfast {
   changes(prefix = "", options: ChangesOptions = {}): AsyncIterable<ChangeView | MissedChanges> {
     checkOptions("changes", options, changesOptions);
     const signal = signalIn(options);
-    const answers = follow({
+    const responses = follow({
       prefix: normalizeName(prefix),
       since: options.since,
       signal,
-      ask: (path, heldMs) => this.#get(path, { heldMs, signal }),
+      get: (path, heldMs) => this.#get(path, { heldMs, signal }),
       failed: (error) => {
         if (!(error instanceof HoldfastError) || !error.retryable) throw error;
-        warnOnce(`changes goes on asking: ${error.message}`);
+        warnOnce(`failed to watch changes, retrying: ${error.message}`);
       },
       host: this.#host,
     });
-    return eachChange(answers, signal);
+    return eachChange(responses, signal);
   }
 
   async releaseAll(): Promise<void> {
     const { as } = this.#options;
-    if (as === undefined) throw new TypeError("releaseAll: give createHoldfast the option `as`");
-    if (this.#closing !== undefined) throw new ClosedError("this client was closed");
+    if (as === undefined) throw new TypeError("releaseAll: requires the `as` option of createHoldfast");
+    if (this.#closing !== undefined) throw new ClosedError("the client is closed");
     await this.#lastSession?.close();
     const request = this.#requests.request.bind(this.#requests);
-    const { answer, lost } = await closeNamed(request, as).catch((error) => {
+    const { response, lost } = await closeNamed(request, as).catch((error) => {
       throw failureOf(error);
     });
     if (lost !== undefined) throw new LockLostError(lost.what, { reason: lost.reason, certain: true });
-    if (answer.status !== 200 && answer.status !== 404) throw new RefusedError(problemOf(answer));
+    if (response.status !== 200 && response.status !== 404) throw new RefusedError(problemOf(response));
   }
 
   async health(): Promise<Health> {
-    // A session that is over does not count: its locks were told, and the next lock gets a new session.
+    // Ignore a session that has ended: its locks have already been reported as lost, and the next acquire
+    // opens a new session.
     const session = this.#lastSession?.isOver === false ? this.#lastSession.phase : "none";
     try {
       const { leader } = expectView<ClusterView>(await this.#get("/v1/cluster", { timeoutMs: healthMs }));
-      if (leader === undefined) return { ok: false, session, reason: "no node leads at the moment" };
+      if (leader === undefined) return { ok: false, session, reason: "the cluster has no leader" };
     } catch (error) {
       return { ok: false, session, reason: (error as Error).message };
     }
     if (session === "none" || session === "healthy") return { ok: true, session };
-    return { ok: false, session, reason: `the lease of its locks is in the phase ${session}` };
+    return { ok: false, session, reason: `the session's lease is in the "${session}" phase` };
   }
 
   close(): Promise<void> {
@@ -523,18 +565,19 @@ class Client implements Holdfast {
   }
 
   async #close(): Promise<void> {
-    // A request that is not answered must not keep the process alive.
+    // A request that gets no response must not keep the process alive.
     const end = (): void => {
-      this.#ended.abort(new ClosedError("this client was closed"));
+      this.#ended.abort(new ClosedError("the client is closed"));
       if (this.#ownsHost) this.#host.close?.();
     };
-    // While the session is still being opened, nothing is held. So the opening may be given up, and the cluster need not be told.
-    const stay = this.#host.after(goodbyeMs, end);
+    // A session that is still being opened holds nothing, so the request can be aborted without notifying the
+    // cluster.
+    const cancelTimer = this.#host.after(closeGraceMs, end);
     const session = await this.#session?.catch(() => undefined);
-    stay();
+    cancelTimer();
     await Promise.all([...this.#retired, session, this.#unnamed].map((one) => one?.close()));
     this.#clock.stop();
-    this.#host.after(goodbyeMs, end, true);
+    this.#host.after(closeGraceMs, end, true);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -543,15 +586,15 @@ class Client implements Holdfast {
 }
 
 /**
- * A program that reads a missing setting may pass `Number(undefined)`. With NaN as a time limit no call would ever end, so it counts as not
- * given.
+ * Returns the configured timeout. NaN counts as unset, because otherwise no call would ever time out. A
+ * missing setting can produce NaN through `Number(undefined)`.
  */
 function timeoutIn({ timeoutMs }: HoldfastOptions): number | undefined {
   const given = Number(timeoutMs ?? Number.NaN);
   return Number.isNaN(given) ? undefined : given;
 }
 
-function endpointsAround(): readonly string[] {
+function endpointsFromEnvironment(): readonly string[] {
   const endpoints = listed(process.env["HOLDFAST_ENDPOINTS"] ?? "");
   return endpoints.length === 0 ? localEndpoints : endpoints;
 }
@@ -563,19 +606,21 @@ function listed(text: string): readonly string[] {
 function originsOf(given: string | readonly string[]): readonly string[] {
   const endpoints = typeof given === "string" ? listed(given) : given;
   if (endpoints.length === 0)
-    throw new TypeError("endpoints: name at least one node, as http://10.0.3.7:7400");
+    throw new TypeError("endpoints: at least one node address is required, such as http://10.0.3.7:7400");
   return endpoints.map((endpoint) => {
     try {
       return originOf(endpoint.trim());
     } catch {
-      throw new TypeError(`endpoints: ${endpoint} is no address of a node; one is http://10.0.3.7:7400`);
+      throw new TypeError(
+        `endpoints: ${endpoint} is not a valid node address; expected one like http://10.0.3.7:7400`,
+      );
     }
   });
 }
 
 /**
- * Releases the lock, and gives its loss if it was lost before. A release that could not be delivered is no loss, because it is repeated in
- * the background.
+ * Releases the lock, and returns a LockLostError if it had already been lost. A failed release request does
+ * not count as a loss, because it is retried in the background.
  */
 function lossUntilRelease(hold: Lock): Promise<LockLostError | undefined> {
   return hold.release().then(
@@ -584,11 +629,17 @@ function lossUntilRelease(hold: Lock): Promise<LockLostError | undefined> {
   );
 }
 
-/** The session of a name stays ended after it has lost a hold, until somebody says that they know. */
-function lossOfName(name: string | undefined, error: Error): Error {
+/**
+ * Converts an error about a named holder's lost holds to a LockLostError. The holder's session has ended, and
+ * cannot be reopened until the loss is acknowledged.
+ */
+function namedHolderLoss(name: string | undefined, error: Error): Error {
   const { ended } = parseProblem(error instanceof RefusedError ? error.problem : undefined);
   if (name === undefined || ended?.lostHolds !== true) return error;
-  return new LockLostError(`what ${name} had`, { reason: `session-${ended.reason}`, certain: true });
+  return new LockLostError(`everything held by ${name}`, {
+    reason: `session-${ended.reason}`,
+    certain: true,
+  });
 }
 
 function isAbort(error: unknown, loss: LockLostError): boolean {

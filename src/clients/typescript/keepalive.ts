@@ -1,12 +1,12 @@
-/** Sends keepalives, and turns their answers into inputs for `lease.ts`. SEMANTICS §2. */
+/** Sends keepalives, and converts their responses into inputs for `lease.ts` (Guarantees §2). */
 import type { KeepAliveView } from "../../api/types.ts";
 import type { ApiResponse } from "./attempt.ts";
-import type { LeaseGrant, SessionEnd } from "./lease.ts";
+import type { LeaseEnd, LeaseGrant } from "./lease.ts";
 import type { KeepAliveReply, KeepAliveRequest } from "./lease-keeper.ts";
 import type { Requests } from "./requests.ts";
 import { problemOf, viewOf } from "./responses.ts";
 
-/** How `createLeaseKeeper` asks for a renewal of this session. */
+/** Returns the function that `createLeaseKeeper` uses to renew this session. */
 export function renewalOver(
   requests: Pick<Requests, "request">,
   sessionId: string,
@@ -14,7 +14,7 @@ export function renewalOver(
   return async (request) => {
     const { leftMs, signal, seen } = request;
     try {
-      const answer = await requests.request({
+      const response = await requests.request({
         method: "POST",
         path: keepAlivePath(sessionId),
         body: seen === undefined ? {} : { seen },
@@ -22,15 +22,19 @@ export function renewalOver(
         timeoutMs: leftMs,
         attemptMs: "half",
       });
-      if (answer.status === 404 || answer.status === 410) return { kind: "gone", ...endIn(answer) };
-      // Any other refusal counts as no answer, and the deadline of the lease decides.
-      const grant = answer.status === 200 ? grantIn(answer) : undefined;
+      if (response.status === 404 || response.status === 410) return { kind: "gone", ...endIn(response) };
+      // Any other error response is treated like a missing response, so the lease stays valid until its
+      // deadline.
+      const grant = response.status === 200 ? grantIn(response) : undefined;
       return grant === undefined
-        ? { kind: "unanswered", why: problemOf(answer).detail ?? `a node answered ${answer.status}` }
+        ? {
+            kind: "no-response",
+            why: problemOf(response).detail ?? `a node responded with status ${response.status}`,
+          }
         : { kind: "granted", grant };
     } catch (error) {
       if (signal?.aborted === true) throw error;
-      return { kind: "unanswered", why: (error as Error).message };
+      return { kind: "no-response", why: (error as Error).message };
     }
   };
 }
@@ -39,16 +43,19 @@ export function keepAlivePath(sessionId: string): string {
   return `/v1/sessions/${sessionId}:keepalive`;
 }
 
-function endIn(response: ApiResponse): SessionEnd {
+function endIn(response: ApiResponse): LeaseEnd {
   const { detail = response.text, ended } = problemOf(response);
   return { detail, reason: ended?.reason, note: ended?.note };
 }
 
-/** The lease that a create or keepalive answer grants. Undefined when it grants none. */
+/**
+ * Returns the lease granted by a create-session or keepalive response, or undefined if the response grants no
+ * lease.
+ */
 export function grantIn(response: ApiResponse): LeaseGrant | undefined {
   const view = viewOf<Partial<KeepAliveView>>(response) ?? {};
   const { leaseMs, ttlMs, renewAfterMs, revision = 0, ended = [], revokes = [] } = view;
-  // Safety rests on these two, so they are checked.
+  // Safety depends on these two fields, so validate them.
   if (typeof leaseMs !== "number" || typeof renewAfterMs !== "number") return undefined;
   return { leaseMs, ttlMs: ttlMs ?? leaseMs, renewAfterMs, revision, ended, revokes };
 }

@@ -1,146 +1,178 @@
 /**
- * A lease as its client must see it: how long it may be relied on, when to renew it, and which claims the cluster has ended. Pure: times
- * come in as elapsed milliseconds (`elapsed.ts`), and what to do comes out as data. Never reads a clock, never sends. The command line and
- * the client library both use this state machine, so that the rule of belief exists once. SEMANTICS §1 rule 9, §2.
+ * The client's view of a lease: how long it is valid, when to renew it, and which claims the cluster has
+ * ended. Pure: this module takes elapsed milliseconds (`elapsed.ts`) and returns data. It never reads a clock
+ * or sends a request. The CLI and the library share this state machine, so client-side lease validity is
+ * implemented only once. See Guarantees §1 rule 9 and §2.
  */
 
 import type { EndedHold, RevokeView } from "../../api/types.ts";
 import { unreachable } from "../../base/assert.ts";
 
 /**
- * `healthy`: renewed in time. `jeopardy`: a renewal is overdue, and the lease is still valid. `unknown`: the deadline passed without a
- * renewal, and the cluster may or may not have ended the session. `lost`: the cluster says that the session has ended. The last two are
- * final.
+ * The phase of a session's lease. The last two are final.
+ * - `healthy`: renewals are on time.
+ * - `jeopardy`: a renewal is overdue, but the lease is still valid.
+ * - `unknown`: the deadline passed without a renewal, and the cluster may or may not have ended the session.
+ * - `lost`: the cluster reported that the session has ended.
  */
 export type LeasePhase = "healthy" | "jeopardy" | "unknown" | "lost";
 
-/** The lease that a create or keepalive answer grants. */
+/** The lease granted by a create-session or keepalive response. */
 export interface LeaseGrant {
-  /** The ttl less the margin, in milliseconds. It counts from when the request was sent. */
+  /** The TTL minus the safety margin, measured from when the request was sent. */
   readonly leaseMs: number;
   readonly ttlMs: number;
   readonly renewAfterMs: number;
-  /** The revision of the answer, which `seen` may name. 0 when the answer had none. */
+  /** The response's revision, which can be sent back as `seen`. 0 if the response had none. */
   readonly revision: number;
-  /** All holds that the cluster has ended and that are not acknowledged yet. Each answer repeats them. */
+  /**
+   * Holds that the cluster has ended and the client has not acknowledged yet. They are repeated in every
+   * response.
+   */
   readonly ended: readonly EndedHold[];
-  /** The holds that operators end soon. Each answer repeats them. Older clusters name none. */
+  /** Holds with a pending revocation. They are repeated in every response. Older clusters omit this field. */
   readonly revokes?: readonly RevokeView[];
 }
 
-/** A hold that an operator ends. */
+/** A pending revocation of a hold. */
 export interface Revoke {
   readonly claimId: string;
-  /** From this time on the hold may not be relied on. */
+  /** The hold is invalid from this time on. */
   readonly untilMs: number;
   /** The operator's reason. */
   readonly note: string;
 }
 
-/** A claim that ended otherwise than by its session's own request. */
+/** A claim that ended without being released or cancelled by its own session. */
 interface ClaimEnd {
   readonly claimId: string;
   readonly reason: string;
-  /** The revision of the end. A client that names it in `seen` has stopped acting on the claim. */
+  /**
+   * The revision at which the claim ended. Sending it as `seen` confirms that the client has stopped using
+   * the claim.
+   */
   readonly revision: number;
   /**
-   * The deadline of the lease before the first answer that named this end. Hand-back keeps other clients out until then (SEMANTICS §4).
-   * That answer renews the session, but it does not move this time.
+   * The lease deadline just before the client learned of the claim's end. The hand-back period blocks other
+   * clients until this deadline (Guarantees §4). The response that reports the ended claim also renews the
+   * session, but does not extend this deadline.
    */
   readonly knownUntilMs: number;
-  /** The reason that an operator gave for it. */
+  /** The operator's reason, if any. */
   readonly note?: string;
-  /** When the first answer that named this end came. */
-  readonly toldAtMs: number;
+  /** When the client first received a response reporting that the claim had ended. */
+  readonly reportedAtMs: number;
 }
 
-/** All times are elapsed milliseconds of one clock. */
+/** All times are elapsed milliseconds on the same clock. */
 export interface Lease {
   readonly phase: LeasePhase;
   /**
-   * From this time on, no hold of the session may be relied on. Invariant: it never moves back, and never moves at all once the lease is
-   * over.
+   * All of the session's holds are invalid from this time on. Invariant: it never decreases, and is fixed
+   * once the lease has ended.
    */
   readonly validUntilMs: number;
-  /** If nothing renews the session, the cluster ends it at about this time, so a later release is of no use. */
+  /**
+   * Approximately when the cluster will expire the session if it is not renewed. A release after this time is
+   * pointless.
+   */
   readonly ttlUntilMs: number;
   readonly leaseMs: number;
-  /** When the last answered renewal was first sent. */
+  /**
+   * The send time of the last successful renewal. If the renewal was retried, this is the time of its first
+   * attempt.
+   */
   readonly renewedAtMs: number;
-  /** The next renewal is not sent before this time. */
+  /** The earliest time to send the next renewal. */
   readonly renewAtMs: number;
-  /** When the renewal under way was first sent. Repetitions do not change it. Undefined when the last renewal was answered. */
+  /**
+   * When the pending renewal was first sent; retries do not change it. Undefined if the last renewal
+   * succeeded.
+   */
   readonly attemptSinceMs: number | undefined;
-  /** True while a request of the renewal is under way. */
-  readonly isAsking: boolean;
-  /** The newest time of all inputs. An input with an older time is handled as if it had this one. */
+  /** True while a renewal request is in flight. */
+  readonly isRenewing: boolean;
+  /**
+   * The latest timestamp of any input so far. An input with an earlier timestamp is clamped to this value.
+   */
   readonly nowMs: number;
   readonly revision: number;
-  /** All ends that the cluster still repeats, and for `endRememberedMs` also those that it no longer repeats. */
+  /**
+   * Ended claims that the cluster still reports, plus those first reported within the last `endRememberedMs`.
+   */
   readonly ended: readonly ClaimEnd[];
   readonly revokes: readonly Revoke[];
-  /** In the phase `lost`, the explanation of the cluster. Before that, why the last renewals failed. */
+  /** In the `lost` phase, the cluster's explanation. In earlier phases, why the latest renewal failed. */
   readonly detail: string | undefined;
   /** The reason and the operator's note, if the cluster gave them. */
-  readonly end: Omit<SessionEnd, "detail">;
+  readonly end: Omit<LeaseEnd, "detail">;
 }
 
-/** The end of a session, as the cluster reports it. */
-export interface SessionEnd {
-  /** The explanation for people. */
+/** How and why a session ended, as reported by the cluster. */
+export interface LeaseEnd {
+  /** A human-readable explanation. */
   readonly detail: string;
-  /** `expired`, `closed` or `killed`; undefined when the cluster has forgotten it. */
+  /** `expired`, `closed` or `killed`. Undefined if the cluster no longer remembers the session. */
   readonly reason?: string | undefined;
-  /** The reason that an operator gave for killing it. */
+  /** The operator's reason for killing the session. */
   readonly note?: string | undefined;
 }
 
 export type LeaseInput =
-  /** Time passed. */
+  /** Time has passed. */
   | { readonly kind: "checked"; readonly nowMs: number }
-  /** A keepalive is sent. Only one at a time, because the lease of the next answer counts from it. */
+  /**
+   * A keepalive was sent. Only one may be in flight, because the lease in the next response is measured from
+   * this keepalive's send time.
+   */
   | { readonly kind: "asked"; readonly nowMs: number }
-  | { readonly kind: "answered"; readonly nowMs: number; readonly grant: LeaseGrant }
-  /** The request had no answer, or one that decides nothing. */
-  | { readonly kind: "unanswered"; readonly nowMs: number; readonly why?: string | undefined }
-  /** 404 or 410: the session has ended, or the cluster does not know it. */
-  | ({ readonly kind: "gone"; readonly nowMs: number } & SessionEnd);
+  | { readonly kind: "responded"; readonly nowMs: number; readonly grant: LeaseGrant }
+  /** The request got no response, or an inconclusive one. */
+  | { readonly kind: "no-response"; readonly nowMs: number; readonly why?: string | undefined }
+  /** 404 or 410: the session has ended, or is unknown to the cluster. */
+  | ({ readonly kind: "gone"; readonly nowMs: number } & LeaseEnd);
 
 /** Why a claim can no longer be relied on. */
 export type LeaseOver =
-  /** No renewal succeeded in time. `why`: the reason why the last one failed, if it is known. */
+  /** No renewal succeeded in time. `why` is the reason for the last failure, if known. */
   | { readonly kind: "lapsed"; readonly why?: string }
-  /** The cluster says that the session has ended. */
-  | ({ readonly kind: "session-ended" } & SessionEnd)
-  /** The cluster ended the claim, and the session did not ask for it. */
+  /** The cluster reported that the session has ended. */
+  | ({ readonly kind: "session-ended" } & LeaseEnd)
+  /** The cluster ended the claim without a request from its session. */
   | {
       readonly kind: "claim-ended";
       readonly reason: string;
-      /** The reason that an operator gave for it. */
+      /** The operator's reason, if any. */
       readonly note?: string | undefined;
-      /** True: the client's own clock says so, and the cluster ends it at about the same time. */
+      /**
+       * True if the client inferred from its own clock that the claim has ended. The cluster ends the claim
+       * at about the same time.
+       */
       readonly isForeseen?: true;
     };
 
 /** The state of one claim of the session. */
 export type ClaimStatus =
   | { readonly kind: "held"; readonly phase: "healthy" | "jeopardy"; readonly untilMs: number }
-  /** `knownUntilMs`: the deadline that the client knew before it learned of the end. */
+  /** `knownUntilMs` is the lease deadline just before the client learned of the claim's end. */
   | { readonly kind: "over"; readonly over: LeaseOver; readonly knownUntilMs: number };
 
-/** The pause between two requests of one renewal. */
+/** Delay between retries of a renewal. */
 export const retryEveryMs = 200;
 
 /**
- * How long an acknowledged end is remembered. An older answer that says that the claim is held may arrive later, on another connection, and
- * must not be believed. No request waits that long for its answer.
+ * How long the client remembers an ended claim after acknowledging it. A stale response that shows the claim
+ * as held may still arrive on another connection, and must be ignored. No request stays pending this long.
  */
 const endRememberedMs = 300_000;
 
-/** A renewal that is unanswered for this share of the lease puts it in jeopardy. */
+/** The lease enters jeopardy once a renewal has been pending for this fraction of the lease duration. */
 const jeopardyShare = 1 / 6;
 
-/** The lease after a create (or a first keepalive) that was sent at `sentAtMs` and answered at `nowMs`. */
+/**
+ * Returns the initial lease from a create-session request or the first keepalive. The request was sent at
+ * `sentAtMs` and completed at `nowMs`.
+ */
 export function beginLease(start: {
   readonly grant: LeaseGrant;
   readonly sentAtMs: number;
@@ -155,7 +187,7 @@ export function beginLease(start: {
     renewedAtMs: sentAtMs,
     renewAtMs: sentAtMs + grant.renewAfterMs,
     attemptSinceMs: undefined,
-    isAsking: false,
+    isRenewing: false,
     nowMs,
     revision: grant.revision,
     ended: grant.ended.map((end) => endOf(end, nowMs, nowMs)),
@@ -163,7 +195,7 @@ export function beginLease(start: {
     detail: undefined,
     end: {},
   };
-  return checked(fresh, nowMs);
+  return advanceTo(fresh, nowMs);
 }
 
 function endOf(
@@ -171,10 +203,20 @@ function endOf(
   knownUntilMs: number,
   toldAtMs: number,
 ): ClaimEnd {
-  return { claimId, reason, revision, knownUntilMs, toldAtMs, ...(note !== undefined && { note }) };
+  return {
+    claimId,
+    reason,
+    revision,
+    knownUntilMs,
+    reportedAtMs: toldAtMs,
+    ...(note !== undefined && { note }),
+  };
 }
 
-/** The time that is left counts from when the request was sent, like a lease. An end that was told before never moves to later. */
+/**
+ * Converts revocations to deadlines. As with a lease, each deadline is measured from when the request was
+ * sent. A deadline that was already reported is never extended.
+ */
 function revokesIn(
   { revokes = [] }: LeaseGrant,
   sentAtMs: number,
@@ -186,27 +228,27 @@ function revokesIn(
   });
 }
 
-/** Checks the deadline before it handles the input, so an answer that comes too late changes nothing. */
+/** Applies one input. Checks the deadline first, so a response that arrives too late has no effect. */
 export function stepLease(before: Lease, input: LeaseInput): Lease {
-  const lease = checked(before, input.nowMs);
+  const lease = advanceTo(before, input.nowMs);
   if (isOver(lease)) return lease;
   switch (input.kind) {
     case "checked":
       return lease;
     case "asked":
-      return { ...lease, isAsking: true, attemptSinceMs: lease.attemptSinceMs ?? lease.nowMs };
-    case "answered":
-      return answered(lease, input.grant);
-    case "unanswered":
+      return { ...lease, isRenewing: true, attemptSinceMs: lease.attemptSinceMs ?? lease.nowMs };
+    case "responded":
+      return renewed(lease, input.grant);
+    case "no-response":
       return {
         ...lease,
-        isAsking: false,
+        isRenewing: false,
         renewAtMs: lease.nowMs + retryEveryMs,
         detail: input.why ?? lease.detail,
       };
     case "gone": {
       const { detail, reason, note } = input;
-      return { ...lease, phase: "lost", isAsking: false, detail, end: { reason, note } };
+      return { ...lease, phase: "lost", isRenewing: false, detail, end: { reason, note } };
     }
     default:
       return unreachable(input);
@@ -217,29 +259,35 @@ export function isOver({ phase }: Lease): boolean {
   return phase === "unknown" || phase === "lost";
 }
 
-/** True when a keepalive must be sent now. */
+/** Returns true if a keepalive should be sent now. */
 export function isDue(lease: Lease): boolean {
-  return !isOver(lease) && !lease.isAsking && lease.nowMs >= lease.renewAtMs;
+  return !isOver(lease) && !lease.isRenewing && lease.nowMs >= lease.renewAtMs;
 }
 
-/** The next time at which a hold may end without a further answer: that of the whole lease, or of one hold that is revoked. */
+/**
+ * Returns the earliest time at which a hold will expire if no further response arrives: either the lease
+ * deadline or a revocation deadline.
+ */
 export function nextEndMs({ validUntilMs, revokes, nowMs }: Lease): number {
   const ends = revokes.map(({ untilMs }) => untilMs).filter((untilMs) => untilMs > nowMs);
   return Math.min(validUntilMs, ...ends);
 }
 
-/** When to check the lease again, if nothing happens before. Undefined when it is over. */
+/** Returns when to check the lease next if nothing else happens, or undefined if it has ended. */
 export function wakeAtMs(lease: Lease): number | undefined {
   if (isOver(lease)) return undefined;
-  const { attemptSinceMs, phase, isAsking, renewAtMs } = lease;
+  const { attemptSinceMs, phase, isRenewing: isAsking, renewAtMs } = lease;
   const validUntilMs = nextEndMs(lease);
-  const worryAtMs =
-    phase === "healthy" && attemptSinceMs !== undefined ? worryFrom(lease, attemptSinceMs) : validUntilMs;
-  return Math.min(validUntilMs, worryAtMs, isAsking ? validUntilMs : renewAtMs);
+  const jeopardyAtMs =
+    phase === "healthy" && attemptSinceMs !== undefined ? jeopardyFrom(lease, attemptSinceMs) : validUntilMs;
+  return Math.min(validUntilMs, jeopardyAtMs, isAsking ? validUntilMs : renewAtMs);
 }
 
-/** The state of a claim that the cluster has reported as held. Without `claimId`: the state of the session. */
-export function standingOf(lease: Lease, claimId: string | undefined): ClaimStatus {
+/**
+ * Returns the status of a claim that the cluster reported as held. If `claimId` is undefined, returns the
+ * status of the session.
+ */
+export function claimStatusOf(lease: Lease, claimId: string | undefined): ClaimStatus {
   const end = lease.ended.find((one) => one.claimId === claimId);
   if (end !== undefined) {
     const { reason, note, knownUntilMs } = end;
@@ -273,43 +321,47 @@ export function standingOf(lease: Lease, claimId: string | undefined): ClaimStat
   }
 }
 
-/** Moves the time forward, never back. A passed deadline ends the lease, and an overdue renewal puts it in jeopardy. */
-function checked(lease: Lease, atMs: number): Lease {
+/**
+ * Advances the time, which never moves backwards. The lease ends if its deadline has passed, and enters
+ * jeopardy if a renewal is overdue.
+ */
+function advanceTo(lease: Lease, atMs: number): Lease {
   const nowMs = Math.max(lease.nowMs, atMs);
   if (isOver(lease)) return { ...lease, nowMs };
-  if (nowMs >= lease.validUntilMs) return { ...lease, nowMs, phase: "unknown", isAsking: false };
+  if (nowMs >= lease.validUntilMs) return { ...lease, nowMs, phase: "unknown", isRenewing: false };
   const { attemptSinceMs } = lease;
-  const isOverdue = attemptSinceMs !== undefined && nowMs >= worryFrom(lease, attemptSinceMs);
+  const isOverdue = attemptSinceMs !== undefined && nowMs >= jeopardyFrom(lease, attemptSinceMs);
   return { ...lease, nowMs, phase: isOverdue ? "jeopardy" : lease.phase };
 }
 
-function worryFrom({ leaseMs }: Lease, attemptSinceMs: number): number {
+function jeopardyFrom({ leaseMs }: Lease, attemptSinceMs: number): number {
   return attemptSinceMs + leaseMs * jeopardyShare;
 }
 
-function answered(lease: Lease, grant: LeaseGrant): Lease {
+function renewed(lease: Lease, grant: LeaseGrant): Lease {
   const { attemptSinceMs, nowMs } = lease;
-  // Without a request there is no time from which the lease could count, so the answer renews nothing.
+  // A response with no pending request does not renew the lease. There is no send time to measure the lease
+  // from.
   if (attemptSinceMs === undefined) return lease;
   const repeated = new Set(grant.ended.map(({ claimId }) => claimId));
   const remembered = lease.ended.filter(
-    ({ claimId, toldAtMs }) => repeated.has(claimId) || nowMs - toldAtMs < endRememberedMs,
+    ({ claimId, reportedAtMs: toldAtMs }) => repeated.has(claimId) || nowMs - toldAtMs < endRememberedMs,
   );
-  const told = grant.ended.filter(({ claimId }) => !lease.ended.some((one) => one.claimId === claimId));
+  const newlyEnded = grant.ended.filter(({ claimId }) => !lease.ended.some((one) => one.claimId === claimId));
   const next: Lease = {
     ...lease,
     phase: "healthy",
-    // The cluster never shortens what it granted before.
+    // The cluster never shortens a lease that it has granted.
     validUntilMs: Math.max(lease.validUntilMs, attemptSinceMs + grant.leaseMs),
     ttlUntilMs: Math.max(lease.ttlUntilMs, nowMs + grant.ttlMs),
     leaseMs: grant.leaseMs,
     renewedAtMs: attemptSinceMs,
     renewAtMs: attemptSinceMs + grant.renewAfterMs,
     attemptSinceMs: undefined,
-    isAsking: false,
+    isRenewing: false,
     detail: undefined,
     revision: Math.max(lease.revision, grant.revision),
-    ended: [...remembered, ...told.map((end) => endOf(end, lease.validUntilMs, nowMs))],
+    ended: [...remembered, ...newlyEnded.map((end) => endOf(end, lease.validUntilMs, nowMs))],
     revokes: revokesIn(grant, attemptSinceMs, lease.revokes),
   };
   return next;

@@ -1,38 +1,44 @@
 /**
- * Owners inside one client: the callback of a `with…` call and everything that runs in it is one owner, and any other call is an owner of
- * its own. An owner makes one request after another. So the client notices when a request would wait for a lock that the owner itself
- * holds. SEMANTICS §3 (`owner`).
+ * Tracks owners within one client. A `withLock` or `withPermits` callback counts as one owner, together with
+ * all code that it calls. Any other call is its own owner. An owner's requests run sequentially. The client
+ * can therefore detect an owner that would wait for its own lock. See `owner` in Guarantees §3.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { untilAborted } from "./abort.ts";
 import type { Hold } from "./hold.ts";
 
-export interface Owner {
+export interface ClientOwner {
   readonly id: string;
-  /** Settles when all requests so far are decided, and the cluster knows of those that were given up. */
+  /**
+   * Settles once all of the owner's requests so far are finished: granted, denied or, if aborted, cancelled
+   * in the cluster.
+   */
   tail: Promise<unknown>;
-  /** Everything that it was granted. Some of these holds may be over. */
+  /** All holds granted to this owner, some of which may have ended. */
   readonly holds: Set<Pick<Hold, "names" | "state">>;
-  /** True when it has taken permits that are its own although the client has a name (`as`). */
+  /** True if this owner has acquired its own permits, even though the client is a named holder (`as`). */
   hasPermits: boolean;
-  /** True when its callback has ended. Code that the callback left running then no longer belongs to this owner. */
+  /**
+   * True once the owner's callback has finished. Async work that the callback left running no longer belongs
+   * to this owner.
+   */
   isOver: boolean;
 }
 
 /**
- * The current owner of each client. All clients share this one: before Node.js 24, every AsyncLocalStorage that was ever used adds to the cost
- * of every promise in the process.
+ * The current owner for each client. All clients share one AsyncLocalStorage. Before Node.js 24, each
+ * instance slows down all promises in the process once it has been used.
  */
-const storage = new AsyncLocalStorage<ReadonlyMap<Owners, Owner>>();
+const storage = new AsyncLocalStorage<ReadonlyMap<Owners, ClientOwner>>();
 
 export class Owners {
-  /** The owner of the callback that this code runs in. */
-  current(): Owner | undefined {
+  /** Returns the owner of the enclosing callback, if any. */
+  current(): ClientOwner | undefined {
     const owner = storage.getStore()?.get(this);
     return owner?.isOver === true ? undefined : owner;
   }
 
-  create(id: string): Owner {
+  create(id: string): ClientOwner {
     return {
       id,
       tail: Promise.resolve(),
@@ -42,18 +48,20 @@ export class Owners {
     };
   }
 
-  run<T>(owner: Owner, work: () => Promise<T>): Promise<T> {
-    // Without the filter, a chain of callbacks that each start a new client would keep all earlier ones alive.
+  run<T>(owner: ClientOwner, work: () => Promise<T>): Promise<T> {
+    // Drop finished owners. Otherwise, a chain of callbacks that each create a new client would keep all
+    // earlier clients alive.
     const outer = [...(storage.getStore() ?? [])].filter(([, other]) => !other.isOver);
     return storage.run(new Map(outer).set(this, owner), work);
   }
 }
 
 /**
- * The first of these names that the owner holds, in any mode. The cluster would let an owner with a shared hold wait for an exclusive one. Then the
- * owner would wait for itself.
+ * Returns the first of these names that the owner holds in any mode. The mode is ignored to prevent a
+ * self-deadlock. The cluster would let an owner with a shared hold wait for an exclusive hold on the same
+ * lock.
  */
-export function heldAlready({ holds }: Owner, names: readonly string[]): string | undefined {
+export function heldAlready({ holds }: ClientOwner, names: readonly string[]): string | undefined {
   for (const hold of holds) {
     const { state } = hold;
     if (state !== "healthy" && state !== "jeopardy") holds.delete(hold);
@@ -65,23 +73,27 @@ export function heldAlready({ holds }: Owner, names: readonly string[]): string 
   return undefined;
 }
 
-/** Receives the work that goes on in the background after a call has given up. */
+/** Registers cleanup that continues in the background after a call has been aborted. */
 export type Undoing = (work: Promise<unknown>) => void;
 
-/** Runs `ask` when all earlier requests of this owner are decided. It never runs if the signal is aborted before. */
-export function inTurn<T>(
-  owner: Owner | undefined,
+/**
+ * Runs `send` after all of this owner's earlier requests have been granted or denied. `send` is skipped if
+ * the signal is aborted first.
+ */
+export function runInOrder<T>(
+  owner: ClientOwner | undefined,
   signal: AbortSignal | undefined,
-  ask: (undoing: Undoing) => Promise<T>,
+  send: (undoing: Undoing) => Promise<T>,
 ): Promise<T> {
   const undone: Promise<unknown>[] = [];
   const undoing: Undoing = (work) => void undone.push(work);
-  if (owner === undefined) return ask(undoing);
+  if (owner === undefined) return send(undoing);
   const before = owner.tail;
-  const asked = untilAborted(before, signal).then(() => ask(undoing));
-  // If this request gives up, later ones still wait for those before it. The result is dropped, so that the chain keeps no memory.
-  owner.tail = Promise.allSettled([before, asked])
+  const result = untilAborted(before, signal).then(() => send(undoing));
+  // Even if this request is aborted, later requests must still wait for the earlier ones. Discard the result,
+  // so that the promise chain does not retain memory.
+  owner.tail = Promise.allSettled([before, result])
     .then(() => Promise.allSettled(undone))
     .then(() => undefined);
-  return asked;
+  return result;
 }

@@ -1,15 +1,18 @@
-/** Where the next attempt of one request goes: to the leader that a redirect names, or to the next endpoint in turn. */
+/**
+ * Chooses the node for a request's next attempt: either the leader that a redirect points to, or the next
+ * endpoint in round-robin order.
+ */
 import type { Attempt, AttemptFailure } from "./attempt.ts";
 
 const redirectsMax = 5;
 
 export class RequestRoute {
-  /** The node of the current attempt. */
+  /** The node that the current attempt is sent to. */
   origin: string;
-  readonly asked = new Set<string>();
-  /** The last node that was asked in its turn, and not because another one named it as the leader. */
+  readonly tried = new Set<string>();
+  /** The last node that was chosen by round-robin rather than by a redirect. */
   #turn: string;
-  /** The nodes that have redirected the request since then, in order. */
+  /** The nodes that have redirected the request since the last call to `rotate`, in order. */
   #redirectedBy: string[] = [];
 
   constructor(origin: string) {
@@ -17,8 +20,11 @@ export class RequestRoute {
     this.#turn = origin;
   }
 
-  /** Follows a redirect and returns undefined, or returns why the attempt has failed. */
-  follow(result: Exclude<Attempt, { readonly kind: "answer" }>): AttemptFailure | undefined {
+  /**
+   * If the result is a redirect that can be followed, follows it and returns undefined. Otherwise returns why
+   * the attempt failed.
+   */
+  follow(result: Exclude<Attempt, { readonly kind: "response" }>): AttemptFailure | undefined {
     const { origin } = this;
     const via = this.#redirectedBy.at(-1);
     const isRedirect = result.kind === "redirect";
@@ -32,21 +38,24 @@ export class RequestRoute {
     const failure = isDowngrade
       ? downgrade(origin, result.origin)
       : isRedirect
-        ? circle(origin)
-        : result.trouble;
+        ? redirectLoop(origin)
+        : result.failure;
     return via === undefined || failure.isUnsent !== true ? failure : unreachedLeader(failure, via, origin);
   }
 
-  /** Moves to the next endpoint, so that each request tries all of them. Skips the one that was tried last, if there are several. */
+  /**
+   * Moves to the next endpoint, so that a request eventually tries all of them. Skips the endpoint that was
+   * just tried, unless it is the only one.
+   */
   rotate(endpoints: readonly string[]): void {
     const first = endpoints.indexOf(this.#turn) + 1;
     const following = [...endpoints.slice(first), ...endpoints.slice(0, first)];
     this.#moveTo(following.find((each) => each !== this.origin) ?? this.origin);
   }
 
-  /** False if all endpoints have been asked. */
-  moveToUnasked(endpoints: readonly string[]): boolean {
-    const other = endpoints.find((each) => !this.asked.has(each));
+  /** Moves to an endpoint that has not been tried yet. Returns false if there is none. */
+  moveToUntried(endpoints: readonly string[]): boolean {
+    const other = endpoints.find((each) => !this.tried.has(each));
     if (other !== undefined) this.#moveTo(other);
     return other !== undefined;
   }
@@ -57,24 +66,28 @@ export class RequestRoute {
   }
 }
 
-function unreachedLeader(trouble: AttemptFailure, via: string, origin: string): AttemptFailure {
-  return { ...trouble, via, text: `${via} names ${origin} as the leader, and there: ${trouble.text}` };
+function unreachedLeader(failure: AttemptFailure, via: string, origin: string): AttemptFailure {
+  return {
+    ...failure,
+    via,
+    text: `${via} redirected to the leader at ${origin}, which failed: ${failure.text}`,
+  };
 }
 
-/** A client that followed such a redirect would send its ids in plain text. */
+/** Returns true for a redirect from https to http, which would expose the client's IDs in cleartext. */
 function isLessSecure(to: string, from: string): boolean {
   return from.startsWith("https:") && !to.startsWith("https:");
 }
 
 function downgrade(from: string, to: string): AttemptFailure {
-  const text = `${from} names ${to} as the leader, which speaks no TLS: nothing was sent there`;
-  return { kind: "stranger", text, code: undefined, retryAfterMs: undefined, isUnsent: true };
+  const text = `${from} redirected to the leader at ${to}, which does not use TLS: the redirect was not followed`;
+  return { kind: "foreign", text, code: undefined, retryAfterMs: undefined, isUnsent: true };
 }
 
-function circle(origin: string): AttemptFailure {
+function redirectLoop(origin: string): AttemptFailure {
   return {
-    kind: "answered",
-    text: `${origin} and others redirect in a circle`,
+    kind: "responded",
+    text: `redirect loop between ${origin} and other nodes`,
     code: "no-leader",
     retryAfterMs: undefined,
   };

@@ -1,6 +1,7 @@
 /**
- * The one place where the JSON of a response gets its type. `attempt.ts` has checked that it comes from a node, and the server's tests check
- * every response against the schemas of these types, so the fields are not validated again.
+ * The only place where response JSON is cast to a type. Fields are not validated here. `attempt.ts` has
+ * checked that the response came from a node, and the server's tests check every response against the
+ * schemas.
  */
 import type {
   ClaimView,
@@ -17,30 +18,39 @@ export interface RawResponse {
   readonly body: object;
 }
 
-/** An error response. Any field may be missing: a proxy, or a node of another release, may have sent it. */
-export type Problem = Partial<ProblemView>;
+/**
+ * An error response. Any field may be missing, because the response may come from a proxy or from a node
+ * running a different version.
+ */
+export type ProblemBody = Partial<ProblemView>;
 
-/** The response to any request about one claim. */
+/** The response to any single-claim request. */
 export type ClaimResponse =
   | { readonly kind: "held"; readonly claim: HeldClaimView }
   | { readonly kind: "waiting"; readonly claim: WaitingClaimView }
   | { readonly kind: "ended"; readonly claim: EndedClaimView }
-  | { readonly kind: "rejected"; readonly status: number; readonly problem: Problem };
+  | { readonly kind: "rejected"; readonly status: number; readonly problem: ProblemBody };
 
-const noProblem: Problem = {};
+const noProblem: ProblemBody = {};
 
-/** The body of a successful response, as the type that its route documents. Undefined for any other status. */
+/**
+ * Returns the body of a successful response, typed as documented for its route. Returns undefined for any
+ * other status.
+ */
 export function viewOf<View extends object>({ status, body }: RawResponse): View | undefined {
   return isSuccess(status) ? (body as View) : undefined;
 }
 
-/** Without any field for a successful response. */
-export function problemOf({ status, body }: RawResponse): Problem {
+/** Returns the body of an error response, or an empty object for a successful one. */
+export function problemOf({ status, body }: RawResponse): ProblemBody {
   return isSuccess(status) ? noProblem : body;
 }
 
-/** The problem that an error has kept as JSON text or as an object. Without any field if there is none. */
-export function parseProblem(kept: string | object | undefined): Problem {
+/**
+ * Parses the problem document stored in an error, which may be a JSON string or an object. Returns an empty
+ * object if there is none.
+ */
+export function parseProblem(kept: string | object | undefined): ProblemBody {
   return (typeof kept === "string" ? parseObject(kept) : kept) ?? noProblem;
 }
 
@@ -58,7 +68,7 @@ export function parseClaim(response: RawResponse): ClaimResponse {
   }
 }
 
-/** Undefined unless the text is a JSON object. */
+/** Parses a JSON object. Returns undefined for any other input. */
 export function parseObject(text: string): object | undefined {
   try {
     const value: unknown = JSON.parse(text);
@@ -68,13 +78,16 @@ export function parseObject(text: string): object | undefined {
   }
 }
 
-/** The validation errors of a request's fields. */
-export function fieldErrorsOf({ errors }: Problem): readonly FieldError[] {
+/** Returns the field-level validation errors in a problem document. */
+export function fieldErrorsOf({ errors }: ProblemBody): readonly FieldError[] {
   return Array.isArray(errors) ? errors : [];
 }
 
-/** `path`: a JSON pointer into the request's body. */
-export function isInvalidField(problem: Problem, path: string): boolean {
+/**
+ * Returns true if the problem document has a validation error at `path`, a JSON pointer into the request
+ * body.
+ */
+export function isInvalidField(problem: ProblemBody, path: string): boolean {
   return fieldErrorsOf(problem).some((error) => error.path === path);
 }
 

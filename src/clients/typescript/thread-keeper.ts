@@ -1,11 +1,12 @@
 /**
- * A lease that a separate thread renews, so that it outlives a main loop that calculates for a minute. The thread counts the lease. The
- * main loop derives the state of the lease from the thread's newest message and the time since. Before that, it reads the messages that
- * came while it was blocked. Where no thread can be started, the main loop renews.
+ * Renews a lease from a worker thread, so that the lease survives even if the main thread is blocked for a
+ * minute. The worker tracks the lease and reports it in messages. To read the lease, the main thread first
+ * drains any pending messages. It then derives the lease's state from the latest message and that message's
+ * age. If no worker can be started, the main thread renews the lease itself.
  */
 import { existsSync } from "node:fs";
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
-import { Nap } from "./abort.ts";
+import { WakeableSleep } from "./abort.ts";
 import type { ClockSample } from "./elapsed.ts";
 import { createElapsedClock, type ElapsedClock } from "./elapsed-clock.ts";
 import { type ClientHost, machineHost } from "./host.ts";
@@ -14,50 +15,60 @@ import { beginLease, isOver, type Lease, type LeaseGrant, nextEndMs, stepLease }
 import { createLeaseKeeper, type LeaseKeeper, type LeaseKeeperOptions } from "./lease-keeper.ts";
 import { joinThread, type SharedThread } from "./shared-thread.ts";
 
-/** The message that gives a session to the thread. */
+/** The message that hands a session to the worker. */
 export interface RenewalTask {
   readonly port: MessagePort;
   readonly endpoints: readonly string[];
   readonly sessionId: string;
   readonly grant: LeaseGrant;
-  /** When the request that `grant` answers was sent. */
+  /** When the request that returned `grant` was sent. */
   readonly sentAt: ClockSample;
   readonly maxStallMs: number;
   readonly trust: Pick<ClientHost, "ca" | "token">;
 }
 
-/** A message of the thread, with the lease as the thread sees it. `lease.nowMs` is the time at which `at` was read, or a little later. */
+/**
+ * The lease state as reported by the worker. `lease.nowMs` is the time at which `at` was read, or slightly
+ * later.
+ */
 export interface LeaseReport {
   readonly at: ClockSample;
   readonly lease: Lease;
-  /** The number of the newest `Renewal` that the thread has completed. */
+  /** The sequence number of the latest `Renewal` that the worker has completed. */
   readonly renewals: number;
-  /** The endpoints that the thread knows. They are up to date, because the thread sends requests all the time. */
+  /** The endpoints known to the worker. They are up to date, because the worker sends requests regularly. */
   readonly endpoints: readonly string[];
 }
 
-/** Asks the thread to renew now. */
+/** A message that instructs the worker to renew immediately. */
 export interface Renewal {
   readonly renewal: number;
   readonly seen: number | undefined;
 }
 
 export interface ThreadKeeperOptions extends Omit<RenewalTask, "port"> {
-  /** The clock of the main loop. */
+  /** The main thread's clock. */
   readonly clock: ElapsedClock;
-  /** How the main loop renews when the thread is gone. */
+  /** Sends a keepalive from the main thread. Used if the worker has exited. */
   readonly ask: LeaseKeeperOptions["ask"];
-  /** Called with the endpoints when the thread has learned new ones. The main loop may have sent no request for days. */
+  /**
+   * Called when the worker discovers new endpoints. The main thread may not have sent a request for days, so
+   * its own list may be stale.
+   */
   readonly learned: (endpoints: readonly string[]) => void;
 }
 
-/** Undefined when the thread's file does not exist, as in a bundle, or when the program may not start threads. */
+/**
+ * Returns undefined if the worker's script does not exist, for example in a bundle. Also returns undefined if
+ * the process is not allowed to start threads.
+ */
 export function createThreadKeeper(options: ThreadKeeperOptions): LeaseKeeper | undefined {
   try {
-    // Not at the top of this file: in a bundle in the CommonJS format `import.meta.url` is undefined, and loading the bundle would fail.
+    // Resolved here because `import.meta.url` is undefined in a CommonJS bundle. At module level, this would
+    // make the bundle fail to load.
     const thread = new URL("./renewal-thread.js", import.meta.url);
-    const isThere = thread.protocol === "file:" && existsSync(thread);
-    return isThere ? new ThreadKeeper(thread, options) : undefined;
+    const exists = thread.protocol === "file:" && existsSync(thread);
+    return exists ? new ThreadKeeper(thread, options) : undefined;
   } catch {
     return undefined;
   }
@@ -66,22 +77,22 @@ export function createThreadKeeper(options: ThreadKeeperOptions): LeaseKeeper | 
 class ThreadKeeper implements LeaseKeeper {
   readonly clock: ElapsedClock;
   readonly #clock: ElapsedClock;
-  readonly #ask: LeaseKeeperOptions["ask"];
+  readonly #send: LeaseKeeperOptions["ask"];
   readonly #learned: ThreadKeeperOptions["learned"];
   readonly #port: MessagePort;
   readonly #thread: SharedThread;
-  #word: LeaseReport;
-  /** The time of the thread when the clock of the main loop was at 0. */
+  #report: LeaseReport;
+  /** Offset from the main thread's clock to the worker's. */
   #offsetMs: number;
-  /** The final lease. Later messages of the thread do not change it. */
+  /** The lease's final state, once it has ended. Later messages from the worker do not change it. */
   #over: Lease | undefined;
   #renewals = 0;
-  /** Renews from the main loop. Set when the thread has ended by itself. */
+  /** Renews from the main thread. Set if the worker has exited unexpectedly. */
   #inline: LeaseKeeper | undefined;
   #isEnded = false;
-  readonly #nap = new Nap();
+  readonly #timer = new WakeableSleep();
 
-  constructor(thread: URL, { ask, learned, clock, ...task }: ThreadKeeperOptions) {
+  constructor(thread: URL, { ask: send, learned, clock, ...task }: ThreadKeeperOptions) {
     const { grant, sentAt, endpoints } = task;
     this.#clock = clock;
     this.clock = {
@@ -90,13 +101,14 @@ class ThreadKeeper implements LeaseKeeper {
       watch: (wake) => clock.watch(wake),
       stop: () => undefined,
     };
-    this.#ask = ask;
+    this.#send = send;
     this.#learned = learned;
-    // The clock is read first here and in `#accept`. A pause after that can only make the lease end earlier.
+    // Read the clock first, here and in `#accept`. A pause after the reading can then only make the lease end
+    // earlier.
     const clockMs = clock.now();
     const nowMs = passedMs(sentAt, readHostClocks());
     this.#offsetMs = nowMs - clockMs;
-    this.#word = {
+    this.#report = {
       at: sentAt,
       lease: { ...beginLease({ grant, sentAtMs: 0, nowMs }), nowMs: 0 },
       renewals: 0,
@@ -106,19 +118,19 @@ class ThreadKeeper implements LeaseKeeper {
     this.#port = port1;
     this.#thread = joinThread(thread, () => this.#fallBack());
     this.#thread.post({ ...task, port: port2 } satisfies RenewalTask, [port2]);
-    this.#port.on("message", (word: LeaseReport) => {
-      this.#accept(word);
-      this.#nap.wake();
+    this.#port.on("message", (report: LeaseReport) => {
+      this.#accept(report);
+      this.#timer.wake();
     });
     this.#port.unref();
   }
 
-  #accept(word: LeaseReport): void {
-    const isNew = word.endpoints.join() !== this.#word.endpoints.join();
-    this.#word = word;
+  #accept(report: LeaseReport): void {
+    const isNew = report.endpoints.join() !== this.#report.endpoints.join();
+    this.#report = report;
     const clockMs = this.#clock.now();
-    this.#offsetMs = word.lease.nowMs + passedMs(word.at, readHostClocks()) - clockMs;
-    if (isNew) this.#learned(word.endpoints);
+    this.#offsetMs = report.lease.nowMs + passedMs(report.at, readHostClocks()) - clockMs;
+    if (isNew) this.#learned(report.endpoints);
   }
 
   #nowMs(): number {
@@ -127,7 +139,7 @@ class ThreadKeeper implements LeaseKeeper {
 
   current(): Lease {
     if (this.#over !== undefined) return this.#over;
-    const lease = this.#inline?.current() ?? this.#judged();
+    const lease = this.#inline?.current() ?? this.#deriveLease();
     if (isOver(lease)) {
       this.#over = lease;
       this.#end();
@@ -135,14 +147,14 @@ class ThreadKeeper implements LeaseKeeper {
     return lease;
   }
 
-  #judged(): Lease {
+  #deriveLease(): Lease {
     for (
-      let said = receiveMessageOnPort(this.#port);
-      said !== undefined;
-      said = receiveMessageOnPort(this.#port)
+      let received = receiveMessageOnPort(this.#port);
+      received !== undefined;
+      received = receiveMessageOnPort(this.#port)
     )
-      this.#accept(said.message as LeaseReport);
-    return stepLease(this.#word.lease, { kind: "checked", nowMs: this.#nowMs() });
+      this.#accept(received.message as LeaseReport);
+    return stepLease(this.#report.lease, { kind: "checked", nowMs: this.#nowMs() });
   }
 
   async renew(
@@ -153,7 +165,7 @@ class ThreadKeeper implements LeaseKeeper {
       this.#port.postMessage({ renewal, seen: options.seen } satisfies Renewal);
     for (;;) {
       const lease = this.current();
-      if (isOver(lease) || this.#word.renewals >= renewal) return lease;
+      if (isOver(lease) || this.#report.renewals >= renewal) return lease;
       if (this.#inline !== undefined) return this.#inline.renew(options);
       options.signal?.throwIfAborted();
       await new Promise((resolve) => setTimeout(resolve, 10));
@@ -161,18 +173,18 @@ class ThreadKeeper implements LeaseKeeper {
   }
 
   async keep(signal: AbortSignal, observe: (lease: Lease) => void): Promise<Lease> {
-    signal.addEventListener("abort", this.#nap.wake);
-    const unwatch = this.#clock.watch(this.#nap.wake);
+    signal.addEventListener("abort", this.#timer.wake);
+    const unwatch = this.#clock.watch(this.#timer.wake);
     try {
       for (;;) {
         const lease = this.current();
         observe(lease);
         if (signal.aborted || isOver(lease)) return lease;
         if (this.#inline !== undefined) return await this.#inline.keep(signal, observe);
-        await this.#nap.sleep(nextEndMs(lease) - lease.nowMs, machineHost);
+        await this.#timer.sleep(nextEndMs(lease) - lease.nowMs, machineHost);
       }
     } finally {
-      signal.removeEventListener("abort", this.#nap.wake);
+      signal.removeEventListener("abort", this.#timer.wake);
       unwatch();
       this.#end();
     }
@@ -185,7 +197,10 @@ class ThreadKeeper implements LeaseKeeper {
     this.#thread.leave();
   }
 
-  /** Called when the thread has ended by itself. The main loop then renews, beginning with the lease of the thread's last message. */
+  /**
+   * Handles an unexpected worker exit. The main thread takes over renewals, starting from the last reported
+   * lease.
+   */
   #fallBack(): void {
     const lease = this.current();
     if (this.#isEnded) return;
@@ -206,9 +221,9 @@ class ThreadKeeper implements LeaseKeeper {
         })),
       },
       sentAtMs: lease.renewedAtMs,
-      ask: this.#ask,
+      ask: this.#send,
     });
     this.#end();
-    this.#nap.wake();
+    this.#timer.wake();
   }
 }

@@ -1,30 +1,34 @@
 /**
- * The order in which deadlines come due, by time, kind and id, is the same on every replica (SEMANTICS rule 4). This binary heap of marks
- * gives that order. A mark is only a reminder: the deadline in the record may have moved since, so renewing a session costs nothing here.
- * Marks are never part of the state hash.
- * Invariant: every deadline has a mark that is not later than itself. So while the first mark is not due, no deadline is.
+ * A binary heap of deadline marks. Marks are ordered by time, kind and ID, so deadlines fire in the same
+ * order on every replica (Guarantees rule 4). A mark is only a hint. The actual deadline is stored in the
+ * record and may have moved since the mark was added. Renewing a session therefore does not touch the heap.
+ * Marks are never part of the state hash. Invariant: every deadline has a mark at or before it. No deadline
+ * can therefore be due unless the first mark is due.
  */
-import { compareText } from "../../base/order.ts";
+import { compareStrings } from "../../base/order.ts";
 import { Heap } from "./heap.ts";
 
-/** Deadlines of the same time are handled in this order of kinds. */
+/** Deadlines that expire at the same time are handled in the order in which their kinds are listed here. */
 type DeadlineKind = "session" | "max-hold" | "barrier" | "wait";
 
 const rank: Readonly<Record<DeadlineKind, number>> = { session: 0, "max-hold": 1, barrier: 2, wait: 3 };
 
-export interface Mark {
+export interface DeadlineMark {
   readonly at: number;
   readonly kind: DeadlineKind;
-  /** Session id, claim id, or the fence of the hold that left a barrier. */
+  /** A session ID, a claim ID, or the fencing token of the hold that left a barrier. */
   readonly id: string;
 }
 
-export class DeadlineQueue extends Heap<Mark> {
+export class DeadlineQueue extends Heap<DeadlineMark> {
   constructor() {
-    super((a, b) => a.at - b.at || rank[a.kind] - rank[b.kind] || compareText(a.id, b.id));
+    super((a, b) => a.at - b.at || rank[a.kind] - rank[b.kind] || compareStrings(a.id, b.id));
   }
 
-  /** True while there may be deadlines that are due and not handled yet: the sweep is under way, or the work budget has cut it short. */
+  /**
+   * Returns true if some expired deadlines may still be unhandled. This happens during a sweep, or after a
+   * sweep has exhausted its work budget.
+   */
   isBehind(now: number): boolean {
     const first = this.first();
     return first !== undefined && first.at <= now;

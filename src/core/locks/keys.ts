@@ -1,113 +1,118 @@
 /**
- * Keys: locks that are held for clients of Redis. The leader runs their commands and scripts on the applied state. An entry contains only
- * the result for each key, so this machine knows no command of Redis. All keys are holds of one session, which never ends. A key has its
- * value in the metadata of its hold, and its lease as the hold's own limit (docs/REDIS.md).
+ * Redis keys, stored as locks. The lock machine knows no Redis commands. The leader evaluates commands and
+ * scripts against the applied state, and logs only the result for each key. All keys are holds of one session
+ * that never ends. A key's value is its hold's metadata, and its lease is the hold's `maxHoldMs`
+ * (docs/reference/redis.md).
  */
 import { assert, present } from "../../base/assert.ts";
 import { trimName } from "../../base/trim-name.ts";
 import { newClaim } from "./claims.ts";
-import { type ChangeKeysCommand, type KeyFate, termsOf } from "./commands.ts";
+import { type ChangeKeysCommand, type KeyChange, termsOf } from "./commands.ts";
 import { endClaim } from "./endings.ts";
 import { endDueIn, quotaAfterSweep } from "./expiry.ts";
 import { enqueue, maybeGrant } from "./grants.ts";
-import { fileClaim, unfileClaim } from "./live-claims.ts";
+import { indexClaim, unindexClaim } from "./live-claims.ts";
 import type { Outcome } from "./outcomes.ts";
 import { claimsQuota } from "./quotas.ts";
 import { type Claim, isKey, keysSessionId, type LockState, type Session, type Touched } from "./records.ts";
 import { createLock } from "./resources.ts";
-import { fileSession } from "./sessions.ts";
+import { insertSession } from "./sessions.ts";
 import { limitsOf } from "./settings.ts";
 import { sharesVersion, trimmedNamesVersion } from "./versions.ts";
 
 /** Later than any deadline. */
-const never = 2 ** 52;
+const neverMs = 2 ** 52;
 
 /**
- * The ttl of the session of all keys. It ends no key. But while there are keys, the leader logs the cluster time after each quarter of this
- * ttl, so a change of leader lengthens their leases by a quarter of it at most.
+ * TTL of the session that holds all keys. A leader change extends key leases by at most a quarter of this
+ * TTL. That is how often the leader logs the cluster time while keys exist. The TTL itself never causes a key
+ * to expire.
  */
 const keysTtlMs = 15_000;
 
-/** Makes all changes of the command or none. */
+/** Applies the command's key changes atomically. */
 export function changeKeys(state: LockState, { keys }: ChangeKeysCommand, touched: Touched): Outcome {
-  const isNew = ({ fate }: KeyFate): boolean => fate === "new";
-  const more = keys.filter(isNew).length - keys.filter(({ fate }) => fate === "freed").length;
-  const quota = quotaAfterSweep(state, () => quotaFor(state, more));
+  const isNew = ({ fate }: KeyChange): boolean => fate === "new";
+  const added = keys.filter(isNew).length - keys.filter(({ fate }) => fate === "freed").length;
+  const quota = quotaAfterSweep(state, () => quotaFor(state, added));
   if (quota !== undefined) return quota;
-  // An end around one key may change another key, so this comes before the check of all keys.
+  // One key's expiry can affect another key, so handle all expirations before checking any key.
   for (const { name } of keys) endDueIn(state, state.table.resource(name));
-  if (!keys.every((key) => isAsSeen(state, key))) return { kind: "keys-moved" };
+  if (!keys.every((key) => isApplicable(state, key))) return { kind: "keys-moved" };
   for (const key of keys) {
     const holder = state.table.resource(key.name)?.holders.first();
     if (key.fate === "same") continue;
-    if (key.fate === "changed") change(state, present(holder, "the hold of a key"), key);
+    if (key.fate === "changed") updateKey(state, present(holder, "hold of a key"), key);
     else if (holder !== undefined) endClaim(state, holder, { reason: "released", at: state.now }, touched);
-    if (isNew(key)) take(state, key, touched);
+    if (isNew(key)) createKey(state, key, touched);
   }
   return { kind: "keys-changed" };
 }
 
-/** The refusal of `more` further keys. Undefined when there is room for them. */
-function quotaFor(state: LockState, more: number): Outcome | undefined {
-  if (more <= 0) return undefined;
+/** Returns the quota rejection for `added` more keys, or undefined if they fit. */
+function quotaFor(state: LockState, added: number): Outcome | undefined {
+  if (added <= 0) return undefined;
   const settings = present(state.settings, "settings");
   const { claims } = settings;
   const keys = state.sessions.get(keysSessionId)?.claims.size ?? 0;
-  // If there are tokens, all keys together may have as many claims as one token, because the machine does not know whose each key is.
+  // The lock machine does not know which token created a key. If access tokens exist, all keys together are
+  // therefore limited to as many claims as one token may have.
   const isShared = state.version >= sharesVersion && state.tokens.size > 0;
   const keysMax = isShared ? limitsOf(settings).claims : claims;
-  if (keys + more > keysMax) return { kind: "quota", limit: "claims", max: keysMax };
-  return claimsQuota(state, more);
+  if (keys + added > keysMax) return { kind: "quota", limit: "claims", max: keysMax };
+  return claimsQuota(state, added);
 }
 
 /**
- * True when the lock has not changed since the leader looked, and `fate` is possible. A new hold must not pass claims that wait over HTTP.
+ * Returns true if the lock is unchanged since the leader read it and the change is applicable. A new hold
+ * must not overtake claims waiting through the HTTP API.
  */
-function isAsSeen(state: LockState, { name, seen, fate }: KeyFate): boolean {
+function isApplicable(state: LockState, { name, seen, fate }: KeyChange): boolean {
   const resource = state.table.resource(name);
   if ((resource?.revision ?? 0) !== seen) return false;
   const holder = resource?.holders.first();
   if (fate === "same") return true;
-  // The leader may have chosen an untrimmed name just before the version rose. It then decides again, with the escaped name.
+  // The leader may have chosen an untrimmed name just before the lock machine version was raised. If so, the
+  // change is rejected and the leader retries with the escaped name.
   if (resource === undefined && fate === "new")
     return state.version < trimmedNamesVersion || trimName(name) === name;
-  const isOpen = resource?.kind === "lock" && resource.queue.size + resource.barriers.size === 0;
-  return holder !== undefined && isKey(holder) && (fate !== "new" || isOpen);
+  const isUncontended = resource?.kind === "lock" && resource.queue.size + resource.barriers.size === 0;
+  return holder !== undefined && isKey(holder) && (fate !== "new" || isUncontended);
 }
 
-function change(state: LockState, claim: Claim, { value, leaseMs }: KeyFate): void {
-  const since = present(claim.grant, "the grant of a hold").at;
+function updateKey(state: LockState, claim: Claim, { value, leaseMs }: KeyChange): void {
+  const since = present(claim.grant, "grant of a held claim").at;
   const maxHoldMs = leaseMs === "kept" ? claim.terms.maxHoldMs : leaseMs && state.now + leaseMs - since;
-  unfileClaim(state, claim);
+  unindexClaim(state, claim);
   claim.terms = { ...claim.terms, metadata: value, maxHoldMs };
-  fileClaim(state, claim);
+  indexClaim(state, claim);
   claim.revision = state.revision;
   for (const { resource } of claim.resources) resource.revision = state.revision;
   state.changes.push({ claim, state: "held" });
 }
 
-function take(state: LockState, { name, value, leaseMs }: KeyFate, touched: Touched): void {
-  assert(leaseMs !== "kept", "a new key has no lease to keep");
+function createKey(state: LockState, { name, value, leaseMs }: KeyChange, touched: Touched): void {
+  assert(leaseMs !== "kept", "a new key cannot keep an existing lease");
   const known = state.table.resource(name);
-  assert(known?.kind !== "semaphore", "a key is a lock", { name });
+  assert(known?.kind !== "semaphore", "a key must be a lock", { name });
   const resource = known ?? createLock(state, name);
   touched.add(resource);
   const claim = newClaim(state, keysSession(state), {
-    // No request can name this id, because the claim ids of clients have no colon.
+    // No request can refer to this ID, because client claim IDs cannot contain a colon.
     id: `key:${state.fence + 1}`,
     asked: [{ kind: "lock", name, mode: "exclusive" }],
     resources: [{ resource, mode: "exclusive" }],
     terms: termsOf({ lockDelayMs: 0, maxHoldMs: leaseMs, metadata: value }),
   });
   enqueue(state, claim);
-  assert(maybeGrant(state, claim), "a key is held at once", { name });
+  assert(maybeGrant(state, claim), "a new key must be granted immediately", { name });
 }
 
 function keysSession(state: LockState): Session {
   const { now, wallMs, revision } = state;
   return (
     state.sessions.get(keysSessionId) ??
-    fileSession(state, {
+    insertSession(state, {
       id: keysSessionId,
       ref: keysSessionId,
       ttlMs: keysTtlMs,
@@ -117,7 +122,7 @@ function keysSession(state: LockState): Session {
       metadata: [],
       createdWallMs: wallMs,
       realm: undefined,
-      expiresAt: now + never,
+      expiresAt: now + neverMs,
       graceLeftMs: 0,
       lastRenewal: revision,
       seen: 0,

@@ -1,17 +1,18 @@
 /**
- * The note of a lock: a small text that only the exclusive holder can write. It stays when the hold ends, and the next holder gets it with
- * its grant. A job that must run once reserves the note first, so that recording its success cannot be rejected. SEMANTICS §4.
+ * Lock notes. A note is a short string that only the lock's exclusive holder can write. The note outlives the
+ * hold, and the next holder receives it with the grant. A run-once job reserves the note first. The write
+ * that records the job's success then cannot be rejected. See Guarantees §4.
  */
 import { present } from "../../base/assert.ts";
 import { ownLiveClaim } from "./claims.ts";
 import type { RemoveNotesCommand, ReserveNoteCommand, WriteNoteCommand } from "./commands.ts";
 import { quotaAfterSweep } from "./expiry.ts";
 import { noteBytes } from "./memory-usage.ts";
-import { meantName } from "./names.ts";
-import { erased, isBlank, noteNameOf, storeNote } from "./note-store.ts";
+import { resolveResourceName } from "./names.ts";
+import { erasedNote, isBlank, noteNameOf, storeNote } from "./note-store.ts";
 import { hasKey, withKey } from "./once-keys.ts";
 import type { Outcome } from "./outcomes.ts";
-import { claimsQuota, shareQuota } from "./quotas.ts";
+import { claimsQuota, tokenQuota } from "./quotas.ts";
 import { type Claim, type Lock, type LockNote, type LockState, tokenNameIn } from "./records.ts";
 
 export function writeNote(state: LockState, command: WriteNoteCommand): Outcome {
@@ -24,9 +25,9 @@ export function writeNote(state: LockState, command: WriteNoteCommand): Outcome 
     if (replaces !== undefined && replaces !== known.text) return { kind: "note-changed", claim };
     if (seen !== undefined && claim.revision > seen) return { kind: "note-conflict", claim };
   }
-  const next = written(state, target, command);
+  const next = noteAfterWrite(state, target, command);
   if (isSameText && next.keys === known.keys && command.isKey !== true) {
-    // Another write with the same `seen` may still be on its way, and must not come after this one.
+    // Advance the revision, so that an in-flight write with the same `seen` cannot be applied after this one.
     if (seen !== undefined && claim.revision <= seen) claim.revision = state.revision;
     return { kind: "noted", claim };
   }
@@ -39,15 +40,20 @@ export function writeNote(state: LockState, command: WriteNoteCommand): Outcome 
   return { kind: "noted", claim };
 }
 
-/** The record after a write. */
-function written(state: LockState, { claim, known }: Target, { text, isKey }: WriteNoteCommand): LockNote {
+/** Returns the note record that results from a write. */
+function noteAfterWrite(
+  state: LockState,
+  { claim, known }: Target,
+  { text, isKey }: WriteNoteCommand,
+): LockNote {
   const isReserved = known.reserved !== undefined;
-  // A running job that clears its progress must not forget the keys. No removal changes who pays, so that none can exceed a limit.
-  if (text === "") return { ...erased(known), keys: isReserved ? known.keys : undefined };
+  // When a running job clears its progress note, the recorded keys must be kept. Clearing a note never
+  // changes which token is charged, so it cannot exceed a quota.
+  if (text === "") return { ...erasedNote(known), keys: isReserved ? known.keys : undefined };
   return {
     ...known,
     text,
-    fence: present(claim.grant, "the grant of a hold").fence,
+    fence: present(claim.grant, "grant of a held claim").fence,
     wallMs: state.wallMs,
     realm: claim.session.realm,
     keys: isKey === true ? withKey(known.keys, text) : known.keys,
@@ -55,7 +61,10 @@ function written(state: LockState, { claim, known }: Target, { text, isKey }: Wr
   };
 }
 
-/** Reports whether the work is done. If not, makes sure that `text` can be written for as long as the hold lasts. Idempotent. */
+/**
+ * Reports whether the job has already run. If not, reserves space so that `text` can be written at any time
+ * during the hold. Idempotent.
+ */
 export function reserveNote(state: LockState, command: ReserveNoteCommand): Outcome {
   const target = targetOf(state, command);
   if ("kind" in target) return target;
@@ -63,7 +72,8 @@ export function reserveNote(state: LockState, command: ReserveNoteCommand): Outc
   const { text, isKey } = command;
   if (text === known.text || (isKey && hasKey(known.keys, text)))
     return { kind: "note-reserved", claim, isDone: true };
-  // A client of release 0.2.0 records its key as a plain note, which this job is about to replace.
+  // Add the old key to the recorded keys, because this job is about to overwrite the note. A 0.2.0 client
+  // records its key as a plain note.
   const isPlainKey = isKey && known.text !== "" && known.isProgress !== true;
   const next = {
     ...known,
@@ -77,13 +87,13 @@ export function reserveNote(state: LockState, command: ReserveNoteCommand): Outc
   return { kind: "note-reserved", claim, isDone: false };
 }
 
-/** An operator's removal. A note that was written since the leader selected it stays. */
+/** Removes notes at an operator's request. Skips any note that was rewritten after the leader selected it. */
 export function removeNotes(state: LockState, { notes }: RemoveNotesCommand): Outcome {
   let count = 0;
   for (const { name, wallMs } of notes) {
     const note = state.notes.get(name);
     if (note?.wallMs !== wallMs || isBlank(note)) continue;
-    storeNote(state, erased(note));
+    storeNote(state, erasedNote(note));
     count++;
   }
   return { kind: "notes-removed", count };
@@ -92,15 +102,18 @@ export function removeNotes(state: LockState, { notes }: RemoveNotesCommand): Ou
 interface Target {
   readonly claim: Claim;
   readonly lock: Lock;
-  /** The stored record, or an empty one. */
+  /** The stored note record, or an empty one. */
   readonly known: LockNote;
 }
 
-/** The lock that the claim holds exclusively: that of the command's name, or its only one. */
+/**
+ * Resolves the command's target lock. If the command names no lock, the target is the claim's only lock. The
+ * claim must hold the target exclusively.
+ */
 function targetOf(state: LockState, command: WriteNoteCommand | ReserveNoteCommand): Target | Outcome {
   const claim = ownLiveClaim(state, command);
   if ("kind" in claim) return claim;
-  const wanted = command.name === undefined ? undefined : meantName(state, command.name);
+  const wanted = command.name === undefined ? undefined : resolveResourceName(state, command.name);
   const claimed = claim.resources.find(({ resource }) => wanted === undefined || resource.name === wanted);
   const isAmbiguous = wanted === undefined && claim.resources.length > 1;
   if (claim.grant === undefined || isAmbiguous || claimed?.mode !== "exclusive")
@@ -112,29 +125,32 @@ function targetOf(state: LockState, command: WriteNoteCommand | ReserveNoteComma
   return { claim, lock, known };
 }
 
-/** The rejection of this record. It costs only what it adds to the stored one, so a write that adds nothing always succeeds. */
+/**
+ * Returns the quota rejection for storing this record, if any. Only growth over the stored record is charged,
+ * so a write that adds nothing always succeeds.
+ */
 function quotaFor(state: LockState, next: LockNote, bytesMax = Infinity): Outcome | undefined {
   return quotaAfterSweep(state, () => {
     const { name, realm } = next;
     const known = state.notes.get(name);
     return (
       (known === undefined ? claimsQuota(state, 1) : undefined) ??
-      (known?.realm === realm ? undefined : shareQuota(state, realm, "claims")) ??
+      (known?.realm === realm ? undefined : tokenQuota(state, realm, "claims")) ??
       bytesQuota(state, next, bytesMax)
     );
   });
 }
 
-/** All notes together may take `bytesMax`, and those of one token half of it. */
+/** Checks the memory budget: `bytesMax` for all notes, and half of that for one token's notes. */
 function bytesQuota(state: LockState, next: LockNote, bytesMax: number): Outcome | undefined {
   const { name, realm } = next;
   const known = state.notes.get(name);
-  const more = noteBytes(next) - (known === undefined ? 0 : noteBytes(known));
-  if (more > 0 && state.noteBytes + more > bytesMax)
+  const addedBytes = noteBytes(next) - (known === undefined ? 0 : noteBytes(known));
+  if (addedBytes > 0 && state.noteBytes + addedBytes > bytesMax)
     return { kind: "quota", limit: "noteBytes", max: bytesMax };
   if (realm === undefined) return undefined;
-  const moreOfToken = known?.realm === realm ? more : noteBytes(next);
+  const addedTokenBytes = known?.realm === realm ? addedBytes : noteBytes(next);
   const max = Math.floor(bytesMax / 2);
-  const isOver = moreOfToken > 0 && (state.shares.get(realm)?.noteBytes ?? 0) + moreOfToken > max;
+  const isOver = addedTokenBytes > 0 && (state.shares.get(realm)?.noteBytes ?? 0) + addedTokenBytes > max;
   return isOver ? { kind: "quota", limit: "noteBytes", max, token: tokenNameIn(realm) } : undefined;
 }

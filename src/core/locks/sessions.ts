@@ -1,6 +1,7 @@
 /**
- * Sessions: opening, renewing, closing, killing, and forgetting ended ones. All of it happens when an entry applies, so a deposed leader
- * can neither renew nor expire anything (etcd #12528, #15247). SEMANTICS §1 rules 3–6, §2.
+ * Session lifecycle: open, renew, close, kill, and prune ended sessions. A deposed leader can neither renew
+ * nor expire a session (etcd #12528, #15247), because these operations take effect only through applied log
+ * entries. See Guarantees §1 rules 3–6, §2.
  */
 import { present } from "../../base/assert.ts";
 import { acknowledgeEnd } from "./barriers.ts";
@@ -11,65 +12,68 @@ import {
   type KillCommand,
   type OpenSessionCommand,
 } from "./commands.ts";
-import { countTtl, endSession, forgetBeyond, isNamed, rememberEnded } from "./endings.ts";
+import { countTtl, endSession, forgetBeyond, isNamedHolderSession, rememberEnded } from "./endings.ts";
 import { endDueOf, quotaAfterSweep } from "./expiry.ts";
 import { sessionTextLength } from "./memory-usage.ts";
 import type { KeepAliveOutcome, Outcome, SessionEnded, SessionUnknown } from "./outcomes.ts";
-import { noteOwner } from "./owners.ts";
-import { countIn, shareQuota, tokenOfRealm } from "./quotas.ts";
+import { indexOwner } from "./owners.ts";
+import { addTokenUsage, tokenOfRealm, tokenQuota } from "./quotas.ts";
 import {
   type Claim,
   keysSessionId,
   type LockState,
+  type PlainSession,
   type Session,
-  type SessionFacts,
   type Touched,
   tokenNameIn,
 } from "./records.ts";
 import { grantedTtlMs } from "./settings.ts";
 import { oneHolderVersion } from "./versions.ts";
 
-/** One entry removes at most this many tombstones because of their age. */
-const prunedAtOnce = 8;
+/** Maximum number of expired tombstones that one entry removes. */
+const pruneBatchMax = 8;
 
-type Found = Session | SessionEnded | SessionUnknown;
+type SessionLookup = Session | SessionEnded | SessionUnknown;
 
-/** The live session of this id, or why there is none. */
-export function findSession(state: LockState, sessionId: string): Found {
+/** Returns the live session with this ID, or an outcome that explains why there is none. */
+export function findSession(state: LockState, sessionId: string): SessionLookup {
   const session = state.sessions.get(sessionId);
   if (session !== undefined) return session;
   const ended = state.tombstones.get(sessionId);
   return ended === undefined ? { kind: "session-unknown" } : { kind: "session-ended", session: ended };
 }
 
-/** Opens a session; the same call again renews it like a keepalive and returns it. */
+/**
+ * Opens a session. A retried request renews the existing session, as a keepalive would, and returns that
+ * session.
+ */
 export function openSession(state: LockState, command: OpenSessionCommand, touched: Touched): Outcome {
   const settings = present(state.settings, "settings");
   const found = findSession(state, command.sessionId);
-  const isOfName = isNamed(state, command.sessionId);
+  const isNamedHolder = isNamedHolderSession(state, command.sessionId);
   let former: Session | undefined;
   if (!("kind" in found)) {
     const isUsed = found.claims.size + found.unseenEnds.length > 0;
-    if (!isOfName || isUsed) {
-      if (!isOfName && !isSameBody(found, command)) return { kind: "session-conflict" };
-      if (found.isOneHolder) lengthen(state, found, command.ttlMs);
+    if (!isNamedHolder || isUsed) {
+      if (!isNamedHolder && !hasSameOptions(found, command)) return { kind: "session-conflict" };
+      if (found.isOneHolder) extendTtl(state, found, command.ttlMs);
       renew(state, found);
       return { kind: "session", session: found, created: false };
     }
     endSession(state, found, { reason: "closed", at: state.now, note: "" }, touched);
     former = found;
   } else if (found.kind === "session-ended") {
-    if (!isOfName || found.session.end?.lost === "untold") return found;
+    if (!isNamedHolder || found.session.end?.lost === "untold") return found;
     former = found.session;
   } else if (state.sessionsByRef.has(command.sessionRef)) return { kind: "session-conflict" };
   const full = { kind: "quota", limit: "sessions", max: settings.sessions } as const;
-  const refusal = quotaAfterSweep(state, () => (state.sessions.size < full.max ? undefined : full));
-  if (refusal !== undefined) return refusal;
+  const rejection = quotaAfterSweep(state, () => (state.sessions.size < full.max ? undefined : full));
+  if (rejection !== undefined) return rejection;
   const { realm } = command;
-  // The token was deleted after this request had passed the check of tokens. Nobody could reach the new session.
+  // The token was deleted after this request was authenticated, so no client could use the new session.
   if (realm !== undefined && tokenOfRealm(state, realm) === undefined)
     return { kind: "token-unknown", name: tokenNameIn(realm) };
-  const quota = quotaAfterSweep(state, () => shareQuota(state, realm, "sessions"));
+  const quota = quotaAfterSweep(state, () => tokenQuota(state, realm, "sessions"));
   if (quota !== undefined) return quota;
   const ttlMs = grantedTtlMs(settings, command.ttlMs);
   const fresh = {
@@ -85,7 +89,7 @@ export function openSession(state: LockState, command: OpenSessionCommand, touch
     end: undefined,
   };
   if (former !== undefined) return { kind: "session", session: reopen(state, former, fresh), created: true };
-  const session = fileSession(state, {
+  const session = insertSession(state, {
     id: command.sessionId,
     ref: command.sessionRef,
     realm,
@@ -98,73 +102,76 @@ export function openSession(state: LockState, command: OpenSessionCommand, touch
 }
 
 /**
- * Begins an ended session anew. It still remembers its claims, so a late copy of a request grants nothing. Somebody else may rely on a lease
- * that it had before its end, so it does not expire sooner.
+ * Reopens an ended session. The session still remembers its claims, so a delayed duplicate of a request
+ * grants nothing. Another client may rely on the previous lease, so the expiry never moves earlier.
  */
 function reopen(
   state: LockState,
   session: Session,
-  fresh: Partial<SessionFacts> & Pick<Session, "expiresAt">,
+  fresh: Partial<PlainSession> & Pick<Session, "expiresAt">,
 ): Session {
   state.tombstones.delete(session.id);
   state.ended.remove(session);
   const { expiresAt, createdWallMs } = session;
   Object.assign(session, fresh, {
     expiresAt: Math.max(expiresAt, fresh.expiresAt),
-    // No two lives begin at the same time, so that this time names one of them.
+    // Keep creation times unique, so that a creation time identifies a single lifetime of the session.
     createdWallMs: Math.max(createdWallMs + 1, state.wallMs),
   });
-  beginLife(state, session);
+  activate(state, session);
   return session;
 }
 
-/** The longest ttl that anybody has asked for under this name counts. */
-function lengthen(state: LockState, session: Session, askedTtlMs: number): void {
-  const ttlMs = grantedTtlMs(present(state.settings, "settings"), askedTtlMs);
+/** Raises a named holder's TTL to the longest TTL that any of its clients has requested. */
+function extendTtl(state: LockState, session: Session, requestedTtlMs: number): void {
+  const ttlMs = grantedTtlMs(present(state.settings, "settings"), requestedTtlMs);
   if (ttlMs <= session.ttlMs) return;
   countTtl(state, session.ttlMs, -1);
   countTtl(state, ttlMs, 1);
   session.ttlMs = ttlMs;
-  session.askedTtlMs = askedTtlMs;
+  session.askedTtlMs = requestedTtlMs;
 }
 
-/** Makes each name one holder. Called when the version has risen. */
-export function makeOneHolders(state: LockState): void {
+/** Migrates each named holder's session to single-owner semantics. Called after the version is raised. */
+export function migrateNamedHolders(state: LockState): void {
   for (const session of state.sessionsByRef.values()) {
     if (session.isOneHolder || !isOneHolder(state, session.id)) continue;
     session.isOneHolder = true;
     session.owners.clear();
     for (const claim of session.claims.busy()) {
-      noteOwner(claim);
+      indexOwner(claim);
       if (claim.state === "waiting") for (const { resource } of claim.resources) resource.namedWaiters++;
     }
   }
 }
 
 function isOneHolder(state: LockState, sessionId: string): boolean {
-  return state.version >= oneHolderVersion && isNamed(state, sessionId);
+  return state.version >= oneHolderVersion && isNamedHolderSession(state, sessionId);
 }
 
-/** Adds a session without claims. Every record of a session is made here: an engine reads records of one shape faster. */
-export function fileSession(state: LockState, facts: SessionFacts): Session {
-  const { id, ref, ttlMs, expiresAt, end } = facts;
+/**
+ * Adds a session that has no claims yet. All sessions are created here so that they share one hidden class in
+ * V8.
+ */
+export function insertSession(state: LockState, fields: PlainSession): Session {
+  const { id, ref, ttlMs, expiresAt, end } = fields;
   const session: Session = {
     id,
     ref,
     ttlMs,
-    askedTtlMs: facts.askedTtlMs,
-    lockDelayMs: facts.lockDelayMs,
-    label: facts.label,
-    metadata: facts.metadata,
-    createdWallMs: facts.createdWallMs,
-    // All sessions of a token share one text.
-    realm: state.shares.get(facts.realm ?? "")?.realm ?? facts.realm,
+    askedTtlMs: fields.askedTtlMs,
+    lockDelayMs: fields.lockDelayMs,
+    label: fields.label,
+    metadata: fields.metadata,
+    createdWallMs: fields.createdWallMs,
+    // Intern the realm string, so that all sessions of a token share it.
+    realm: state.shares.get(fields.realm ?? "")?.realm ?? fields.realm,
     expiresAt,
-    graceLeftMs: facts.graceLeftMs,
-    lastRenewal: facts.lastRenewal,
-    seen: facts.seen,
-    forgottenRevision: facts.forgottenRevision,
-    forgottenUpTo: facts.forgottenUpTo,
+    graceLeftMs: fields.graceLeftMs,
+    lastRenewal: fields.lastRenewal,
+    seen: fields.seen,
+    forgottenRevision: fields.forgottenRevision,
+    forgottenUpTo: fields.forgottenUpTo,
     end,
     claims: state.table.createSessionClaims(),
     owners: new Map(),
@@ -175,20 +182,20 @@ export function fileSession(state: LockState, facts: SessionFacts): Session {
   if (end !== undefined) {
     state.tombstones.set(id, session);
     state.ended.add(session);
-  } else beginLife(state, session);
+  } else activate(state, session);
   return session;
 }
 
-function beginLife(state: LockState, session: Session): void {
+function activate(state: LockState, session: Session): void {
   const { id, realm, ttlMs, expiresAt } = session;
   state.sessions.set(id, session);
-  countIn(state, realm, "sessions", 1);
+  addTokenUsage(state, realm, "sessions", 1);
   state.textLength += sessionTextLength(session);
   countTtl(state, ttlMs, 1);
   state.deadlines.add({ at: expiresAt, kind: "session", id });
 }
 
-function isSameBody(session: Session, command: OpenSessionCommand): boolean {
+function hasSameOptions(session: Session, command: OpenSessionCommand): boolean {
   return (
     session.askedTtlMs === command.ttlMs &&
     session.lockDelayMs === command.lockDelayMs &&
@@ -206,8 +213,9 @@ export function keepAlive(state: LockState, item: KeepAliveItem, touched: Touche
     session.seen = item.seen;
     for (const claim of session.unseenEnds) {
       if (claim.revision > item.seen) continue;
-      // Other programs of a name may still work under a hold that was taken back. They know a max-hold, but not this end.
-      const isKnownToAll = claim.end?.reason !== "revoked" || !isNamed(state, session.id);
+      // Other processes of a named holder may still be working under a revoked hold. Every process knows the
+      // max-hold deadline in advance, but some may not have learned of a revocation.
+      const isKnownToAll = claim.end?.reason !== "revoked" || !isNamedHolderSession(state, session.id);
       if (isKnownToAll) acknowledgeEnd(state, claim, touched);
       rememberEnded(state, claim);
     }
@@ -217,14 +225,14 @@ export function keepAlive(state: LockState, item: KeepAliveItem, touched: Touche
   return { kind: "renewed", session, unseenEnds: session.unseenEnds };
 }
 
-/** Gives the session a full ttl from now, never less than it had, and a full budget for grace. */
+/** Extends the lease to a full TTL from now, never shortening it, and refills the grace budget. */
 function renew(state: LockState, session: Session): void {
   session.expiresAt = Math.max(session.expiresAt, state.now + session.ttlMs);
   session.graceLeftMs = session.ttlMs;
   session.lastRenewal = state.revision;
 }
 
-/** Ends a session cleanly: nothing is delayed. The same call again has the same answer. */
+/** Closes a session cleanly, without lock-delays. Idempotent. */
 export function closeSession(state: LockState, command: CloseSessionCommand, touched: Touched): Outcome {
   const { sessionId, createdWallMs } = command;
   const session = findSession(state, sessionId);
@@ -234,22 +242,25 @@ export function closeSession(state: LockState, command: CloseSessionCommand, tou
   if (!("kind" in session)) {
     const { unseenEnds } = session;
     endSession(state, session, { reason: "closed", at: state.now, note: "" }, touched);
-    if (isNamed(state, sessionId)) acknowledgeAll(state, session, unseenEnds, touched);
+    if (isNamedHolderSession(state, sessionId)) acknowledgeAll(state, session, unseenEnds, touched);
     return { kind: "session-closed", session };
   }
   if (session.kind === "session-unknown") return session;
   const { session: ended } = session;
   const { end } = ended;
-  const isOfName = isNamed(state, sessionId);
-  if (isOfName) acknowledgeAll(state, ended, [], touched);
-  if (end?.reason === "closed" || (isOfName && end?.lost === undefined))
+  const isNamedHolder = isNamedHolderSession(state, sessionId);
+  if (isNamedHolder) acknowledgeAll(state, ended, [], touched);
+  if (end?.reason === "closed" || (isNamedHolder && end?.lost === undefined))
     return { kind: "session-closed", session: ended };
-  // Whoever closes it learns of the loss, and the name may be used again.
+  // The close response reports the loss to the caller, so the named holder can be used again.
   if (end?.lost === "untold") ended.end = { ...end, lost: "told" };
   return session;
 }
 
-/** Whoever closes the session of a name says that nobody works under it any more. */
+/**
+ * Acknowledges all of the session's ended holds. By closing a named holder's session, the caller asserts that
+ * none of the holder's processes is still working.
+ */
 function acknowledgeAll(
   state: LockState,
   session: Session,
@@ -262,10 +273,11 @@ function acknowledgeAll(
 }
 
 /**
- * An operator ends a session. The end is unclean, and the holder may believe in its locks until its lease is over (hand-back), unless the
- * operator vouches that there is no holder any more. Killing it again gives the same answer. If the session had expired or was closed, the
- * answer says so. The session of all keys cannot be killed, not even when a cluster is restored: keys end by their leases or by their
- * clients, as in a restored Redis.
+ * Kills a session at an operator's request. Idempotent. The session ends uncleanly: the holder may consider
+ * its locks valid until its lease expires (hand-back). The operator can skip the hand-back by asserting that
+ * the holder has stopped. If the session has already expired or been closed, the outcome reports that.
+ * The session that holds the Redis keys cannot be killed, even during a restore. As in a restored Redis
+ * server, keys disappear only when they expire or a client deletes them.
  */
 export function killSession(state: LockState, command: KillCommand, touched: Touched): Outcome {
   const known = state.sessionsByRef.get(command.sessionRef);
@@ -276,7 +288,7 @@ export function killSession(state: LockState, command: KillCommand, touched: Tou
   const vouched = command.kind === "kill-gone-session" ? { vouched: command.note } : {};
   if (!("kind" in found)) {
     if (command.kind === "kill-gone-session") {
-      // The client is gone, so neither its holds nor those that were taken from it before need a hand-back.
+      // No hand-back is needed for current or previously lost holds, because the client has stopped.
       found.expiresAt = state.now;
       for (const claim of found.unseenEnds) acknowledgeEnd(state, claim, touched);
       endHandBacks(state, found, touched);
@@ -288,14 +300,17 @@ export function killSession(state: LockState, command: KillCommand, touched: Tou
   if (found.kind !== "session-ended" || end?.reason !== "killed") return found;
   const { session } = found;
   if (command.kind === "kill-gone-session") {
-    // The barriers of a forgotten hold cannot be found any more.
+    // The barriers of a forgotten hold can no longer be found.
     if (session.forgottenRevision >= end.revision) return { kind: "session-unknown" };
     endHandBacks(state, session, touched);
   }
   return { kind: "session-killed", session, ...vouched };
 }
 
-/** Ends the hand-backs of the holds that the session had when it ended, or earlier if it belongs to a name. */
+/**
+ * Cancels the hand-backs for holds that were lost when the session ended. For a named holder, also cancels
+ * the hand-backs for holds that were lost earlier.
+ */
 function endHandBacks(state: LockState, { claims }: Session, touched: Touched): void {
   for (const claim of claims.ended()) {
     const { handBackUntil = 0 } = state.barriers.get(claim.grant?.fence ?? 0) ?? {};
@@ -303,14 +318,14 @@ function endHandBacks(state: LockState, { claims }: Session, touched: Touched): 
   }
 }
 
-/** Forgets sessions that ended long ago, and the oldest ones when there are too many. */
+/** Removes expired tombstones. If there are too many tombstones, also removes the oldest ones. */
 export function pruneTombstones(state: LockState): void {
   const { tombstoneMs, tombstones, sweepBudget } = present(state.settings, "settings");
   for (let pruned = 0; ; pruned++) {
     const session = state.ended.first();
     if (session === undefined) return;
-    const isOld = present(session.end, "the end of an ended session").at + tombstoneMs <= state.now;
-    const max = state.tombstones.size > tombstones ? sweepBudget : isOld ? prunedAtOnce : 0;
+    const isOld = present(session.end, "end of an ended session").at + tombstoneMs <= state.now;
+    const max = state.tombstones.size > tombstones ? sweepBudget : isOld ? pruneBatchMax : 0;
     if (pruned >= max) return;
     state.ended.remove(session);
     state.tombstones.delete(session.id);

@@ -1,31 +1,39 @@
 /**
- * The leader-lost hint: a crashed leader is replaced in a few ticks instead of an election timeout.
- * The host has proof that the leader's process ended: its connections closed and a later connect was refused, a new process
- * answered with another boot id, or the old one said goodbye. Then its followers campaign in turn, and voters that lost the
- * same leader grant their votes. Safety rests on votes alone.
- * Deviates: not in the papers. docs/PAPERS.md explains why it cannot disturb a leader that reaches a quorum.
+ * The leader-lost hint lets the cluster replace a crashed leader within a few ticks instead of after an
+ * election timeout. The hint requires the host to have evidence that the leader's process has exited. Any one
+ * of these suffices:
+ * - The leader's connections closed and a reconnect was refused.
+ * - A new process responded with a different boot ID.
+ * - The old process announced its shutdown.
+ *
+ * The followers then campaign in turn. Voters grant their votes if they have detected the loss of the same
+ * leader. Safety depends only on the votes. Deviates: the Raft papers have no such hint. The hint cannot
+ * disrupt a leader that can reach a quorum; docs/internals/raft-and-chubby.md explains why.
  */
 import { isVoter, votersWithout } from "./configuration.ts";
-import { answerDeferred, becomePreCandidate } from "./election.ts";
+import { becomePreCandidate, respondToDeferred } from "./election.ts";
 import { isOwnWriteOlderThan, type RaftState, trace } from "./state.ts";
 import type { MemberId } from "./types.ts";
 
-/** The length of one voter's turn: enough for a round of votes on a healthy network. */
+/** Length of one voter's campaign slot: enough for a round of votes on a healthy network. */
 const slotTicks = 2;
 
-/** The host has evidence that `member`'s process ended after its last message. Only the current leader matters. */
+/**
+ * Handles the host's evidence that `member`'s process exited after sending its last message. Ignored unless
+ * `member` is the current leader.
+ */
 export function handleLeaderLost(state: RaftState, member: MemberId): void {
   if (state.role !== "follower" || state.leader !== member || state.lostLeader !== undefined) return;
   const hint = { leader: member, term: state.currentTerm };
   state.lostLeader = { hint, sinceTick: state.ticks, skipSlot: false };
   trace(state, { kind: "leader-lost", ...hint });
-  answerDeferred(state);
+  respondToDeferred(state);
   maybeCampaignOnHint(state);
 }
 
 /**
- * The voters campaign in turn, each in a slot of two ticks, from the loss of the leader on. After the last voter the first
- * one has its turn again.
+ * Campaigns if it is this voter's turn. From the moment the leader is lost, the voters take two-tick turns in
+ * round-robin order.
  */
 export function maybeCampaignOnHint(state: RaftState): void {
   const { lostLeader, configuration, config } = state;

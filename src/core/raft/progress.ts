@@ -1,6 +1,6 @@
 /**
- * A follower as its leader sees it, and whether a majority still answers.
- * A leader without such a majority steps down (check-quorum, Raft §6.2). `commit.ts` has the commit rule.
+ * The leader's view of each follower's progress, and of whether a quorum is still responding. A leader
+ * without a responsive quorum steps down (check-quorum, Raft §6.2). The commit rule is in `commit.ts`.
  */
 import { assert } from "../../base/assert.ts";
 import { quorumReached } from "./configuration.ts";
@@ -30,73 +30,85 @@ export function createProgress(nextIndex: LogIndex): Progress {
 
 export function progressOf(state: LeaderState, member: MemberId): Progress {
   const progress = state.leading.progress.get(member);
-  assert(progress !== undefined, "a leader tracks every member", { member });
+  assert(progress !== undefined, "a leader must track every member's progress", { member });
   return progress;
 }
 
-/** True when the follower was heard within the last election timeout. */
+/** Returns true if the follower responded within the last election timeout. */
 export function isReachable({ ticks, config }: RaftState, { heardTick }: Progress): boolean {
   return heardTick >= 0 && ticks - heardTick <= config.electionTicks;
 }
 
-/** Every answer shows that the follower is reachable, and which of the leader's messages it has seen. */
-export function noteEcho(state: LeaderState, progress: Progress, echo: Echo): void {
+/**
+ * Records the fields echoed in a response. They show that the follower is reachable, and identify which of
+ * the leader's messages it has received.
+ */
+export function recordEcho(state: LeaderState, progress: Progress, echo: Echo): void {
   assert(
     echo.round <= state.leading.round && echo.sentTick <= state.ticks,
-    "an answer must not echo a message that was never sent",
+    "a response must not echo a message that was never sent",
     { echo },
   );
   progress.ackedRound = Math.max(progress.ackedRound, echo.round);
   progress.ackedSentTick = Math.max(progress.ackedSentTick, echo.sentTick);
   const wasReachable = isReachable(state, progress);
   progress.heardTick = state.ticks;
-  // The entries that this follower holds count again from now on. Its return alone is no progress, so `majorityProgressTick` stays.
-  if (!wasReachable) state.leading.majorityIndex = reachableMajority(state);
+  // This follower's entries count toward the quorum again. Reconnecting is not progress in itself, so
+  // `majorityProgressTick` is unchanged.
+  if (!wasReachable) state.leading.majorityIndex = reachableQuorumIndex(state);
 }
 
-// ---- majorities ------------------------------------------------------------------------------------------------------
+// ---- quorum checks ----------------------------------------------------------------------------------------
 
-/** Why this leader must step down; undefined while it may lead. */
+/** Returns why this leader must step down, or undefined if it may continue. */
 export function reasonToStepDown(state: LeaderState): string | undefined {
   const { electionTicks } = state.config;
   const lastProof = Math.max(quorumSentTick(state), state.leading.sinceTick);
-  if (state.ticks - lastProof > electionTicks) return "no majority answers (check-quorum)";
+  if (state.ticks - lastProof > electionTicks) return "quorum lost (check-quorum)";
   const isWaiting = lastIndex(state.log) > state.commitIndex;
   if (isWaiting && state.ticks - state.leading.majorityProgressTick > stalledTicksMax(state))
-    return "no majority takes more while entries wait";
-  // The followers could still commit entries that were sent, but a leader that cannot write must not lead (D6).
-  return isOwnWriteOlderThan(state, 3 * electionTicks) ? "the own disk hangs" : undefined;
+    return "replication to a quorum stalled";
+  // The followers could still commit the entries already sent, but a leader that cannot write must step down
+  // (D6).
+  return isOwnWriteOlderThan(state, 3 * electionTicks) ? "local disk stalled" : undefined;
 }
 
 /**
- * How long entries may wait while no majority takes more of the log. Each part of a snapshot counts as progress,
- * but after the last part the follower verifies, writes and installs it, which takes longer than an entry.
+ * Returns how long uncommitted entries may wait without the quorum making progress. The limit is longer while
+ * the quorum is fetching a snapshot. Each snapshot part counts as progress, but the follower must then
+ * verify, write and install the snapshot. That takes longer than storing an entry.
  */
 function stalledTicksMax(state: LeaderState): number {
   const { electionTicks } = state.config;
-  return isMajorityFetching(state) ? 20 * electionTicks : 3 * electionTicks;
+  return isQuorumFetching(state) ? 20 * electionTicks : 3 * electionTicks;
 }
 
-/** The latest tick T such that a majority has answered messages of this term that left at T or later; −1 if there is none. */
+/**
+ * Returns the latest send tick that a quorum has acknowledged in this term, or −1 if there is none.
+ * Acknowledging a message also covers all earlier ticks.
+ */
 export function quorumSentTick(state: LeaderState): number {
   return quorumReached(state.configuration, (voter) =>
     voter === state.config.self ? state.ticks : progressOf(state, voter).ackedSentTick,
   );
 }
 
-/** The majority may have to write many older entries before one of this term can be committed. That is progress too. */
-export function noteMajorityProgress(state: LeaderState): void {
-  const reachable = reachableMajority(state);
+/**
+ * Records any advance of the quorum's match index. Storing entries from earlier terms also counts as
+ * progress. The quorum may have to store many such entries before an entry from this term can commit.
+ */
+export function recordQuorumProgress(state: LeaderState): void {
+  const reachable = reachableQuorumIndex(state);
   if (reachable <= state.leading.majorityIndex) return;
   state.leading.majorityIndex = reachable;
   state.leading.majorityProgressTick = state.ticks;
 }
 
 /**
- * The highest index that a majority has on disk. Copies on unreachable
- * members do not count: waiting entries need a majority that answers.
+ * Returns the highest index stored durably on a reachable quorum. Unreachable members do not count, because
+ * committing more entries requires a responsive quorum.
  */
-export function reachableMajority(state: LeaderState): LogIndex {
+export function reachableQuorumIndex(state: LeaderState): LogIndex {
   return quorumReached(state.configuration, (voter) => reachableMatch(state, voter));
 }
 
@@ -105,13 +117,16 @@ function reachableMatch(state: LeaderState, voter: MemberId): LogIndex {
   return voter === state.config.self || isReachable(state, progress) ? progress.matchIndex : 0;
 }
 
-/** Called at each tick: members that have become unreachable no longer count. */
-export function dropSilent(state: LeaderState): void {
-  state.leading.majorityIndex = Math.min(state.leading.majorityIndex, reachableMajority(state));
+/** Lowers `majorityIndex` to exclude members that have become unreachable. Called on every tick. */
+export function excludeUnreachable(state: LeaderState): void {
+  state.leading.majorityIndex = Math.min(state.leading.majorityIndex, reachableQuorumIndex(state));
 }
 
-/** True when `majorityIndex` would rise if the reachable followers that fetch a snapshot already had the whole log. */
-export function isMajorityFetching(state: LeaderState): boolean {
+/**
+ * Returns true if snapshot downloads are holding back `majorityIndex`. In other words, the index would rise
+ * if the reachable, downloading followers had the whole log.
+ */
+export function isQuorumFetching(state: LeaderState): boolean {
   const reachable = quorumReached(state.configuration, (voter) => {
     const progress = progressOf(state, voter);
     const isFetching = progress.mode === "snapshot" && isReachable(state, progress);

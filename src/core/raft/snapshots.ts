@@ -1,41 +1,46 @@
 /**
- * Compaction, and snapshots that replace a log (Raft §5). `replication.ts` offers them to followers.
- * The core decides which entries may go, which snapshot is offered, and when a fetched one replaces the log. It never sees
- * the bytes: the hosts write, fetch and verify snapshots, and report when they are durable.
+ * Log compaction and snapshot installation (Raft §5). `replication.ts` offers snapshots to followers. The
+ * core decides which entries to discard, which snapshot to offer, and when a fetched one replaces the log. It
+ * never sees the bytes: the hosts write, fetch and verify snapshots, and report when they are durable.
  *
- *   member    snapshotTaken ─▶ drop the entries up to the snapshot before
- *   leader    a follower needs dropped entries ─▶ offer it the newest snapshot
+ *   member    snapshotTaken ─▶ discard the entries up to the previous snapshot
+ *   leader    a follower needs discarded entries ─▶ offer it the latest snapshot
  *   follower  offer ─▶ fetch ─▶ snapshotFetched ─▶ install, unless the log has caught up meanwhile
  */
 import { assert } from "../../base/assert.ts";
 import { sendMatched } from "./append.ts";
 import { advanceCommit } from "./commit.ts";
-import { noteInstalled } from "./durability.ts";
+import { markSnapshotInstalled } from "./durability.ts";
 import { boundaryAt, chainAt, compactTo, lastIndex, resetTo, termAt } from "./log.ts";
-import { forgetConfigurations, noteCommitted, noteConfigurationInstalled } from "./membership.ts";
+import { compactConfigurations, installConfiguration, updateWasMember } from "./membership.ts";
 import { isReachable } from "./progress.ts";
 import { isLeading, type RaftState, send, trace } from "./state.ts";
 import type { ConfigurationAt, LogBoundary, MemberId, SnapshotOffer } from "./types.ts";
 
 /**
- * A snapshot of everything applied up to `last` is durable. The log then begins at the snapshot before it: two are kept, and
- * the log continues from either without a gap (S10). It begins earlier in two cases:
- * - Entries that this disk does not hold yet must still be written, although a majority has them.
- * - Reachable followers need the log after the snapshot that they are fetching (S4). Without room for it (`mayPin` is false)
- *   they are offered the newest snapshot instead, because one slow follower must not stop the cluster.
+ * Compacts the log once a snapshot up to `last` is durable. The log then starts at the previous snapshot. Two
+ * snapshots are kept, and the log continues from either without a gap (S10). Older entries are retained in
+ * two cases:
+ * - Entries that are not yet on this member's disk must still be written, even though a majority has them.
+ * - Reachable followers need the entries after the snapshot that they are fetching (S4). If the log has no
+ *   capacity for those entries (`mayPin` is false), the followers are offered the latest snapshot instead.
+ *   One slow follower must not stall the cluster.
  */
 export function handleSnapshotTaken(state: RaftState, last: LogBoundary, mayPin: boolean): void {
-  assert(last.index <= state.lastApplied, "a snapshot must cover applied entries only", { last });
+  assert(last.index <= state.lastApplied, "a snapshot must include only applied entries", { last });
   const { snapshot, log } = state;
-  // An install has replaced the log with a newer snapshot.
+  // A newer snapshot has been installed in the meantime.
   if (last.index <= (snapshot ?? log.boundary).index) return;
-  assert(chainAt(log, last.index) === last.chain, "the snapshot is not of this log", { last });
+  assert(chainAt(log, last.index) === last.chain, "the snapshot's chain hash does not match the log", {
+    last,
+  });
   const written = boundaryAt(log, Math.max(log.boundary.index, state.durableIndex));
   const boundary = lowest([snapshot ?? log.boundary, written, ...(mayPin ? pinned(state) : [])]);
   if (boundary.index > log.boundary.index) compactTo(log, boundary);
   state.snapshot = last;
-  forgetConfigurations(state, last.index);
-  // An install that is not on disk yet is recorded together with this snapshot.
+  compactConfigurations(state, last.index);
+  // If an earlier snapshot installation has not been persisted yet, it is recorded together with this
+  // snapshot.
   const isInstalled = state.snapshotOnDisk?.isInstalled ?? false;
   state.snapshotOnDisk = { boundary: log.boundary, last, isInstalled };
   trace(state, { kind: "compact", boundary: log.boundary.index, snapshot: last.index });
@@ -45,7 +50,7 @@ function lowest(boundaries: readonly LogBoundary[]): LogBoundary {
   return boundaries.reduce((low, one) => (one.index < low.index ? one : low));
 }
 
-/** The snapshots that reachable followers are fetching. */
+/** Returns the snapshots that reachable followers are fetching. */
 function pinned(state: RaftState): readonly LogBoundary[] {
   if (!isLeading(state)) return [];
   return [...state.leading.progress.values()].flatMap((progress) =>
@@ -53,16 +58,22 @@ function pinned(state: RaftState): readonly LogBoundary[] {
   );
 }
 
-// ---- follower ------------------------------------------------------------------------------------------------------
+// ---- follower ---------------------------------------------------------------------------------------------
 
-/** The caller has made this member a follower of `from` in this term, whatever role it had (S11). */
+/**
+ * Handles a snapshot offer. The caller has already made this member a follower of `from` in this term,
+ * regardless of this member's previous role (S11).
+ */
 export function handleSnapshotOffer(state: RaftState, from: MemberId, { last, echo }: SnapshotOffer): void {
   if (fastForward(state, last)) return sendMatched(state, from, state.commitIndex, echo);
   state.outFetch = { from, last };
   send(state, from, { kind: "heartbeat-response", term: state.currentTerm, echo });
 }
 
-/** A fetched snapshot is durable and verified. It covers committed entries only, whichever member leads now. */
+/**
+ * Installs a fetched snapshot that is verified and durable. It contains only committed entries, so it is
+ * valid regardless of the current leader.
+ */
 export function handleSnapshotFetched(
   state: RaftState,
   last: LogBoundary,
@@ -70,33 +81,37 @@ export function handleSnapshotFetched(
 ): void {
   assert(
     configuration.index <= last.index,
-    "a snapshot must not have a configuration from after its last entry (S2)",
+    "a snapshot's configuration must not be newer than its last entry (S2)",
     {
       last,
     },
   );
-  // This member was elected meanwhile, so its log holds all committed entries.
+  // This member has been elected in the meantime, so its log contains all committed entries.
   if (state.role === "leader") return;
   if (fastForward(state, last)) return;
   const lost = lastIndex(state.log);
-  // The held entries may conflict with the committed ones after the snapshot, so all of them go (S1, S5).
+  // Existing entries may conflict with the committed ones after the snapshot, so discard the entire log (S1,
+  // S5).
   resetTo(state.log, last);
-  noteInstalled(state, last.index);
+  markSnapshotInstalled(state, last.index);
   state.snapshot = last;
   state.snapshotOnDisk = { boundary: last, last, isInstalled: true };
   state.commitIndex = last.index;
   state.lastApplied = last.index;
   state.outInstall = last;
-  noteConfigurationInstalled(state, configuration);
-  noteCommitted(state);
+  installConfiguration(state, configuration);
+  updateWasMember(state);
   trace(state, { kind: "install", snapshot: last.index, lost });
 }
 
-/** True when the log holds everything that the snapshot covers. Then all of it is committed, and the log stays. */
+/**
+ * Returns true if the log already contains everything in the snapshot. In that case, keeps the log and
+ * commits up to the snapshot's last entry.
+ */
 function fastForward(state: RaftState, last: LogBoundary): boolean {
   if (last.index <= state.commitIndex) return true;
   if (termAt(state.log, last.index) !== last.term) return false;
-  assert(chainAt(state.log, last.index) === last.chain, "the logs differ below an agreed entry", {
+  assert(chainAt(state.log, last.index) === last.chain, "the logs diverge before a matching entry", {
     last,
   });
   advanceCommit(state, last.index);

@@ -1,8 +1,8 @@
 /**
- * Counts what applied entries did: sessions opened and ended, grants, how long claims waited and were held. Every node counts as it
- * applies, so a change of leader leaves no gap. Times are cluster time from the entries, so they are right even if an entry is applied
- * late. Entries that this process found in its log are not counted again. This code runs for every entry: it reads no clock and allocates
- * nothing.
+ * Counts the effects of applied entries: sessions opened and ended, grants, and wait and hold times. A leader
+ * change leaves no gap in the metrics, because every node counts the entries that it applies. Durations use
+ * the entries' cluster time, so applying an entry late does not distort them. Entries replayed from the log
+ * at startup are not counted again. This code is a hot path: it never reads a clock or allocates.
  */
 import type { Outcome } from "../../core/locks/outcomes.ts";
 import {
@@ -15,8 +15,8 @@ import {
 } from "../../core/locks/records.ts";
 import type { Distribution } from "./distribution.ts";
 
-/** The place of an entry in the log. */
-export interface Place {
+/** The position of an entry in the log. */
+export interface AppliedEntryId {
   readonly index: number;
   readonly term: number;
 }
@@ -24,7 +24,10 @@ export interface Place {
 type GrantMode = "exclusive" | "shared" | "permits";
 
 export class AppliedCounts {
-  /** Every possible value begins with 0, because a rate does not see the event that creates a series. */
+  /**
+   * The counter for every label value is initialized to 0, because `rate()` misses the event that creates a
+   * series.
+   */
   readonly granted: Map<GrantMode, number> = zeros(["exclusive", "shared", "permits"]);
   readonly holdsEnded: Map<ClaimEndReason, number> = zeros([
     "released",
@@ -53,8 +56,11 @@ export class AppliedCounts {
   readonly #waitSeconds: Distribution;
   readonly #holdSeconds: Distribution;
   /** The last entry that was in the log when this process started. */
-  #found: Place = { index: 0, term: 0 };
-  /** Live sessions before the next entry. The difference gives the expired ones, which no outcome names. */
+  #lastAtStartup: AppliedEntryId = { index: 0, term: 0 };
+  /**
+   * The number of live sessions before the next entry. Expirations are derived from the change in this count,
+   * because no outcome reports them.
+   */
   #sessions = 0;
   #lastFence = 0;
 
@@ -63,20 +69,26 @@ export class AppliedCounts {
     this.#holdSeconds = holdSeconds;
   }
 
-  /** Call it before the first entry, with the end of the log on disk and the number of sessions in the state. */
-  noteStart(found: Place, sessions: number): void {
-    this.#found = found;
+  /**
+   * Must be called before the first entry is applied, with the last entry on disk and the current number of
+   * sessions.
+   */
+  noteStart(lastAtStartup: AppliedEntryId, sessions: number): void {
+    this.#lastAtStartup = lastAtStartup;
     this.#sessions = sessions;
   }
 
-  /** A snapshot of another member replaced the state. The results of its entries are not known here and are never counted. */
+  /**
+   * Records that a snapshot from another member replaced the state. The entries it covers are never counted,
+   * because their results are unknown here.
+   */
   noteInstalled(sessions: number): void {
     this.#sessions = sessions;
   }
 
-  /** `state` is the one right after the entry. */
+  /** Counts one applied entry. `state` is the state immediately after it. */
   noteApplied(
-    { index, term }: Place,
+    { index, term }: AppliedEntryId,
     outcome: Outcome,
     changes: readonly ClaimChange[],
     state: Readonly<LockState>,
@@ -84,8 +96,9 @@ export class AppliedCounts {
     const before = this.#sessions;
     const after = countSessions(state);
     this.#sessions = after;
-    // With a higher term than the log had, the entry has replaced one that was never committed. So it is new.
-    if (index <= this.#found.index && term <= this.#found.term) return;
+    // Skip replayed entries. An entry with a higher term is not a replay, because it has replaced an
+    // uncommitted entry.
+    if (index <= this.#lastAtStartup.index && term <= this.#lastAtStartup.term) return;
     this.#noteSessions(before, after, outcome, index);
     for (const { claim, state: became } of changes) {
       if (became === "held") this.#noteHeld(claim, index);
@@ -93,22 +106,29 @@ export class AppliedCounts {
     }
   }
 
-  /** A session is closed or killed only by the command of the entry. All other sessions that are gone have expired. */
+  /**
+   * Counts opened and ended sessions. An ended session counts as expired unless the entry's own command
+   * closed or killed it.
+   */
   #noteSessions(before: number, after: number, outcome: Outcome, index: number): void {
     const opened = outcome.kind === "session" && outcome.created ? 1 : 0;
     this.sessionsOpened += opened;
     let ended = before + opened - after;
     if (ended === 0) return;
-    const isCommanded = outcome.kind === "session-closed" || outcome.kind === "session-killed";
-    // A repeated command gets the same outcome, although its session ended earlier.
-    if (isCommanded && outcome.session.end?.revision === index) {
+    const isClosedOrKilled = outcome.kind === "session-closed" || outcome.kind === "session-killed";
+    // A retried command returns the same outcome even though the session ended earlier. Do not count that
+    // session again.
+    if (isClosedOrKilled && outcome.session.end?.revision === index) {
       add(this.sessionsEnded, outcome.session.end.reason, 1);
       ended--;
     }
     add(this.sessionsEnded, "expired", ended);
   }
 
-  /** A hold that gave back some of its permits is also reported as held. Only a new fence is a grant. */
+  /**
+   * Counts a grant, which is recognized by its new fencing token. The `held` state is not enough, because
+   * releasing some of a hold's permits also reports that state.
+   */
   #noteHeld({ grant, asked, enqueuedAt }: Claim, index: number): void {
     if (grant === undefined || grant.revision !== index || grant.fence <= this.#lastFence) return;
     this.#lastFence = grant.fence;

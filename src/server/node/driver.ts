@@ -1,24 +1,25 @@
 /**
- * The driver of one member. It connects the pure parts with clients, clock, network and disk.
+ * The driver for one member. It connects Raft and the lock machine, which are pure, to clients, the clock,
+ * the network and the disk.
  *
- *   HTTP ── propose, read, watch ──▶ ┌────────────────────────────────┐ ──▶ storage   one synced step at a time
- *   clock ── tick ─────────────────▶ │ close batch → raft → carry out │ ──▶ transport messages
- *   network ── message, lost ──────▶ │ apply committed → answer       │ ──▶ replies   in one synchronous loop
- *   disk ── done ──────────────────▶ └────────────────────────────────┘ ──▶ trace     what happened
+ *      HTTP ── propose, read, watch ──▶ ┌────────────────────────────────┐ ──▶ storage   one fsync at a time
+ *      clock ── tick ─────────────────▶ │ close batch → raft → execute   │ ──▶ transport messages
+ *      network ── message, lost ──────▶ │ apply committed → respond      │ ──▶ replies   synchronous
+ *      disk ── done ──────────────────▶ └────────────────────────────────┘ ──▶ trace     events
  *
- * Everything is a callback of one event loop. Messages and ticks change the consensus core at once. The next `turn` hands it the
- * proposals and carries out what it asks for. The driver makes no decision about consensus or locks. The simulator runs this very
- * file.
+ * Everything runs as callbacks on one event loop. Messages and ticks update Raft immediately. The next `turn`
+ * passes the batched proposals to Raft and executes Raft's output. The driver makes no decisions about
+ * consensus or locks. The simulator runs this same code.
  */
 import { assert, present, unreachable } from "../../base/assert.ts";
 import { memberName } from "../../base/identity.ts";
 import { decodeCommand } from "../../core/codec/command.ts";
 import type { PeerMessage, Tally } from "../../core/codec/message.ts";
 import type { KeepAliveItem } from "../../core/locks/commands.ts";
-import { apply, isFounded, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
+import { apply, hasBootstrapped, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, LockState } from "../../core/locks/records.ts";
-import { createConfiguration, isNamed, noMembers, replicasWithout } from "../../core/raft/configuration.ts";
+import { createConfiguration, isReplica, noMembers, replicasWithout } from "../../core/raft/configuration.ts";
 import { Raft } from "../../core/raft/raft.ts";
 import type {
   Addresses,
@@ -36,15 +37,15 @@ import { Changes } from "./change-feed.ts";
 import type {
   ClaimListener,
   HoldfastNode,
-  MembersAnswer,
   MembershipRequest,
+  MembershipResult,
   NodeStatus,
   NotLeading,
   Proposal,
   ReadReply,
   Reply,
   SessionListener,
-  SnapshotPiece,
+  SnapshotChunk,
   SnapshotReply,
   View,
 } from "./contract.ts";
@@ -52,57 +53,60 @@ import { DivergenceCheck } from "./divergence-check.ts";
 import type { NodeDriver, NodeHost, NodeOptions } from "./host.ts";
 import { Lag } from "./lag.ts";
 import { LeaderTerm, type LeaderTermDeps, type LogFullness } from "./leader-term.ts";
-import { phaseOf, planMembers, quorumFacts } from "./membership-plan.ts";
+import { phaseOf, planMembers, quorumSummaryOf } from "./membership-plan.ts";
 import type { LoadedSnapshot } from "./snapshot-reader.ts";
 import { Snapshots } from "./snapshots.ts";
 import { memberStatuses } from "./status.ts";
 
-function configurationOf(founders: readonly MemberId[]): ConfigurationAt {
-  return { index: 0, configuration: founders.length === 0 ? noMembers : createConfiguration(founders) };
+function configurationOf(initialMembers: readonly MemberId[]): ConfigurationAt {
+  return {
+    index: 0,
+    configuration: initialMembers.length === 0 ? noMembers : createConfiguration(initialMembers),
+  };
 }
 
 export function createNode(options: NodeOptions): NodeDriver {
   return new Driver(options);
 }
 
-/** One turn applies at most this many entries, which takes a few milliseconds. */
-const entriesAppliedAtOnce = 500;
+/** The maximum number of entries applied per turn. Applying this many takes a few milliseconds. */
+const appliesPerTurnMax = 500;
 
 class Driver implements NodeDriver {
   readonly #options: NodeOptions;
   readonly #host: NodeHost;
   readonly #raft: Raft;
-  /** The state of an installed snapshot replaces it. */
+  /** Replaced when a snapshot is installed. */
   #state: LockState;
-  /** Present while this node leads. */
+  /** Set while this node is the leader. */
   #leaderTerm: LeaderTerm | undefined;
   readonly #attachments = new Attachments();
   readonly #snapshots: Snapshots;
-  readonly #agreement: DivergenceCheck;
+  readonly #divergenceCheck: DivergenceCheck;
   readonly #knownVersion: number;
   readonly changes: Changes;
 
   /** Committed entries that are not applied yet. */
   #toApply: Entry[] = [];
-  /** A snapshot that was fetched, checked and written, until the core has decided whether to install it. */
+  /** A snapshot that has been fetched, verified and stored. Set while Raft decides whether to install it. */
   #fetched: LoadedSnapshot | undefined;
-  #isTurnDue = false;
+  #isTurnScheduled = false;
   #isStopped = false;
   #isRemoved = false;
   #isWriting = false;
-  /** When this node last heard from the leader, or as a leader from a majority. */
-  #leaderHeardMs: number | undefined;
+  /** The time of the last contact with the leader or, on the leader, with a quorum. */
+  #lastContactMs: number | undefined;
   readonly #lag = new Lag();
-  /** The member to which this node sends clients after it was removed. */
+  /** The member that clients are redirected to after this node has been removed. */
   #successor: MemberId | undefined;
 
   constructor(options: NodeOptions) {
     this.#options = options;
     this.#host = options.host;
-    this.#agreement = new DivergenceCheck(options.raft.self);
+    this.#divergenceCheck = new DivergenceCheck(options.raft.self);
     this.#knownVersion = options.knownVersion ?? newestVersion;
     const { hardState, boundary, entries } = options.storage.restored;
-    const { state, snapshot, configuration = configurationOf(options.founders) } = options.start;
+    const { state, snapshot, configuration = configurationOf(options.initialMembers) } = options.start;
     this.#state = state;
     this.changes = new Changes(state.revision);
     this.#raft = new Raft({
@@ -128,7 +132,7 @@ class Driver implements NodeDriver {
         self: raft.self,
         everyBytes: Math.min(limits.snapshotEveryBytes, limits.logBytes / 4),
         partBytes: limits.snapshotPartBytes,
-        patienceTicks: raft.electionTicks,
+        retryTicks: raft.electionTicks,
         host: {
           monotonicMs: () => host.monotonicMs(),
           send: (to, message) => host.send(to, message),
@@ -137,8 +141,9 @@ class Driver implements NodeDriver {
           boundaryAt: (index) => this.#raft.boundaryAt(index),
           entries: (from, to, bytesMax) => this.#raft.entries(from, to, bytesMax),
           taken: (last) => {
-            // Once the log is half full, a follower that fetches an older snapshot begins again with the newest: a slow follower
-            // must not fill the log.
+            // Prevent a slow follower from filling the log. Once the log is half full, stop retaining entries
+            // for a follower that is fetching an older snapshot. That follower restarts with the latest
+            // snapshot.
             const mayPin = this.#options.storage.logBytes < limits.logBytes / 2;
             this.#raft.snapshotTaken(last, mayPin);
             this.#turn();
@@ -152,14 +157,14 @@ class Driver implements NodeDriver {
     );
   }
 
-  // ---- inputs --------------------------------------------------------------------------------------------------
+  // ---- inputs ---------------------------------------------------------------------------------------------
 
   tick(): void {
     if (this.#isStopped) return;
     const hasOutput = this.#raft.tick();
-    if (this.#raft.isQuorumFresh()) this.#leaderHeardMs = this.#host.monotonicMs();
+    if (this.#raft.isQuorumFresh()) this.#lastContactMs = this.#host.monotonicMs();
     this.#snapshots.tick();
-    this.#lag.pass(this.#options.tickMs, () => this.#raft.status().commitIndex);
+    this.#lag.advance(this.#options.tickMs, () => this.#raft.status().commitIndex);
     this.#leaderTerm?.tick();
     if (hasOutput) this.#turn();
   }
@@ -167,18 +172,18 @@ class Driver implements NodeDriver {
   message(from: MemberId, message: PeerMessage): void {
     if (this.#isStopped) return;
     if (message.kind === "snapshot-request") {
-      this.#raft.snapshotAsked(from, message.index, message.offset);
+      this.#raft.snapshotRequested(from, message.index, message.offset);
       return this.#snapshots.handleRequest(from, message);
     }
     if (message.kind === "snapshot-part") return this.#snapshots.handlePart(message);
     if (message.kind === "tally") return this.#handleTally(from, message);
     if (message.kind === "heartbeat-response" && message.term === this.#leaderTerm?.term)
-      this.#leaderTerm.roundTrips.noteAnswered(from, message.echo, this.#host.monotonicMs());
+      this.#leaderTerm.roundTrips.noteReply(from, message.echo, this.#host.monotonicMs());
     this.#raft.message(from, message);
     if (message.kind === "append") this.#lag.noteCommitted(message.leaderCommit);
     if (message.kind === "snapshot-offer") this.#lag.require(message.last.index);
     if (this.#raft.leader === from && message.term === this.#raft.currentTerm)
-      this.#leaderHeardMs = this.#host.monotonicMs();
+      this.#lastContactMs = this.#host.monotonicMs();
     this.#requestTurn();
   }
 
@@ -192,45 +197,45 @@ class Driver implements NodeDriver {
     return this.#leaderTerm?.isServing ?? false;
   }
 
-  propose(proposal: Proposal, tell: (reply: Reply<Outcome>) => void): void {
-    const begunMs = this.#host.monotonicMs();
+  propose(proposal: Proposal, callback: (reply: Reply<Outcome>) => void): void {
+    const startMs = this.#host.monotonicMs();
     const reply = (result: Reply<Outcome>): void => {
-      this.#host.timings?.noteProposal(result.kind, this.#host.monotonicMs() - begunMs);
-      tell(result);
+      this.#host.timings?.noteProposal(result.kind, this.#host.monotonicMs() - startMs);
+      callback(result);
     };
     const notLeading = this.notLeading();
     if (notLeading !== undefined) return reply(notLeading);
-    this.#leadership()?.propose(proposal, reply);
+    this.#currentLeaderTerm()?.propose(proposal, reply);
   }
 
   keepAlive(item: KeepAliveItem, reply: (reply: Reply<KeepAliveOutcome>) => void): void {
     const notLeading = this.notLeading();
     if (notLeading !== undefined) return reply(notLeading);
-    this.#leadership()?.keepAlive(item, reply);
+    this.#currentLeaderTerm()?.keepAlive(item, reply);
   }
 
-  read(tell: (reply: ReadReply) => void): void {
-    const begunMs = this.#host.monotonicMs();
+  read(callback: (reply: ReadReply) => void): void {
+    const startMs = this.#host.monotonicMs();
     const reply = (result: ReadReply): void => {
-      this.#host.timings?.noteRead(result.kind, this.#host.monotonicMs() - begunMs);
-      tell(result);
+      this.#host.timings?.noteRead(result.kind, this.#host.monotonicMs() - startMs);
+      callback(result);
     };
     const notLeading = this.notLeading();
     if (notLeading !== undefined) return reply(notLeading);
-    this.#leadership()?.read(reply);
+    this.#currentLeaderTerm()?.read(reply);
   }
 
   watchClaim(claimId: string, listener: ClaimListener): () => void {
     return this.#attachments.watch(claimId, listener);
   }
 
-  attend(sessionId: string, claimId: string): () => void {
-    const stop = this.#attachments.attend(sessionId, claimId);
+  trackRequest(sessionId: string, claimId: string): () => void {
+    const stop = this.#attachments.trackRequest(sessionId, claimId);
     return () => {
       stop();
       const claim = this.#state.claims.get(claimId);
       if (claim !== undefined && this.#leaderTerm !== undefined)
-        this.#attachments.noteLeft(claim, this.#host.monotonicMs());
+        this.#attachments.noteRequestEnded(claim, this.#host.monotonicMs());
     };
   }
 
@@ -248,10 +253,10 @@ class Driver implements NodeDriver {
     for (const claim of claims) if (claim.state === "waiting") yield claim;
   }
 
-  noteAnswered(claimId: string): void {
+  noteResponded(claimId: string): void {
     const claim = this.#state.claims.get(claimId);
     if (claim !== undefined && this.#leaderTerm !== undefined) {
-      this.#attachments.noteAnswered(claim, this.#host.monotonicMs());
+      this.#attachments.noteResponded(claim, this.#host.monotonicMs());
     }
   }
 
@@ -271,34 +276,34 @@ class Driver implements NodeDriver {
   }
 
   changeMembers(
-    ask: MembershipRequest,
+    request: MembershipRequest,
     {
       expected,
       isDryRun = false,
     }: { readonly expected?: number | undefined; readonly isDryRun?: boolean | undefined },
-  ): MembersAnswer {
+  ): MembershipResult {
     const notLeading = this.notLeading();
     if (notLeading !== undefined) return notLeading;
     const at = this.members();
     const { index } = at;
     if (expected !== undefined && expected !== index) return { kind: "refused", reason: "stale", names: [] };
-    const planning = planMembers(ask, { at, joiners: this.#host.joiners?.() ?? [] });
+    const planning = planMembers(request, { at, joiners: this.#host.joiners?.() ?? [] });
     if (planning.kind === "refused") return planning;
     if (planning.kind === "done") {
       const { before } = planning;
-      return { kind: "done", index, before: quorumFacts(before), after: quorumFacts(before) };
+      return { kind: "done", index, before: quorumSummaryOf(before), after: quorumSummaryOf(before) };
     }
     const { before, wished, addresses } = planning.plan;
-    const facts = { before: quorumFacts(before), after: quorumFacts(wished) };
+    const quorums = { before: quorumSummaryOf(before), after: quorumSummaryOf(wished) };
     if (isDryRun) {
       const reason = this.#raft.mayChangeMembers(wished, index, addresses);
       if (reason !== undefined) return { kind: "refused", reason, names: [] };
-      return { kind: "dry-run", index, ...facts };
+      return { kind: "dry-run", index, ...quorums };
     }
-    const result = this.wish(wished, index, addresses);
+    const result = this.proposeVoters(wished, index, addresses);
     switch (result.kind) {
       case "accepted":
-        return { kind: "started", index: result.index, ...facts };
+        return { kind: "started", index: result.index, ...quorums };
       case "refused":
         return { ...result, names: [] };
       case "not-leader":
@@ -308,8 +313,8 @@ class Driver implements NodeDriver {
     }
   }
 
-  wish(wished: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult {
-    const result = this.#raft.changeMembers(wished, expected, addresses);
+  proposeVoters(target: readonly MemberId[], expected: LogIndex, addresses?: Addresses): ChangeResult {
+    const result = this.#raft.changeMembers(target, expected, addresses);
     this.#requestTurn();
     return result;
   }
@@ -319,16 +324,16 @@ class Driver implements NodeDriver {
     if (this.#isStopped) return reply({ kind: "failed", why: "this node is stopping" });
     // A joining member has no configuration yet, and a snapshot must contain one.
     if (revision === 0 || this.#raft.configurationAt(revision).configuration === noMembers)
-      return reply({ kind: "failed", why: "this node has nothing yet that a snapshot could be made of" });
+      return reply({ kind: "failed", why: "this node has no state to snapshot yet" });
     this.#snapshots.makeNow(
       () => this.#raft.boundaryAt(revision),
-      (made) => {
-        if (made.kind === "failed") return reply(made);
-        this.snapshotPart(made.index, 0, 1, (piece) =>
+      (result) => {
+        if (result.kind === "failed") return reply(result);
+        this.snapshotPart(result.index, 0, 1, (chunk) =>
           reply(
-            piece === undefined
-              ? { kind: "failed", why: "another snapshot has taken its place already" }
-              : { kind: "made", index: made.index, bytes: piece.total },
+            chunk === undefined
+              ? { kind: "failed", why: "the snapshot has already been replaced by a newer one" }
+              : { kind: "made", index: result.index, bytes: chunk.total },
           ),
         );
       },
@@ -339,14 +344,14 @@ class Driver implements NodeDriver {
     index: LogIndex,
     offset: number,
     bytesMax: number,
-    reply: (piece: SnapshotPiece | undefined) => void,
+    reply: (chunk: SnapshotChunk | undefined) => void,
   ): void {
     this.#snapshots.noteSent(index);
-    this.#options.snapshotFiles.read(index, offset, bytesMax, (error, piece) => {
+    this.#options.snapshotFiles.read(index, offset, bytesMax, (error, chunk) => {
       if (this.#isStopped) return reply(undefined);
       this.#host.guard(() => {
         if (error !== undefined) this.#storageFailed(error);
-        reply(piece);
+        reply(chunk);
       });
     });
   }
@@ -364,13 +369,13 @@ class Driver implements NodeDriver {
     this.#snapshots.stop();
   }
 
-  // ---- the turn ------------------------------------------------------------------------------------------------
+  // ---- the turn -------------------------------------------------------------------------------------------
 
   #requestTurn(): void {
-    if (this.#isTurnDue || this.#isStopped) return;
-    this.#isTurnDue = true;
+    if (this.#isTurnScheduled || this.#isStopped) return;
+    this.#isTurnScheduled = true;
     this.#host.defer(() => {
-      this.#isTurnDue = false;
+      this.#isTurnScheduled = false;
       this.#turn();
     });
   }
@@ -378,32 +383,34 @@ class Driver implements NodeDriver {
   #turn(): void {
     if (this.#isStopped) return;
     this.#noteRole();
-    // Entries that come while a write runs share the next one.
+    // Proposals that arrive during a disk write are batched into the next write.
     if (!this.#isWriting) this.#leaderTerm?.closeBatch();
     try {
-      this.#carryOut(this.#raft.takeOutput());
+      this.#executeOutput(this.#raft.takeOutput());
     } catch (error) {
-      // A removed member reports its removal, and not the newer version of the machine that the others went on to.
+      // A removed member reports its removal and ignores the version error. The other members may have moved
+      // to a newer cluster version.
       if (!(error instanceof NewerVersionError && this.#raft.isRemoved)) throw error;
     }
     this.#noteRole();
     if (!this.#raft.isRemoved || this.#isStopped) return;
     const { leader } = this.#raft;
     const isKnown = leader !== undefined && leader !== this.#options.raft.self;
-    this.#successor = isKnown ? leader : this.#anotherOne();
+    this.#successor = isKnown ? leader : this.#anyConnectedMember();
     this.#isRemoved = true;
     this.stop();
     this.#host.removed();
   }
 
-  /** A member that can be reached. */
-  #anotherOne(): MemberId | undefined {
+  /** Returns any connected member. */
+  #anyConnectedMember(): MemberId | undefined {
     const { configuration } = this.members();
-    const there = this.#host.peers().filter(({ connected }) => connected);
-    return there.find(({ member }) => member !== undefined && isNamed(configuration, member))?.member;
+    const connectedPeers = this.#host.peers().filter(({ connected }) => connected);
+    return connectedPeers.find(({ member }) => member !== undefined && isReplica(configuration, member))
+      ?.member;
   }
 
-  #carryOut(output: RaftOutput): void {
+  #executeOutput(output: RaftOutput): void {
     for (const event of output.trace) this.#host.trace(event);
     for (const { to, message } of output.send) {
       if (message.kind === "heartbeat" && message.term === this.#leaderTerm?.term)
@@ -417,24 +424,28 @@ class Driver implements NodeDriver {
     if (output.install !== undefined) this.#install(output.install);
     for (const entry of output.committed) this.#toApply.push(entry);
     this.#leaderTerm?.noteReadsConfirmed(output.reads);
-    this.#applySome();
+    this.#applyBatch();
     if (this.#isStopped) return;
-    // This comes after the install: before it, the state is older than the configurations that the core knows.
+    // This must run after the snapshot is installed. Until then, the applied state is older than the
+    // configurations known to Raft.
     if (output.trace.some(({ kind }) => kind === "configuration")) this.#noteConfiguration();
-    this.#leaderTerm?.answerReads();
+    this.#leaderTerm?.completeReads();
   }
 
-  /** After a restart the whole log is committed at once. Each turn applies a share, so that ticks and messages get their turn. */
-  #applySome(): void {
-    for (const entry of this.#toApply.splice(0, entriesAppliedAtOnce)) {
+  /**
+   * Applies a bounded batch of committed entries. After a restart, the whole log commits in one step.
+   * Applying all of it in one turn would starve ticks and messages.
+   */
+  #applyBatch(): void {
+    for (const entry of this.#toApply.splice(0, appliesPerTurnMax)) {
       this.#applyEntry(entry);
       if (this.#isStopped) return;
     }
     if (this.#toApply.length > 0) this.#requestTurn();
     // A joining member has no configuration yet, and a snapshot must contain one.
     if (this.#raft.configurationAt(this.#state.revision).configuration === noMembers) return;
-    const isTight = this.#logFullness() !== "no";
-    this.#snapshots.maybeMake(() => this.#raft.boundaryAt(this.#state.revision), isTight);
+    const isLogFull = this.#logFullness() !== "no";
+    this.#snapshots.maybeMake(() => this.#raft.boundaryAt(this.#state.revision), isLogFull);
   }
 
   #handleFetched(loaded: LoadedSnapshot): void {
@@ -444,15 +455,21 @@ class Driver implements NodeDriver {
     this.#fetched = undefined;
   }
 
-  /** Replaces the state by that of a snapshot. Committed entries that were not applied yet are in it. */
+  /**
+   * Replaces the state with a fetched snapshot, which also covers the committed entries that were not yet
+   * applied.
+   */
   #install(last: LogBoundary): void {
-    assert(this.#leaderTerm === undefined, "a leader's log has all that is committed");
-    const { state } = present(this.#fetched, "the snapshot that is to be installed");
-    assert(state.revision === last.index && state.revision > this.#state.revision, "an install goes forward");
+    assert(this.#leaderTerm === undefined, "a leader never installs a snapshot");
+    const { state } = present(this.#fetched, "the snapshot to install");
+    assert(
+      state.revision === last.index && state.revision > this.#state.revision,
+      "an installed snapshot advances the state",
+    );
     this.#state = state;
     this.#toApply = [];
     this.#snapshots.noteInstalled(last);
-    this.#agreement.noteInstalled();
+    this.#divergenceCheck.noteInstalled();
     this.changes.forgetAll(last.index);
     this.#noteConfiguration();
     this.#host.installed?.(last);
@@ -461,7 +478,7 @@ class Driver implements NodeDriver {
   #noteConfiguration(): void {
     const newest = this.members();
     if (newest.configuration === noMembers) return;
-    this.#leaderTerm?.roundTrips.keepOnly((member) => isNamed(newest.configuration, member));
+    this.#leaderTerm?.roundTrips.keepOnly((member) => isReplica(newest.configuration, member));
     const applied = this.#raft.configurationAt(this.#state.revision);
     this.#host.reconfigured?.(applied.configuration === noMembers ? undefined : applied, newest);
   }
@@ -491,9 +508,9 @@ class Driver implements NodeDriver {
     this.#turn();
   }
 
-  // ---- leading ---------------------------------------------------------------------------------------------------
+  // ---- leadership -----------------------------------------------------------------------------------------
 
-  /** Any input can make the core begin or cease to lead. */
+  /** Starts or ends the leader term to match the current Raft role. Any input can change the role. */
   #noteRole(): void {
     const { role, currentTerm } = this.#raft;
     const term = role === "leader" ? currentTerm : undefined;
@@ -501,12 +518,13 @@ class Driver implements NodeDriver {
     const ended = this.#leaderTerm;
     this.#leaderTerm = undefined;
     ended?.end(this.staleView());
-    // A client that hears of the end may propose again at once, which creates the new tenure before this line.
+    // The new leader term may already exist. A callback run by `end` can create it by proposing again
+    // immediately.
     if (term !== undefined) this.#leaderTerm ??= this.#createLeaderTerm(term);
   }
 
   #createLeaderTerm(term: number): LeaderTerm {
-    const parts: LeaderTermDeps = {
+    const deps: LeaderTermDeps = {
       options: this.#options,
       raft: this.#raft,
       state: () => this.#state,
@@ -517,11 +535,14 @@ class Driver implements NodeDriver {
       requestTurn: () => this.#requestTurn(),
       notLeadingNow: () => this.#notLeadingNow(),
     };
-    return new LeaderTerm(parts, term);
+    return new LeaderTerm(deps, term);
   }
 
-  /** The tenure of a member that leads, which may have begun since the last turn. Undefined after the stop: then no request is answered. */
-  #leadership(): LeaderTerm | undefined {
+  /**
+   * Returns the current leader term, which may have begun since the last turn. Returns undefined after
+   * `stop`, because a stopped node no longer responds to requests.
+   */
+  #currentLeaderTerm(): LeaderTerm | undefined {
     this.#noteRole();
     return this.#isStopped ? undefined : this.#leaderTerm;
   }
@@ -532,18 +553,18 @@ class Driver implements NodeDriver {
     return { kind: "not-leader", leader: leader === undefined ? undefined : memberName(leader) };
   }
 
-  /** The answer for requests that end with the leadership. */
+  /** Returns the `not-leader` result for requests that fail because the leader term ended. */
   #notLeadingNow(): NotLeading {
     return this.notLeading() ?? { kind: "not-leader", leader: undefined };
   }
 
   #logFullness(): LogFullness {
     const { logBytes } = this.#options.limits;
-    const held = this.#options.storage.logBytes;
-    return held < logBytes ? "no" : held < logBytes * 1.1 ? "full" : "exhausted";
+    const usedBytes = this.#options.storage.logBytes;
+    return usedBytes < logBytes ? "no" : usedBytes < logBytes * 1.1 ? "full" : "exhausted";
   }
 
-  // ---- applying and answering ----------------------------------------------------------------------------------------
+  // ---- applying and responding ----------------------------------------------------------------------------
 
   #applyEntry(entry: Entry): void {
     const { index, term, time } = entry;
@@ -557,9 +578,9 @@ class Driver implements NodeDriver {
     const { outcome, changes } = apply(this.#state, applied, this.#knownVersion);
     if (this.#state.version > version)
       this.#host.trace({ kind: "version", version: this.#state.version, index });
-    const tally = this.#agreement.noteApplied(entry.index, outcome, changes, this.#state);
-    if (tally !== undefined) this.#tell(tally);
-    // A majority disagrees with what this entry did here, so no client is told of it.
+    const tally = this.#divergenceCheck.noteApplied(entry.index, outcome, changes, this.#state);
+    if (tally !== undefined) this.#broadcastTally(tally);
+    // Do not report this result to any client. The node stopped because a quorum computed a different one.
     if (this.#isStopped) return;
     this.#snapshots.noteApplied(entry);
     if (entry.kind === "configuration") this.#noteConfiguration();
@@ -569,23 +590,26 @@ class Driver implements NodeDriver {
     this.#leaderTerm?.noteApplied(entry, outcome, changes);
   }
 
-  /** Sends the tally to all members, not only to the leader: the leader's own state may be the wrong one. */
-  #tell(tally: Tally): void {
+  /**
+   * Sends the tally to all members, not only the leader, because the leader's own state may be the faulty
+   * one.
+   */
+  #broadcastTally(tally: Tally): void {
     const { configuration } = this.members();
-    this.#agreement.keepOnly((member) => isNamed(configuration, member));
+    this.#divergenceCheck.keepOnly((member) => isReplica(configuration, member));
     for (const member of replicasWithout(configuration, this.#options.raft.self))
       this.#host.send(member, tally);
     this.#compare(tally.index);
   }
 
   #handleTally(from: MemberId, tally: Tally): void {
-    if (!isNamed(this.members().configuration, from)) return;
-    this.#agreement.noteTold(from, tally);
+    if (!isReplica(this.members().configuration, from)) return;
+    this.#divergenceCheck.noteReported(from, tally);
     this.#compare(tally.index);
   }
 
   #compare(index: LogIndex): void {
-    const disagreement = this.#agreement.judge(index, this.members().configuration);
+    const disagreement = this.#divergenceCheck.compare(index, this.members().configuration);
     if (disagreement === undefined) return;
     this.#host.trace(disagreement);
     if (!disagreement.isAstray) return;
@@ -601,7 +625,7 @@ class Driver implements NodeDriver {
     return this.isServing ? this.#leaderTerm?.view() : undefined;
   }
 
-  // ---- looking in ------------------------------------------------------------------------------------------------------
+  // ---- status ---------------------------------------------------------------------------------------------
 
   get term(): number {
     return this.#raft.currentTerm;
@@ -614,9 +638,9 @@ class Driver implements NodeDriver {
     const quietMs =
       isLeader && this.#raft.isQuorumFresh()
         ? 0
-        : this.#leaderHeardMs === undefined
+        : this.#lastContactMs === undefined
           ? undefined
-          : this.#host.monotonicMs() - this.#leaderHeardMs;
+          : this.#host.monotonicMs() - this.#lastContactMs;
     return {
       ...(this.#isRemoved ? { isRemoved: true } : undefined),
       name: this.#options.name,
@@ -630,7 +654,7 @@ class Driver implements NodeDriver {
       missing: this.#lag.missing(this.#state.revision, commitIndex, this.#host.peers()),
       fetching: this.#snapshots.fetching,
       logBytes: this.#options.storage.logBytes,
-      isFounded: isFounded(this.#state, this.#options.clusterId),
+      isFounded: hasBootstrapped(this.#state, this.#options.clusterId),
       isServing: this.isServing,
       quietMs,
       members: memberStatuses({
@@ -645,7 +669,7 @@ class Driver implements NodeDriver {
         index: raft.configuration.index,
         phase: phaseOf(raft.configuration),
         isCommitted: raft.configuration.index <= commitIndex,
-        quorum: quorumFacts(raft.configuration.configuration.voters).quorum,
+        quorum: quorumSummaryOf(raft.configuration.configuration.voters).quorum,
       },
       joiners: this.#host.joiners?.() ?? [],
     };

@@ -1,10 +1,11 @@
 /**
- * Chooses the lines that a node logs about its driver's events, with their level and facts. People get one line for each thing that they
- * must know, and none for events that repeat with every message, for an election that is tried again and again, or for each of a thousand
- * sessions that expire together. Writes nothing itself.
+ * Decides which driver events a node logs, at what level and with which fields. Logs one line for each event
+ * that matters to an operator. Suppresses noise: per-message events, repeated election attempts, and
+ * per-session lines during a mass expiry. Does no I/O itself.
  */
 
 import { memberName } from "../../base/identity.ts";
+import type { LogEventName } from "../../base/log-events.ts";
 import type { Logger, LogLevel } from "../../base/logger.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, ClaimChange, ClaimEndReason, Session } from "../../core/locks/records.ts";
@@ -12,20 +13,23 @@ import type { NodeEvent } from "./host.ts";
 import { RateLimit } from "./rate-limit.ts";
 
 export interface EventLogOptions {
-  readonly say: Logger;
+  readonly log: Logger;
   readonly monotonicMs: () => number;
-  /** Milliseconds since this node last heard from a leader or, as a leader, from a majority. Undefined when never. */
+  /**
+   * Returns the milliseconds since the last contact with the leader or, on the leader, with a quorum.
+   * Undefined before the first contact.
+   */
   readonly quietMs: () => number | undefined;
 }
 
-/** The most ends of holds and sessions that are logged in one second. */
-export const endsToldMax = 20;
+/** The maximum number of ended holds and sessions logged per second. */
+export const endLogsPerSecondMax = 20;
 
-/** The most names of locks in one line. */
+/** The maximum number of lock names per log line. */
 const namesMax = 5;
 
-/** Ends against the will of the holder or waiter. */
-const unasked: ReadonlySet<ClaimEndReason | undefined> = new Set([
+/** End reasons for claims that ended without a request from the holder or waiter. */
+const involuntaryReasons: ReadonlySet<ClaimEndReason | undefined> = new Set([
   "session-expired",
   "session-killed",
   "max-hold",
@@ -41,47 +45,52 @@ interface Loss {
 
 export class EventLog {
   readonly #options: EventLogOptions;
-  /** True while no leader is known here. */
-  #leaderless: { readonly sinceMs: number; isWhyTold: boolean } | undefined;
-  readonly #ends = new RateLimit(endsToldMax, 1_000);
+  /** Set while this node knows of no leader. */
+  #leaderless: { readonly sinceMs: number; isReasonLogged: boolean } | undefined;
+  readonly #ends = new RateLimit(endLogsPerSecondMax, 1_000);
 
   constructor(options: EventLogOptions) {
     this.#options = options;
   }
 
   note(event: NodeEvent): void {
-    const { kind, ...facts } = event;
-    switch (event.kind) {
+    const { kind, ...fields } = event;
+    switch (kind) {
+      case "append":
+      case "commit":
       case "vote":
       case "mismatch":
         return;
       case "campaign":
         return this.#noteCampaign(event.term, event.reason);
       case "role":
-        return this.#say("info", kind, { ...facts, ...this.#noteLeader(event.leader) });
+        return this.#log("info", kind, { ...fields, ...this.#noteLeader(event.leader) });
       case "leader-lost":
-        return this.#say("info", kind, { ...facts, leader: memberName(event.leader) });
-      // Work was lost and is done again. If these lines repeat, look for a slow disk or network, a limit that is too low, or a
-      // member whose state differs.
+        return this.#log("info", kind, { ...fields, leader: memberName(event.leader) });
+      // These events mean that work is being redone. If they recur, check for a slow disk or network, too low
+      // a limit, or a diverged member.
       case "snapshot-dropped":
       case "fetch-dropped":
       case "disagreement":
-        return this.#say("warn", kind, facts);
+        return this.#log("warn", kind, fields);
       default:
-        return this.#say("info", kind, facts);
+        return this.#log("info", kind, fields);
     }
   }
 
-  #say(level: LogLevel, event: string, facts: Readonly<Record<string, unknown>>): void {
-    this.#options.say(level, event, facts);
+  #log(level: LogLevel, event: LogEventName, fields: Readonly<Record<string, unknown>>): void {
+    this.#options.log(level, event, fields);
   }
 
-  /** Only the first campaign since the last leader says why. The line of the next leader says how long it took. */
+  /**
+   * Logs only the first campaign after the leader was lost, along with the reason for that campaign. The log
+   * line that announces the next leader reports how long the election took.
+   */
   #noteCampaign(term: number, reason: string): void {
-    const spell = this.#beginLeaderless();
-    if (spell.isWhyTold) return;
-    spell.isWhyTold = true;
-    this.#say("info", "campaign", { term, reason, quietMs: this.#quietMs() });
+    const outage = this.#beginLeaderless();
+    if (outage.isReasonLogged) return;
+    outage.isReasonLogged = true;
+    this.#log("info", "campaign", { term, reason, quietMs: this.#quietMs() });
   }
 
   #noteLeader(leader: string | undefined): Readonly<Record<string, unknown>> {
@@ -89,17 +98,17 @@ export class EventLog {
       this.#beginLeaderless();
       return { leader };
     }
-    const spell = this.#leaderless;
+    const outage = this.#leaderless;
     this.#leaderless = undefined;
-    if (spell === undefined) return { leader: memberName(leader) };
-    const withoutLeaderMs = Math.round(this.#options.monotonicMs() - spell.sinceMs);
+    if (outage === undefined) return { leader: memberName(leader) };
+    const withoutLeaderMs = Math.round(this.#options.monotonicMs() - outage.sinceMs);
     return { leader: memberName(leader), withoutLeaderMs };
   }
 
-  #beginLeaderless(): { readonly sinceMs: number; isWhyTold: boolean } {
+  #beginLeaderless(): { readonly sinceMs: number; isReasonLogged: boolean } {
     this.#leaderless ??= {
       sinceMs: this.#options.monotonicMs() - (this.#quietMs() ?? 0),
-      isWhyTold: false,
+      isReasonLogged: false,
     };
     return this.#leaderless;
   }
@@ -110,20 +119,20 @@ export class EventLog {
   }
 
   /**
-   * Logs what an entry ended against the will of a holder or waiter. Only the leader does: every member applies the same entry, and one
-   * line is enough.
+   * Logs the held and waiting claims that an entry ended without a request from their clients. Called only on
+   * the leader, because every member applies the same entry and one log line is enough.
    */
   noteApplied(index: number, outcome: Outcome, changes: readonly ClaimChange[]): void {
     const losses = new Map<Session, Loss>();
-    // A killed session is logged also when it held nothing.
+    // Log a killed session even if it held nothing.
     if (outcome.kind === "session-killed" && outcome.session.end?.revision === index)
       losses.set(outcome.session, { held: 0, waiting: 0, names: [] });
     if (outcome.kind === "session-killed" && outcome.vouched !== undefined) {
       const { ref, label } = outcome.session;
-      this.#say("warn", "holder-gone", { session: ref, label, why: outcome.vouched });
+      this.#log("warn", "holder-gone", { session: ref, label, why: outcome.vouched });
     }
     for (const { claim, state } of changes) {
-      if (state !== "ended" || !unasked.has(claim.end?.reason)) continue;
+      if (state !== "ended" || !involuntaryReasons.has(claim.end?.reason)) continue;
       const reason = claim.end?.reason;
       if (reason === "max-hold" || reason === "lease-over" || reason === "revoked")
         this.#noteOverdue(reason, claim);
@@ -132,14 +141,21 @@ export class EventLog {
     for (const [session, { held, waiting, names }] of losses) {
       const { ref, label, end, ttlMs } = session;
       const why = end?.reason === "killed" ? { why: end.note } : { ttlMs };
-      this.#tellEnd(`session-${end?.reason}`, { session: ref, label, held, waiting, names, ...why });
+      this.#logEnd(end?.reason === "killed" ? "session-killed" : "session-expired", {
+        session: ref,
+        label,
+        held,
+        waiting,
+        names,
+        ...why,
+      });
     }
   }
 
   #noteOverdue(event: "max-hold" | "lease-over" | "revoked", claim: Claim): void {
     const { id, session, asked, grant, end, revocation } = claim;
     const heldMs = end !== undefined && grant !== undefined ? end.at - grant.at : undefined;
-    const facts = {
+    const fields = {
       session: session.ref,
       label: session.label,
       claim: id,
@@ -147,12 +163,12 @@ export class EventLog {
       heldMs,
       why: revocation?.note,
     };
-    this.#tellEnd(event, facts);
+    this.#logEnd(event, fields);
   }
 
-  #tellEnd(event: string, facts: Readonly<Record<string, unknown>>): void {
-    const sparing = this.#ends.take(this.#options.monotonicMs());
-    if (sparing !== undefined) this.#say("warn", event, { ...facts, ...sparing });
+  #logEnd(event: LogEventName, fields: Readonly<Record<string, unknown>>): void {
+    const suppression = this.#ends.take(this.#options.monotonicMs());
+    if (suppression !== undefined) this.#log("warn", event, { ...fields, ...suppression });
   }
 }
 

@@ -1,12 +1,13 @@
 /**
- * Decides whether a node has caught up, for `/readyz`. Under load a healthy node always trails the commit index by a few entries, so lag
- * counts only if it is large, if it is old, or if it dates from before the node connected to its peers. Never affects consensus.
+ * Decides whether a node has caught up, for `/readyz`. Under load, a healthy node always trails the commit
+ * index by a few entries. Lag therefore counts only if it is large, has persisted, or already existed when
+ * the node connected to its peers. This module never affects consensus.
  */
 import type { LogIndex } from "../../core/raft/types.ts";
 
 /** A node may trail the commit index by this many entries. */
 const lagEntriesMax = 1_000;
-/** A committed entry is overdue after one to two periods of this length. */
+/** Sampling period. A committed entry becomes overdue if it remains unapplied for one to two periods. */
 const periodMs = 1_000;
 
 export class Lag {
@@ -22,13 +23,16 @@ export class Lag {
     this.#committed = Math.max(this.#committed, index);
   }
 
-  /** Allows no lag behind `index`. */
+  /** Marks the node as not ready until it has applied `index`. */
   require(index: LogIndex): void {
     this.#required = Math.max(this.#required, index);
   }
 
-  /** Time is counted in ticks, so a pause of the whole process does not make entries overdue. */
-  pass(ms: number, commitIndex: () => LogIndex): void {
+  /**
+   * Advances time by `ms`. Time is counted in ticks, so a pause of the whole process does not make entries
+   * overdue.
+   */
+  advance(ms: number, commitIndex: () => LogIndex): void {
     this.#elapsedMs += ms;
     if (this.#elapsedMs < periodMs) return;
     this.#elapsedMs = 0;
@@ -37,8 +41,9 @@ export class Lag {
   }
 
   /**
-   * The number of committed entries that are not applied, or 0 if the node has caught up. `peers` carry the revision of their handshake:
-   * a heartbeat reports no commit index beyond the follower's own log, so only they tell a restarted node how far behind it is.
+   * Returns the number of committed but unapplied entries, or 0 if the node has caught up. `peers` supplies
+   * the revisions that the peers reported in their handshakes. Only these revisions tell a restarted node how
+   * far behind it is. Heartbeats never report a commit index beyond the follower's own log.
    */
   missing(
     applied: LogIndex,

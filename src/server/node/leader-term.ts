@@ -1,14 +1,14 @@
 /**
- * The part of a node that exists only while it leads: the cluster clock, the requests that wait for an answer, and the proposals that the
- * leader makes by itself. There is one object for each term that this node leads. It is dropped at the end of the term, and all requests that
- * still wait are answered.
+ * The state that exists only while a node is the leader: the cluster clock, pending requests, and the
+ * leader's own proposals. There is one instance per leader term. When the term ends, all pending requests get
+ * a response and the instance is discarded.
  */
 import { assert } from "../../base/assert.ts";
 import { commandBytesMax, decodeCommand, encodeStamped } from "../../core/codec/command.ts";
 import { DecodeError } from "../../core/codec/entry.ts";
 import type { Command, KeepAliveItem } from "../../core/locks/commands.ts";
 import { nextDeadline } from "../../core/locks/expiry.ts";
-import { isFounded, timeLogIntervalMs } from "../../core/locks/machine.ts";
+import { hasBootstrapped, timeLogIntervalMs } from "../../core/locks/machine.ts";
 import { claimBytes, commandTextLength } from "../../core/locks/memory-usage.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { ClaimChange, LockState } from "../../core/locks/records.ts";
@@ -20,11 +20,11 @@ import { type ClusterClock, createClusterClock } from "./clock.ts";
 import type { NotLeading, Proposal, ReadReply, Reply, View } from "./contract.ts";
 import type { NodeHost, NodeOptions } from "./host.ts";
 import {
-  Pending,
+  PendingProposals,
+  type ProposalCallback,
   ProposalQueue,
   type ProposalResult,
   type QueuedProposal,
-  type Waiter,
 } from "./proposals.ts";
 import { Reads } from "./reads.ts";
 import { RoundTrips } from "./round-trips.ts";
@@ -33,28 +33,37 @@ import { RoundTrips } from "./round-trips.ts";
 export interface LeaderTermDeps {
   readonly options: NodeOptions;
   readonly raft: Raft;
-  /** The applied state. */
+  /** Returns the applied state. */
   state(): LockState;
   readonly attachments: Attachments;
-  /** The newest version of the lock machine that this node can apply. */
+  /** The newest lock machine version that this node can apply. */
   readonly knownVersion: number;
   logFullness(): LogFullness;
-  /** Everything that is applied is in a snapshot. */
+  /** Returns true if the latest snapshot covers every applied entry. */
   isSnapshotCurrent(): boolean;
   requestTurn(): void;
-  /** For requests that end with the term. */
+  /** Returns the result for requests that fail because the term ended. */
   notLeadingNow(): NotLeading;
 }
 
-/** `full`: only renewals and requests that free something are accepted. `exhausted`: no request is accepted. */
+/**
+ * When the log is `full`, only renewals and requests that free resources are accepted. When it is
+ * `exhausted`, all requests are rejected.
+ */
 export type LogFullness = "no" | "full" | "exhausted";
 
-/** The most commands that one turn appends, and about the most bytes of them. The rest is appended by the next turn. */
+/**
+ * The maximum number of commands appended per turn, and their approximate maximum total size. Any remaining
+ * commands wait for the next turn.
+ */
 const batchMax = 2_000;
 const batchBytesMax = 4 * 1024 * 1024;
 
-/** Accepted while the log is full: they end claims and sessions, which is how it gets room again. */
-const relieving: ReadonlySet<Proposal["kind"]> = new Set([
+/**
+ * The commands that are accepted while the log is full. The log regains capacity when claims and sessions
+ * end.
+ */
+const allowedWhenFull: ReadonlySet<Proposal["kind"]> = new Set([
   "release",
   "shrink",
   "cancel",
@@ -67,27 +76,30 @@ const relieving: ReadonlySet<Proposal["kind"]> = new Set([
 export class LeaderTerm {
   readonly term: number;
   readonly roundTrips = new RoundTrips();
-  readonly #parts: LeaderTermDeps;
+  readonly #deps: LeaderTermDeps;
   readonly #options: NodeOptions;
   readonly #host: NodeHost;
   readonly #raft: Raft;
   readonly #attachments: Attachments;
   readonly #clock: ClusterClock;
   readonly #queue = new ProposalQueue();
-  readonly #pending = new Pending();
+  readonly #pending = new PendingProposals();
   readonly #reads = new Reads();
   readonly #undelivered = new UndeliveredGrants();
-  /** The texts of proposals that are not applied yet. */
-  #textsUnderWay = 0;
+  /** The total string length of the proposals that are not applied yet. */
+  #pendingTextLength = 0;
   #isTimeProposed = false;
-  #isFoundProposed = false;
+  #isBootstrapProposed = false;
   #isVersionProposed = false;
 
-  /** To be called after the core said that this member leads: cluster time runs from now on. */
-  constructor(parts: LeaderTermDeps, term: number) {
-    const { options, raft, attachments } = parts;
+  /**
+   * Must be called after Raft has reported that this member is the leader, because cluster time starts
+   * running here.
+   */
+  constructor(deps: LeaderTermDeps, term: number) {
+    const { options, raft, attachments } = deps;
     this.term = term;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#options = options;
     this.#host = options.host;
     this.#raft = raft;
@@ -100,100 +112,109 @@ export class LeaderTerm {
   }
 
   get #state(): LockState {
-    return this.#parts.state();
+    return this.#deps.state();
   }
 
   get #isFounded(): boolean {
-    return isFounded(this.#state, this.#options.clusterId);
+    return hasBootstrapped(this.#state, this.#options.clusterId);
   }
 
-  /** An entry of this term is applied, and the cluster is founded. */
+  /** True once an entry of this term has been applied and the cluster is bootstrapped. */
   get isServing(): boolean {
     return this.#isFounded && this.#state.revision >= this.#raft.termStartIndex;
   }
 
-  /** Ends the term: every request that waits is told. */
+  /** Ends the term and responds to every pending request. */
   end(view: View): void {
     this.#undelivered.clear();
-    this.#reads.dropAll(this.#parts.notLeadingNow());
+    this.#reads.dropAll(this.#deps.notLeadingNow());
     this.#queue.dropAll();
     this.#pending.dropAll();
     this.#attachments.endTerm(view);
-    for (const answer of this.#undelivered.takeAnswers()) answer();
+    for (const respond of this.#undelivered.takeResponses()) respond();
   }
 
-  // ---- requests ------------------------------------------------------------------------------------------------
+  // ---- requests -------------------------------------------------------------------------------------------
 
   propose(proposal: Proposal, reply: (reply: Reply<Outcome>) => void): void {
-    const fullness = this.#parts.logFullness();
-    if (fullness === "exhausted" || (fullness === "full" && !relieving.has(proposal.kind))) {
+    const fullness = this.#deps.logFullness();
+    if (fullness === "exhausted" || (fullness === "full" && !allowedWhenFull.has(proposal.kind))) {
       return reply({ kind: "overloaded", reason: "log-full" });
     }
     if (this.#queue.size >= this.#options.limits.queuedProposals) {
       return reply({ kind: "overloaded", reason: "queue" });
     }
-    const texts = commandTextLength(proposal);
-    if (texts > 0 && this.#state.textLength + this.#textsUnderWay + texts > this.#options.limits.texts)
+    const textLength = commandTextLength(proposal);
+    if (
+      textLength > 0 &&
+      this.#state.textLength + this.#pendingTextLength + textLength > this.#options.limits.textLength
+    )
       return reply({ kind: "overloaded", reason: "notes" });
     if (addsClaims(proposal) && claimBytes(this.#state) >= this.#options.limits.claimBytes)
       return reply({ kind: "overloaded", reason: "claims" });
-    this.#textsUnderWay += texts;
-    this.#queue.add(proposal, (fate) => {
-      this.#textsUnderWay -= texts;
-      this.#answer(fate, reply);
+    this.#pendingTextLength += textLength;
+    this.#queue.add(proposal, (result) => {
+      this.#pendingTextLength -= textLength;
+      this.#respond(result, reply);
     });
-    this.#parts.requestTurn();
+    this.#deps.requestTurn();
   }
 
-  /** Leaves with the next tick, or with any entry that leaves earlier. */
+  /** Queues a renewal. It is proposed on the next tick, or earlier together with any other entry. */
   keepAlive(item: KeepAliveItem, reply: (reply: Reply<KeepAliveOutcome>) => void): void {
-    if (this.#parts.logFullness() === "exhausted") return reply({ kind: "overloaded", reason: "log-full" });
-    this.#queue.addKeepAlive(item, (fate) => reply(fate.kind === "applied" ? fate : this.#unanswered(fate)));
+    if (this.#deps.logFullness() === "exhausted") return reply({ kind: "overloaded", reason: "log-full" });
+    this.#queue.addKeepAlive(item, (result) =>
+      reply(result.kind === "applied" ? result : this.#toFailureReply(result)),
+    );
     const session = this.#state.sessions.get(item.sessionId);
-    // The renewal may acknowledge the end of a hold, for which other claims wait. A client whose session has ended
-    // should also learn it soon.
+    // Do not delay this renewal, for one of two reasons. It may acknowledge a lost hold and thereby unblock
+    // other claims. Or the session may have ended, and the client should learn that quickly.
     if (session === undefined || session.unseenEnds.length > 0) this.#queue.hurryKeepAlives();
   }
 
   read(reply: (reply: ReadReply) => void): void {
     const isRegistered = this.#raft.readIndex(this.#reads.register(reply));
-    assert(isRegistered, "a leader takes reads");
-    this.#parts.requestTurn();
+    assert(isRegistered, "a leader accepts reads");
+    this.#deps.requestTurn();
   }
 
-  /** A request for this claim was closed before its answer was written. */
+  /** Handles a request for this claim that was closed before its response was written. */
   abandon(claimId: string): void {
     const claim = this.#state.claims.get(claimId);
     if (claim !== undefined) this.#proposeCancel(this.#attachments.abandon(claim));
   }
 
-  #unanswered(
-    fate: Exclude<ProposalResult, { kind: "applied" }>,
+  #toFailureReply(
+    result: Exclude<ProposalResult, { kind: "applied" }>,
   ): Exclude<Reply<never>, { kind: "applied" }> {
-    if (fate.kind === "unknown") return { kind: "indeterminate" };
-    return fate.kind === "unwritable" ? fate : this.#parts.notLeadingNow();
+    if (result.kind === "unknown") return { kind: "indeterminate" };
+    return result.kind === "unwritable" ? result : this.#deps.notLeadingNow();
   }
 
-  /** An answer about a grant that is being given back waits until the cancel is applied. */
-  #answer(fate: ProposalResult, reply: (reply: Reply<Outcome>) => void): void {
-    if (fate.kind !== "applied") return reply(this.#unanswered(fate));
-    const { outcome, revision } = fate;
-    if (!("claim" in outcome) || !this.#undelivered.has(outcome.claim.id)) return reply(fate);
+  /**
+   * Responds to a proposal. A response about a grant that is being cancelled waits until the cancel command
+   * is applied.
+   */
+  #respond(result: ProposalResult, reply: (reply: Reply<Outcome>) => void): void {
+    if (result.kind !== "applied") return reply(this.#toFailureReply(result));
+    const { outcome, revision } = result;
+    if (!("claim" in outcome) || !this.#undelivered.has(outcome.claim.id)) return reply(result);
     const { kind } = outcome;
-    const isItself = kind === "claim" || kind === "shrunk";
-    this.#undelivered.holdBack(() => {
-      // The record of the outcome is not updated any more once its hold was packed.
+    const isOwnClaim = kind === "claim" || kind === "shrunk";
+    this.#undelivered.deferResponse(() => {
+      // Look up the claim again. The outcome's record goes stale once the hold is packed.
       const claim = this.#state.claims.get(outcome.claim.id) ?? outcome.claim;
-      // A request that made the claim is told of its end. Any other one must ask again, as after a lost leadership.
-      if (claim.state === "ended" && isItself)
+      // If the claim belongs to this request, report that the claim has ended. Otherwise the client must
+      // retry, as it would after a leader change.
+      if (claim.state === "ended" && isOwnClaim)
         reply({ kind: "applied", outcome: { kind: "claim-ended", claim }, revision });
       else reply({ kind: "indeterminate" });
     });
   }
 
-  #releaseHeldBack(): void {
-    for (const answer of this.#undelivered.takeAnswers()) answer();
-    this.answerReads();
+  #flushDeferred(): void {
+    for (const respond of this.#undelivered.takeResponses()) respond();
+    this.completeReads();
     for (const claimId of this.#undelivered.takeAbandoned()) this.abandon(claimId);
   }
 
@@ -202,27 +223,31 @@ export class LeaderTerm {
   }
 
   dropRead(readId: number): void {
-    this.#reads.drop(readId, this.#parts.notLeadingNow());
+    this.#reads.drop(readId, this.#deps.notLeadingNow());
   }
 
-  answerReads(): void {
-    if (this.#undelivered.isEmpty) this.#reads.answerReady(this.#state.revision, this.view);
+  completeReads(): void {
+    if (this.#undelivered.isEmpty) this.#reads.completeReady(this.#state.revision, this.view);
   }
 
-  /** Passed on as a function, so that a view is made only when a listener needs it. */
+  /** Passed around as a function, so that a view is created only if a listener needs one. */
   readonly view = (): View => {
     return { state: this.#state, clusterTimeMs: this.#stamp(), revision: this.#state.revision };
   };
 
-  // ---- time, and what the leader proposes by itself --------------------------------------------------------------
+  // ---- time and the leader's own proposals ----------------------------------------------------------------
 
-  /** Reads the clock, as rule 2 wants: at every tick and in the step that appends. */
+  /**
+   * Reads the cluster clock. Guarantees rule 2 requires a reading on every tick, and in the same step in
+   * which entries are appended.
+   */
   #stamp(): number {
     return this.#clock.stamp({
       monotonicMs: this.#host.monotonicMs(),
       lastStampMs: this.#raft.lastTime(),
-      // Time that cannot be logged must not pass. Otherwise a full log would end sessions.
-      mayRun: this.#raft.isQuorumFresh() && this.#parts.logFullness() !== "exhausted",
+      // Stop the clock while time entries cannot be logged. Otherwise a full log would cause sessions to
+      // expire.
+      mayRun: this.#raft.isQuorumFresh() && this.#deps.logFullness() !== "exhausted",
     });
   }
 
@@ -233,21 +258,22 @@ export class LeaderTerm {
     const { settings } = this.#state;
     assert(settings !== undefined, "a serving leader has settings");
     const { disconnectGraceMs } = settings;
-    for (const { id } of this.#attachments.takeUnattended(this.#host.monotonicMs(), disconnectGraceMs)) {
+    for (const { id } of this.#attachments.takeUnpolled(this.#host.monotonicMs(), disconnectGraceMs)) {
       this.#proposeCancel({ claimId: id, fence: undefined });
     }
     this.#maybeAdvanceTime(now);
-    this.#maybeRelieve();
+    this.#maybeFreeLogSpace();
     this.#maybeRaiseVersion();
   }
 
   /**
-   * Raises the version of the lock machine to the newest one that every member can apply. Members name their version in the handshake. A
-   * member that is away may come back with any build, so an upgrade ends when the last node has the new release.
+   * Raises the cluster version to the newest one that every member supports. Members report their version in
+   * the handshake. An upgrade completes only once every node is running the new release, because an offline
+   * member could return with any build.
    */
   #maybeRaiseVersion(): void {
     const { version } = this.#state;
-    const { knownVersion } = this.#parts;
+    const { knownVersion } = this.#deps;
     if (version >= knownVersion || this.#isVersionProposed) return;
     const known = new Map(this.#host.peers().map((peer) => [peer.member, peer.knownVersion]));
     const { configuration } = this.#raft.status().configuration;
@@ -260,16 +286,21 @@ export class LeaderTerm {
     });
   }
 
-  /** The log is full and every entry is in a snapshot already. An empty time entry allows another snapshot, which makes room in the log. */
-  #maybeRelieve(): void {
-    if (this.#isTimeProposed || this.#parts.logFullness() === "no" || !this.#parts.isSnapshotCurrent())
-      return;
+  /**
+   * Proposes an empty time entry if the log is full but the latest snapshot already covers every entry. The
+   * new entry makes another snapshot possible, and that snapshot frees log space.
+   */
+  #maybeFreeLogSpace(): void {
+    if (this.#isTimeProposed || this.#deps.logFullness() === "no" || !this.#deps.isSnapshotCurrent()) return;
     this.#proposeTime();
   }
 
-  /** Logs the time when a deadline is due, and so often that little cluster time is lost when the leader changes (rule 5). */
+  /**
+   * Proposes a time entry when a deadline is due. Also proposes one periodically, so that little cluster time
+   * is lost in a leader change (rule 5).
+   */
   #maybeAdvanceTime(now: number): void {
-    if (this.#isTimeProposed || this.#parts.logFullness() === "exhausted") return;
+    if (this.#isTimeProposed || this.#deps.logFullness() === "exhausted") return;
     const deadline = nextDeadline(this.#state);
     if (deadline === undefined) return;
     if (now < deadline && now - this.#state.now < timeLogIntervalMs(this.#state)) return;
@@ -283,12 +314,15 @@ export class LeaderTerm {
     });
   }
 
-  /** The first leader gives the cluster its settings, unless a backup did, and its first fence, once (rule 8). */
-  #maybeFound(): void {
+  /**
+   * Bootstraps the cluster if it is not bootstrapped yet. The first leader proposes the settings (unless a
+   * backup provided them) and the first fencing token (rule 8).
+   */
+  #maybeBootstrap(): void {
     const { clusterId, settings } = this.#options;
-    const isOpen = this.#state.revision >= this.#raft.termStartIndex;
-    if (this.#isFounded || this.#isFoundProposed || !isOpen) return;
-    this.#isFoundProposed = true;
+    const hasTermStarted = this.#state.revision >= this.#raft.termStartIndex;
+    if (this.#isFounded || this.#isBootstrapProposed || !hasTermStarted) return;
+    this.#isBootstrapProposed = true;
     const firstFence = Math.floor(this.#host.wallMs() / 1000) * 2 ** 20;
     this.#queue.addFirst({ kind: "found", clusterId, firstFence, settings }, () => undefined);
   }
@@ -296,34 +330,39 @@ export class LeaderTerm {
   #proposeCancel(request: CancelRequest | undefined): void {
     if (request === undefined) return;
     const { claimId, fence } = request;
-    const isAnswerWaiting = this.#reads.isAnyReady(this.#state.revision);
-    if (fence !== undefined && !this.#undelivered.add(claimId, isAnswerWaiting)) return;
+    const isResponseWaiting = this.#reads.isAnyReady(this.#state.revision);
+    if (fence !== undefined && !this.#undelivered.add(claimId, isResponseWaiting)) return;
     this.#queue.add({ kind: "cancel", claimId, fence }, () => {
-      // A cancel without a fence gives no grant back, so no answer waits for it.
+      // A cancel command without a fencing token releases no grant, so no response is waiting for that
+      // command.
       if (fence !== undefined) this.#undelivered.remove(claimId);
-      if (this.#undelivered.isEmpty) this.#releaseHeldBack();
+      if (this.#undelivered.isEmpty) this.#flushDeferred();
     });
-    this.#parts.requestTurn();
+    this.#deps.requestTurn();
   }
 
-  // ---- appending -------------------------------------------------------------------------------------------------
+  // ---- appending ------------------------------------------------------------------------------------------
 
   /**
-   * Appends everything that came while the last write ran, under one stamp that is taken now. With an earlier stamp, leases would be
-   * shorter than their clients expect.
+   * Appends the proposals that arrived during the last write, all stamped with the current time. An earlier
+   * timestamp would make leases shorter than their clients expect.
    */
   closeBatch(): void {
-    this.#maybeFound();
+    this.#maybeBootstrap();
     const taken = this.#takeBatch();
     const wallMs = Math.floor(this.#host.wallMs());
-    const batch: { readonly bytes: Uint8Array; readonly command: Command; readonly waiter: Waiter }[] = [];
+    const batch: {
+      readonly bytes: Uint8Array;
+      readonly command: Command;
+      readonly waiter: ProposalCallback;
+    }[] = [];
     let size = 0;
     let tried = 0;
     for (const { proposal, waiter } of taken) {
       if (size >= batchBytesMax) break;
       tried++;
       const bytes = encodeStamped(proposal, wallMs);
-      const command = bytes.length <= commandBytesMax ? readable(bytes) : undefined;
+      const command = bytes.length <= commandBytesMax ? tryDecode(bytes) : undefined;
       if (command === undefined) {
         waiter({ kind: "unwritable" });
         continue;
@@ -331,34 +370,41 @@ export class LeaderTerm {
       batch.push({ bytes, command, waiter });
       size += bytes.length;
     }
-    // The write of this batch is followed by the next turn, which takes these proposals.
+    // Requeue the remaining proposals. They are picked up in the next turn, after this batch has been
+    // written.
     this.#queue.putBack(taken.slice(tried));
     if (batch.length === 0) return;
     const entries = batch.map(({ bytes }) => bytes);
     const result = this.#raft.propose(entries, this.#stamp());
-    assert(result.kind === "accepted", "what there is room for is taken", { kind: result.kind });
+    assert(result.kind === "accepted", "Raft accepts a batch that fits its capacity", { kind: result.kind });
     const { index, term } = result;
     for (const [i, { command, waiter }] of batch.entries())
       this.#pending.add({ index: index + i, term, command, waiter });
   }
 
-  /** Empty during a hand-over and while too many entries wait for a majority. Proposals that do not fit keep their place. */
+  /**
+   * Takes the next batch from the queue. The batch is empty during a leadership transfer and when too many
+   * entries are uncommitted. Proposals that do not fit keep their position in the queue.
+   */
   #takeBatch(): readonly QueuedProposal[] {
-    const room = this.#raft.proposalCapacity();
-    if (room === 0) return [];
+    const capacity = this.#raft.proposalCapacity();
+    if (capacity === 0) return [];
     if (!this.#isFounded) return this.#queue.takeOnly("found");
-    if (this.#parts.logFullness() === "exhausted") return this.#queue.takeOnly("advance-time");
-    return this.#queue.takeBatch(Math.min(room, batchMax));
+    if (this.#deps.logFullness() === "exhausted") return this.#queue.takeOnly("advance-time");
+    return this.#queue.takeBatch(Math.min(capacity, batchMax));
   }
 
-  // ---- applying --------------------------------------------------------------------------------------------------
+  // ---- applying -------------------------------------------------------------------------------------------
 
-  /** The command of an entry that this leader proposed. */
+  /** Returns the command of an entry that this leader proposed. */
   commandOf(index: LogIndex, term: number): Command | undefined {
     return this.#pending.commandOf(index, term);
   }
 
-  /** Call it when an entry was applied. Answers its request, and informs the listeners of its changes. */
+  /**
+   * Must be called after each entry is applied. Responds to the request that proposed the entry, and notifies
+   * listeners of the resulting claim changes.
+   */
   noteApplied(
     { index, term }: { readonly index: LogIndex; readonly term: number },
     outcome: Outcome,
@@ -367,27 +413,29 @@ export class LeaderTerm {
     this.#pending.settle(index, term, outcome);
     if (index === this.#raft.termStartIndex) this.#startAttachments();
     for (const change of changes) this.#proposeCancel(this.#attachments.handleChange(change, this.view));
-    // The sweep of one entry is limited. If it left due deadlines over, another time entry is proposed at once.
+    // Each entry handles a limited number of deadlines. If more expired deadlines remain, propose another
+    // time entry immediately.
     if (this.isServing) this.#maybeAdvanceTime(this.#state.now);
-    if (this.#queue.size > 0) this.#parts.requestTurn();
+    if (this.#queue.size > 0) this.#deps.requestTurn();
   }
 
   #startAttachments(): void {
     const waiting = [...this.#state.claims.busy()].filter(({ state }) => state === "waiting");
     this.#attachments.startTerm(waiting, this.#host.monotonicMs());
-    this.#parts.requestTurn();
+    this.#deps.requestTurn();
   }
 }
 
 function addsClaims(proposal: Proposal): boolean {
-  if (proposal.kind === "change-keys") return proposal.keys.some(({ fate }) => fate === "new");
+  if (proposal.kind === "change-keys") return proposal.keys.some((key) => key.fate === "new");
   return proposal.kind === "acquire";
 }
 
 /**
- * Decodes a command before it is proposed. Undefined when that fails: once committed, such an entry would end every member at every start.
+ * Decodes a command before it is proposed, and returns undefined if decoding fails. Once committed, an
+ * undecodable entry would crash every member on every restart.
  */
-function readable(bytes: Uint8Array): Command | undefined {
+function tryDecode(bytes: Uint8Array): Command | undefined {
   try {
     return decodeCommand(bytes);
   } catch (error) {

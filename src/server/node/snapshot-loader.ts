@@ -1,15 +1,16 @@
 /**
- * Finds the state that a member starts from. That is the newest snapshot which the log names and which can be read, or the one before if
- * the log follows it without a gap, or the empty state before the first entry.
- * Removes snapshots that the log does not name: a crash came after the file was written and before the log named it, so nothing depends on
- * them. Refuses data of a later release before it changes anything.
+ * Loads the state that a member starts from, normally the latest snapshot referenced by the log. If that
+ * snapshot is unreadable, falls back to an older snapshot or the empty state. The log must continue from the
+ * fallback without a gap. Deletes unreferenced snapshots, because nothing depends on them. Such files come
+ * from a crash between writing and recording a snapshot. Rejects data from a newer version before changing
+ * anything.
  */
 import { versionRaisedBy } from "../../core/codec/command.ts";
 import { checkVersion, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
 import { createLockState } from "../../core/locks/packed/state.ts";
 import type { TableOptions } from "../../core/locks/packed/table.ts";
 import type { LockState } from "../../core/locks/records.ts";
-import { heldAt, isSamePlace } from "../../core/raft/chain.ts";
+import { isSamePrefix, retainedAt } from "../../core/raft/chain.ts";
 import type { ConfigurationAt, Entry, LogBoundary, LogIndex } from "../../core/raft/types.ts";
 import type { SnapshotFiles, StoredState } from "../storage/contract.ts";
 import {
@@ -20,29 +21,35 @@ import {
   type SnapshotScope,
 } from "./snapshot-reader.ts";
 
-/** How many entries before the newest snapshot a start reads. A member that needs older ones is sent the snapshot. */
-export const entriesBefore = 10_000;
+/**
+ * The number of log entries before the latest snapshot to load at startup. A follower that needs older
+ * entries is sent the snapshot instead.
+ */
+export const entriesBeforeSnapshot = 10_000;
 
-/** What the lock machine and the Raft core start from. */
+/** The initial state of the lock machine and the Raft core. */
 export interface StartState {
   readonly state: LockState;
-  /** The snapshot of this state, and its configuration. Undefined for the empty state. */
+  /**
+   * The snapshot that this state was loaded from, and its configuration. Both are undefined for the empty
+   * state.
+   */
   readonly snapshot: LogBoundary | undefined;
   readonly configuration: ConfigurationAt | undefined;
-  /** Snapshots that could not be used, in words for the operator. */
+  /** Operator-facing messages about the snapshots that could not be used. */
   readonly damaged: readonly string[];
-  /** Options of the table of claims, for this state and for every state that is installed later. */
+  /** The claim table options, for this state and for any state installed later. */
   readonly table?: TableOptions | undefined;
 }
 
 export type StartLoad =
   | { readonly kind: "loaded"; readonly start: StartState }
   /**
-   * The log does not reach back to any readable snapshot. This member's data is damaged, unless `isMoreHeld`: then the directory has more
-   * of the log than was read.
+   * The loaded log does not reach back to any readable snapshot. If `isMoreHeld` is set, the directory has
+   * older log entries that were not loaded. Otherwise, the member's data is damaged.
    */
   | { readonly kind: "damaged"; readonly why: string; readonly isMoreHeld: boolean }
-  /** The data needs a version of the lock machine that this build does not know. */
+  /** The data requires a lock machine version that this build does not support. */
   | { readonly kind: "outgrown"; readonly error: NewerVersionError }
   | { readonly kind: "failed"; readonly error: Error };
 
@@ -54,8 +61,8 @@ export function loadStart(
 ): void {
   const { boundary, logStart = boundary.index, snapshot } = stored;
   const damaged: string[] = [];
-  const later = damageOr(() => checkEntries(stored.entries, scope.knownVersion ?? newestVersion));
-  if (later instanceof NewerVersionError) return done({ kind: "outgrown", error: later });
+  const versionError = damageOr(() => checkEntries(stored.entries, scope.knownVersion ?? newestVersion));
+  if (versionError instanceof NewerVersionError) return done({ kind: "outgrown", error: versionError });
 
   const finish = (loaded: LoadedSnapshot | undefined): void => {
     const { last, configuration } = loaded ?? {};
@@ -76,9 +83,9 @@ export function loadStart(
     const read = files.read.bind(files, index);
     readWhole(reader, read, (result) => {
       if (result.kind === "failed" || result.kind === "outgrown") return done(result);
-      const fault = result.kind === "damaged" ? result.why : misfit(result.loaded.last, stored);
-      if (result.kind === "loaded" && fault === undefined) return finish(result.loaded);
-      damaged.push(`the snapshot at ${index} is of no use: ${fault}`);
+      const problem = result.kind === "damaged" ? result.why : logMismatchOf(result.loaded.last, stored);
+      if (result.kind === "loaded" && problem === undefined) return finish(result.loaded);
+      damaged.push(`the snapshot at ${index} is unusable: ${problem}`);
       tryNext(older);
     });
   };
@@ -92,15 +99,16 @@ export function loadStart(
 }
 
 /**
- * Throws OutgrownError when the log of this member raises the machine to a version that is not known. That entry may not be committed yet,
- * but all members had a later build when it was written.
+ * Throws NewerVersionError if an entry in this member's log raises the cluster version beyond what this build
+ * supports. Uncommitted entries count too, because every member was running a newer build when the entry was
+ * written.
  */
 function checkEntries(entries: readonly Entry[], known: number): void {
   for (const { kind, data } of entries)
     if (kind === "command") checkVersion(versionRaisedBy(data) ?? 1, known);
 }
 
-/** Why this snapshot does not belong to the log. Undefined when it does. */
-function misfit(last: LogBoundary, stored: StoredState): string | undefined {
-  return isSamePlace(heldAt(stored, last.index), last) ? undefined : "it is not of this log";
+/** Returns the reason why the snapshot does not match the log, or undefined if they match. */
+function logMismatchOf(last: LogBoundary, stored: StoredState): string | undefined {
+  return isSamePrefix(retainedAt(stored, last.index), last) ? undefined : "it does not match the log";
 }

@@ -1,36 +1,40 @@
 /**
- * The files of a member's snapshots in a folder of its data directory; keeps the promises of `contract.ts`.
+ * Stores a member's snapshot files in a subdirectory of its data directory, implementing `contract.ts`.
  *
- *   <index>.snap   whole and durable          own-<process>.tmp   being made: removed at the next start
- *   <index>.part   the bytes of a transfer so far
+ *    <index>.snap        complete and durable
+ *    <index>.part        the bytes of a transfer so far
+ *    own-<process>.tmp   being created; deleted when the next snapshot starts
  *
- * A file gets its name by a rename, after its bytes are on disk; then the folder is synced. Bytes are synced as they come, so that no sync
- * of the log waits for a whole file.
+ * A file is renamed to its final name once its bytes are on disk, and then the directory is synced. Bytes are
+ * synced incrementally, so that a log sync never has to wait for a whole snapshot file.
  */
 import { type FileHandle, open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { assert } from "../../base/assert.ts";
 import type { LogIndex } from "../../core/raft/types.ts";
-import type { FileDone, FilePiece, ReadDone, SnapshotFiles, UnfinishedFile } from "./contract.ts";
-import { makeFolder } from "./files.ts";
+import type { FileChunk, FileDone, ReadDone, SnapshotFiles, UnfinishedFile } from "./contract.ts";
+import { ensureDirectory } from "./files.ts";
 
-/** A file is synced each time that this many bytes were added. */
+/** A file is synced each time this many bytes have been appended. */
 const syncEveryBytes = 4 * 1024 * 1024;
 
-/** `path` is the folder, which is created if it is missing. Throws the system's error. */
+/** Opens the snapshot directory at `path`, creating it if needed. Throws on an I/O error. */
 export function openSnapshotFiles(path: string): SnapshotFiles {
-  makeFolder(path);
+  ensureDirectory(path);
   return new FolderFiles(path);
 }
 
-/** Like `openSnapshotFiles`, but does not create the folder: a process that ends after its node must not bring a removed folder back. */
+/**
+ * Like `openSnapshotFiles`, but does not create the directory. A child process may outlive its node, and must
+ * not recreate a deleted directory.
+ */
 export function snapshotFilesIn(path: string): SnapshotFiles {
   return new FolderFiles(path);
 }
 
 class FolderFiles implements SnapshotFiles {
   readonly #path: string;
-  /** Changes of the folder happen one after the other. */
+  /** The promise chain that serializes directory changes. */
   #changes: Promise<unknown> = Promise.resolve();
   readonly #unfinished = new Set<Unfinished>();
 
@@ -51,26 +55,27 @@ class FolderFiles implements SnapshotFiles {
   keepOnly(from: LogIndex, to: LogIndex, done: FileDone): void {
     const change = async (): Promise<void> => {
       for (const index of await this.#indexes())
-        if (index < from || index > to) await rm(this.#whole(index), { force: true });
+        if (index < from || index > to) await rm(this.#finalPath(index), { force: true });
     };
-    settle(this.#inTurn(change), done);
+    settle(this.#serialize(change), done);
   }
 
   read(index: LogIndex, offset: number, bytesMax: number, done: ReadDone, memory?: Uint8Array): void {
     const bytes = memory?.length === bytesMax ? memory : new Uint8Array(Math.max(0, bytesMax));
-    settle<FilePiece | undefined>(this.#read(index, offset, bytes), done);
+    settle<FileChunk | undefined>(this.#read(index, offset, bytes), done);
   }
 
-  async #read(index: LogIndex, offset: number, memory: Uint8Array): Promise<FilePiece | undefined> {
+  async #read(index: LogIndex, offset: number, memory: Uint8Array): Promise<FileChunk | undefined> {
     let file: FileHandle;
     try {
-      file = await open(this.#whole(index), "r");
+      file = await open(this.#finalPath(index), "r");
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
       throw error;
     }
     try {
-      // Both run at once, because a reader of a whole file waits for every piece.
+      // Run the stat and the read concurrently, because the latency of this call is paid once for every chunk
+      // of a file.
       const [{ size }, bytes] = await Promise.all([file.stat(), fill(memory, file, offset)]);
       return { bytes, total: size };
     } finally {
@@ -83,7 +88,8 @@ class FolderFiles implements SnapshotFiles {
     origin: "own" | "fetched",
     done: (error: Error | undefined, file: UnfinishedFile | undefined) => void,
   ): void {
-    // The name contains the process id: an earlier process may still run, and must not write to this file or rename it.
+    // Include the process ID in the name. An earlier process may still be running, and must not write to or
+    // rename this file.
     const name = origin === "own" ? `own-${process.pid}.tmp` : `${index}.part`;
     const change = async (): Promise<UnfinishedFile> => {
       for (const other of await readdir(this.#path))
@@ -94,57 +100,57 @@ class FolderFiles implements SnapshotFiles {
       const { size } = await handle.stat();
       const file: Unfinished = new Unfinished(handle, size, {
         path,
-        to: this.#whole(index),
+        to: this.#finalPath(index),
         folder: this.#path,
-        inTurn: (change) => this.#inTurn(change),
+        serialize: (change) => this.#serialize(change),
         ended: () => this.#unfinished.delete(file),
       });
       this.#unfinished.add(file);
       return file;
     };
-    settle(this.#inTurn(change), done);
+    settle(this.#serialize(change), done);
   }
 
   async close(): Promise<void> {
-    await this.#inTurn(async () => undefined);
+    await this.#serialize(async () => undefined);
     await Promise.all([...this.#unfinished].map((file) => file.end()));
   }
 
-  #whole(index: LogIndex): string {
+  #finalPath(index: LogIndex): string {
     return join(this.#path, `${index}.snap`);
   }
 
-  #inTurn<T>(change: () => Promise<T>): Promise<T> {
+  #serialize<T>(change: () => Promise<T>): Promise<T> {
     const result = this.#changes.then(change);
     this.#changes = result.catch(() => undefined);
     return result;
   }
 }
 
-/** The paths of an unfinished file, and the functions of its folder that it needs. */
-interface Place {
+/** The paths of an unfinished file, and the directory operations that it needs. */
+interface FileContext {
   readonly path: string;
-  /** Its path once it is complete, and the path of the folder. */
+  /** The file's final path, and the path of its directory. */
   readonly to: string;
   readonly folder: string;
-  /** Changes of the folder happen one after the other, also those of different callers. */
-  inTurn(change: () => Promise<void>): Promise<void>;
+  /** Runs `change` after all earlier directory changes, including those of other callers. */
+  serialize(change: () => Promise<void>): Promise<void>;
   ended(): void;
 }
 
 class Unfinished implements UnfinishedFile {
   readonly #handle: FileHandle;
-  readonly #place: Place;
+  readonly #context: FileContext;
   #bytes: number;
   #unsynced = 0;
   #isEnded = false;
-  /** The operation under way. */
+  /** The operation in flight. */
   #work: Promise<unknown> = Promise.resolve();
 
-  constructor(handle: FileHandle, bytes: number, place: Place) {
+  constructor(handle: FileHandle, bytes: number, context: FileContext) {
     this.#handle = handle;
     this.#bytes = bytes;
-    this.#place = place;
+    this.#context = context;
   }
 
   get bytes(): number {
@@ -156,14 +162,14 @@ class Unfinished implements UnfinishedFile {
     const memory = new Uint8Array(Math.max(0, Math.min(bytesMax, total - offset)));
     const read = fill(memory, this.#handle, offset);
     settle(
-      this.#noted(read).then((bytes) => ({ bytes, total })),
+      this.#track(read).then((bytes) => ({ bytes, total })),
       done,
     );
   }
 
   append(bytes: Uint8Array, done: FileDone): void {
-    assert(!this.#isEnded, "an ended file takes nothing more");
-    settle(this.#noted(this.#append(bytes)), done);
+    assert(!this.#isEnded, "nothing is appended to a closed file");
+    settle(this.#track(this.#append(bytes)), done);
   }
 
   async #append(bytes: Uint8Array): Promise<void> {
@@ -180,11 +186,11 @@ class Unfinished implements UnfinishedFile {
   }
 
   finish(done: FileDone): void {
-    settle(this.#noted(this.#place.inTurn(() => this.#finish())), done);
+    settle(this.#track(this.#context.serialize(() => this.#finish())), done);
   }
 
   async #finish(): Promise<void> {
-    const { path, to, folder } = this.#place;
+    const { path, to, folder } = this.#context;
     await this.#handle.sync();
     await this.end();
     await rename(path, to);
@@ -200,26 +206,26 @@ class Unfinished implements UnfinishedFile {
     const abandon = async (): Promise<void> => {
       await this.#work;
       await this.end();
-      if (how === "remove") await rm(this.#place.path, { force: true });
+      if (how === "remove") await rm(this.#context.path, { force: true });
     };
-    settle(this.#place.inTurn(abandon), done);
+    settle(this.#context.serialize(abandon), done);
   }
 
-  #noted<T>(work: Promise<T>): Promise<T> {
+  #track<T>(work: Promise<T>): Promise<T> {
     this.#work = work.catch(() => undefined);
     return work;
   }
 
-  /** Closes the file. A second call does nothing. */
+  /** Closes the file. Idempotent. */
   async end(): Promise<void> {
     if (this.#isEnded) return;
     this.#isEnded = true;
-    this.#place.ended();
+    this.#context.ended();
     await this.#handle.close();
   }
 }
 
-/** Reads into `bytes` from `offset` of the file on. Returns the part that was filled. */
+/** Reads into `bytes`, starting at `offset` in the file. Returns the part that was filled. */
 async function fill(bytes: Uint8Array, file: FileHandle, offset: number): Promise<Uint8Array> {
   let filled = 0;
   while (filled < bytes.length) {
@@ -230,7 +236,10 @@ async function fill(bytes: Uint8Array, file: FileHandle, offset: number): Promis
   return bytes.subarray(0, filled);
 }
 
-/** Calls `done` outside of the promise: an error that it throws must end the process, and not become a rejection. */
+/**
+ * Calls `done` outside the promise chain. An error thrown by `done` then crashes the process instead of
+ * becoming a promise rejection.
+ */
 function settle<T>(work: Promise<T>, done: (error: Error | undefined, value: T | undefined) => void): void {
   work.then(
     (value) => setImmediate(() => done(undefined, value)),

@@ -1,7 +1,8 @@
 /**
- * Decides whether another node is let in. The checks of a HELLO (`checks.ts`) need facts from earlier connections. If the same member is
- * connected under another boot id, that process is also asked whether it still runs. A process that was replaced must not block its
- * successor, and a copy of a directory must not push out a process that answers.
+ * Decides whether to admit a peer. Runs the HELLO checks (`checks.ts`) with the state remembered from earlier
+ * connections. If the same member is already connected with a different boot ID, the connected process is
+ * first probed for liveness. A dead process must not block its successor. Conversely, a node started from a
+ * copied data directory must not evict a responsive process.
  */
 import { checkHello, type HelloContext, type HelloVerdict, promisedStep } from "./checks.ts";
 import type { Connection } from "./connection.ts";
@@ -10,9 +11,9 @@ import { MemberMemory } from "./memory.ts";
 
 export interface Candidate {
   readonly hello: Hello;
-  /** This node, as it is when the question is decided. */
+  /** Returns this node's state at the time of the decision. */
   readonly self: () => Pick<HelloContext, "identity" | "digest" | "known" | "version">;
-  /** The connections under the candidate's name that are established when the question is decided. */
+  /** Returns the currently established connections that use the candidate's name. */
   readonly connections: () => readonly Connection[];
 }
 
@@ -24,22 +25,25 @@ export class Admission {
     this.#aliveWithinMs = aliveWithinMs;
   }
 
-  /** Calls back once, at once or later, and never with `probe`. `silent`: connections that did not answer when they were asked. */
-  judge(
+  /**
+   * Decides whether to admit a candidate. Calls back once, possibly synchronously, and never with the verdict
+   * `probe`. `silent` holds the connections that have already failed a liveness probe.
+   */
+  decide(
     candidate: Candidate,
-    answer: (verdict: HelloVerdict) => void,
+    done: (verdict: HelloVerdict) => void,
     silent: ReadonlySet<Connection> = new Set(),
   ): void {
     const rivals = rivalsOf(candidate).filter((connection) => !silent.has(connection));
     const verdict = this.#check(candidate, rivals.length === 0 ? "none" : "unknown");
     if (verdict.kind !== "probe") {
       if (verdict.kind !== "refuse") for (const connection of silent) connection.destroy();
-      answer(verdict);
+      done(verdict);
       return;
     }
-    askAll(rivals, this.#aliveWithinMs, (alive) => {
-      if (alive) answer(this.#check(candidate, "alive"));
-      else this.judge(candidate, answer, new Set([...silent, ...rivals]));
+    probeAll(rivals, this.#aliveWithinMs, (alive) => {
+      if (alive) done(this.#check(candidate, "alive"));
+      else this.decide(candidate, done, new Set([...silent, ...rivals]));
     });
   }
 
@@ -49,15 +53,15 @@ export class Admission {
   }
 
   /**
-   * Remembers a HELLO that was accepted, and the newest step that its sender has reported. True when this shows that an earlier process of
-   * the same incarnation has ended.
+   * Records an accepted HELLO and the latest step that its sender reported. Returns true if this proves that
+   * an earlier process of the same incarnation has exited.
    */
   remember(hello: Hello, step = hello.step): boolean {
-    return this.#memory.meet(helloMember(hello), hello.bootId, promisedStep({ ...hello, step }));
+    return this.#memory.record(helloMember(hello), hello.bootId, promisedStep({ ...hello, step }));
   }
 }
 
-/** Connections of the same incarnation under another boot id. */
+/** Returns the connections from the same incarnation with a different boot ID. */
 function rivalsOf({ hello, connections }: Candidate): Connection[] {
   const member = helloMember(hello);
   return connections().filter(
@@ -65,18 +69,21 @@ function rivalsOf({ hello, connections }: Candidate): Connection[] {
   );
 }
 
-/** Calls back once: true with the first sign of life, false when all kept silent or closed. */
-function askAll(
+/**
+ * Probes all connections and calls back once: with true as soon as one replies, or with false when all have
+ * timed out or closed.
+ */
+function probeAll(
   connections: readonly Connection[],
   timeoutMs: number,
-  answer: (alive: boolean) => void,
+  done: (alive: boolean) => void,
 ): void {
-  let left = connections.length;
+  let remaining = connections.length;
   for (const connection of connections) {
-    connection.askAlive(timeoutMs, (alive) => {
-      if (left === 0) return;
-      left = alive ? 0 : left - 1;
-      if (alive || left === 0) answer(alive);
+    connection.probeLiveness(timeoutMs, (alive) => {
+      if (remaining === 0) return;
+      remaining = alive ? 0 : remaining - 1;
+      if (alive || remaining === 0) done(alive);
     });
   }
 }

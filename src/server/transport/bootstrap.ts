@@ -1,50 +1,56 @@
 /**
- * A node that belongs to no cluster yet. A `new` one founds a cluster with all others of its cluster file, a `joining` one waits until a
- * cluster names it. The transport drops this part when the node has entered its cluster.
+ * Drives a node that does not belong to a cluster yet. A `new` node bootstraps a cluster with all other nodes
+ * in its cluster file, and a `joining` node waits until a cluster adds it. The transport discards this object
+ * once the node has entered its cluster.
  */
 
 import { type Identity, memberName } from "../../base/identity.ts";
 import type { LogLevel } from "../../base/logger.ts";
-import type { TransportMembers, TransportRefusal } from "./contract.ts";
-import { decideFounding, decideJoining, type Foundation } from "./founding.ts";
+import { type ClusterEnrollment, decideBootstrap, decideJoining } from "./bootstrap-decision.ts";
+import type { TransportMembers, TransportRejection } from "./contract.ts";
 import type { Hello } from "./hello.ts";
 
-/** The transport, as this part sees it. */
+/** The parts of the transport that `Bootstrap` depends on. */
 export interface BootstrapHost {
-  /** The HELLOs of all connections. */
+  /** Returns the HELLOs of all established connections. */
   hellos(): readonly Hello[];
-  /** A HELLO named this member, and the address at which it can be reached. */
-  heard(name: string, place: string): void;
+  /** Records a member address learned from a HELLO. */
+  learnAddress(name: string, address: string): void;
   notice(level: LogLevel, key: string, text: string): void;
-  refuse(refusal: TransportRefusal): void;
+  refuse(rejection: TransportRejection): void;
 }
 
 export class Bootstrap {
-  /** Resolves with the cluster that this node must record on its disk. Stays pending after a refusal or a close. */
-  readonly foundation: Promise<Foundation>;
-  /** The members to begin with. They come from the member that named this node, or from the host. */
+  /**
+   * Resolves with the cluster that this node must record on disk. Stays pending if this node is rejected or
+   * the transport is closed.
+   */
+  readonly foundation: Promise<ClusterEnrollment>;
+  /**
+   * The initial member list. It comes from the host, or from the member that reported this node's addition.
+   */
   members: TransportMembers | undefined;
   readonly #identity: Identity;
   readonly #digest: string;
-  /** Names in the cluster file, this node's included. */
-  readonly #founders: readonly string[];
+  /** The member names in the cluster file, including this node's. */
+  readonly #initialMembers: readonly string[];
   readonly #host: BootstrapHost;
   readonly #leaseMs: number;
-  /** The cluster that this node could found, and since when. */
-  #possible: { readonly clusterId: string; readonly sinceMs: number } | undefined;
-  #resolve: ((foundation: Foundation) => void) | undefined;
+  /** The cluster that this node is ready to bootstrap, and the time at which it became ready. */
+  #readyToBootstrap: { readonly clusterId: string; readonly sinceMs: number } | undefined;
+  #resolve: ((foundation: ClusterEnrollment) => void) | undefined;
 
-  /** `leaseMs`: how long clients of an earlier cluster may believe in its locks. */
+  /** `leaseMs` is how long clients of a previous cluster may still consider their locks valid. */
   constructor(
     identity: Identity,
     digest: string,
-    founders: readonly string[],
+    initialMembers: readonly string[],
     host: BootstrapHost,
     leaseMs: number,
   ) {
     this.#identity = identity;
     this.#digest = digest;
-    this.#founders = founders;
+    this.#initialMembers = initialMembers;
     this.#host = host;
     this.#leaseMs = leaseMs;
     this.foundation = new Promise((resolve) => {
@@ -52,52 +58,54 @@ export class Bootstrap {
     });
   }
 
-  /** Call it when a connection is made, and at every tick. */
+  /** Call on every new connection and on every tick. */
   advance(): void {
     if (this.#resolve === undefined) return;
     if (this.#identity.state === "joining") this.#maybeJoin();
-    else this.#maybeFound();
+    else this.#maybeBootstrap();
   }
 
-  #decided(foundation: Foundation): void {
+  #decided(foundation: ClusterEnrollment): void {
     this.#resolve?.(foundation);
     this.#resolve = undefined;
   }
 
-  #maybeFound(): void {
-    const decision = decideFounding({
+  #maybeBootstrap(): void {
+    const decision = decideBootstrap({
       identity: this.#identity,
       digest: this.#digest,
-      founders: this.#founders,
+      founders: this.#initialMembers,
       hellos: this.#host.hellos(),
     });
     if (decision.kind === "refuse") return this.#host.refuse(decision.refusal);
-    if (decision.kind === "found" && this.#mayFollowAnother(decision.foundation)) return;
+    if (decision.kind === "found" && this.#mustAwaitOldLeases(decision.foundation)) return;
     if (decision.kind !== "waiting") return this.#decided(decision.foundation);
-    this.#possible = undefined;
+    this.#readyToBootstrap = undefined;
     const { missing, ambiguous } = decision;
     if (missing.length > 0) {
-      const text = `waiting for ${missing.join(", ")}: all founding members are needed once, at the first start`;
+      const text = `waiting for ${missing.join(", ")}: all initial members must be running for the cluster's first start`;
       this.#host.notice("info", "waiting", text);
     }
     for (const name of ambiguous)
-      this.#host.notice("warn", `ambiguous ${name}`, `two new nodes answer as ${name}: stop one of them`);
+      this.#host.notice("warn", `ambiguous ${name}`, `two new nodes identify as ${name}: stop one of them`);
   }
 
   /**
-   * True while clients may hold locks of a cluster whose disks are all gone. Its processes have ended, because those of this one have their
-   * places, so nobody renews a lease any more.
+   * Returns true while clients may still hold locks from a previous cluster that lost all its disks. Those
+   * leases cannot be renewed: the new cluster's processes are using the same addresses, so the old processes
+   * must have exited.
    */
-  #mayFollowAnother({ clusterId }: Foundation): boolean {
+  #mustAwaitOldLeases({ clusterId }: ClusterEnrollment): boolean {
     if (this.#identity.isUnattended !== true) return false;
     const nowMs = performance.now();
-    if (this.#possible?.clusterId !== clusterId) this.#possible = { clusterId, sinceMs: nowMs };
-    const leftMs = this.#possible.sinceMs + this.#leaseMs - nowMs;
-    if (leftMs <= 0) return false;
+    if (this.#readyToBootstrap?.clusterId !== clusterId)
+      this.#readyToBootstrap = { clusterId, sinceMs: nowMs };
+    const remainingMs = this.#readyToBootstrap.sinceMs + this.#leaseMs - nowMs;
+    if (remainingMs <= 0) return false;
     const seconds = Math.ceil(this.#leaseMs / 1000);
     const text =
-      `waiting for ${seconds} s, once: all data directories are new, and if a cluster was here before, ` +
-      "its clients may believe in their locks for so long";
+      `waiting ${seconds} s before the first start: all data directories are new, and if a cluster ran here before, ` +
+      "its clients may consider their locks valid for that long";
     this.#host.notice("info", "lease", text);
     return true;
   }
@@ -105,23 +113,23 @@ export class Bootstrap {
   #maybeJoin(): void {
     const { name } = this.#identity;
     const hellos = this.#host.hellos();
-    // The leader hears of a node that wants to join only from the node itself. So all members are dialled, also those that the cluster
-    // file does not name.
+    // Dial every member, even those missing from the cluster file. The leader learns about a joining node
+    // only when that node contacts it.
     for (const { id, peer } of hellos.flatMap(({ known }) => known?.members ?? []))
-      if (peer !== undefined && memberName(id) !== name) this.#host.heard(memberName(id), peer);
+      if (peer !== undefined && memberName(id) !== name) this.#host.learnAddress(memberName(id), peer);
     const decision = decideJoining(this.#identity, hellos);
     if (decision.kind === "waiting") {
       const { members } = decision;
-      const others = this.#founders.filter((founder) => founder !== name);
+      const others = this.#initialMembers.filter((member) => member !== name);
       const text =
         members.length === 0
-          ? `waiting for a member of the cluster that ${name} shall join: none of ${others.join(", ")} answers as one`
-          : `waiting to be added: say, at a member, holdfast cluster add ${name} (or replace); heard by ${members.join(", ")}`;
+          ? `${name} is waiting to join a cluster: none of ${others.join(", ")} is reachable as a member`
+          : `waiting to be added: run holdfast cluster add ${name} (or replace) on an existing member; connected to ${members.join(", ")}`;
       return this.#host.notice("info", `waiting ${members.join()}`, text);
     }
     const { index, members } = decision.known;
     this.members = {
-      members: members.map(({ id, peer }) => ({ id, places: peer === undefined ? [] : [peer] })),
+      members: members.map(({ id, peer }) => ({ id, addresses: peer === undefined ? [] : [peer] })),
       committed: { index, ids: members.map(({ id }) => id) },
     };
     this.#decided(decision.foundation);

@@ -1,11 +1,12 @@
 /**
- * The transport over TCP. It listens, dials every other member, lets callers in by the ordered checks, and founds or joins a cluster. Keeps
- * the promises of `contract.ts`. Each pair of members has two connections, and each side sends its messages on the one that it dialled.
- * Both count as established for the leader-lost evidence. While the identity is `new` or `joining`, the transport neither sends nor
- * delivers Raft messages: the host calls `enterCluster` once store, anchor and identity are written.
+ * The TCP implementation of `contract.ts`. It listens, dials every other member, admits peers through the
+ * HELLO checks, and bootstraps or joins a cluster. Each pair of members has two connections, and each side
+ * sends on the one that it dialed. The leader-lost check counts both as established connections. While the
+ * identity is `new` or `joining`, no Raft messages are sent or delivered; the host calls `enterCluster` once
+ * the store, the anchor and the identity are written.
  *
- *   new, joining   peers are known by their names, as the cluster file gives them
- *   a member       peers are known by their ids, as the committed configuration gives them (`setMembers`)
+ *     new, joining   peers are identified by name, from the cluster file
+ *     member         peers are identified by ID, from the committed configuration (`setMembers`)
  */
 
 import { connect, createServer, type Server, type Socket } from "node:net";
@@ -13,13 +14,14 @@ import { assert, present } from "../../base/assert.ts";
 import { formatAddress } from "../../base/host-port.ts";
 import { type Identity, identityMember, isMember, memberName, rosterMembers } from "../../base/identity.ts";
 import type { LogLevel } from "../../base/logger.ts";
-import { compareText } from "../../base/order.ts";
+import { compareStrings } from "../../base/order.ts";
 import type { PeerMessage } from "../../core/codec/message.ts";
 import type { MemberId } from "../../core/raft/types.ts";
-import { tlsHandshake, whenSpoken } from "../certs/sniff-protocol.ts";
+import { peekFirstBytes, tlsHandshake } from "../certs/sniff-protocol.ts";
 import { type Address } from "./address.ts";
 import { Admission } from "./admission.ts";
 import { Bootstrap, type BootstrapHost } from "./bootstrap.ts";
+import { bootstrapDigest, type ClusterEnrollment } from "./bootstrap-decision.ts";
 import type { HelloVerdict } from "./checks.ts";
 import { Connection, type ConnectionOwner, remoteOf } from "./connection.ts";
 import type {
@@ -28,9 +30,8 @@ import type {
   Transport,
   TransportEvents,
   TransportMembers,
-  TransportRefusal,
+  TransportRejection,
 } from "./contract.ts";
-import { type Foundation, founderDigest } from "./founding.ts";
 import { type Hello, helloMember, type KnownMembers, protocolMax, protocolMin } from "./hello.ts";
 import {
   defaultLimits,
@@ -40,47 +41,57 @@ import {
   type TransportTiming,
 } from "./options.ts";
 import { Peer, type PeerOwner } from "./peer.ts";
-import { makeRefusal, tlsRequiredText } from "./refusal.ts";
-import { RefusalWeight } from "./refusal-policy.ts";
+import { createRejection, peerTlsRequiredMessage } from "./rejection.ts";
+import { RejectionPolicy } from "./rejection-policy.ts";
 import { SecureLayer } from "./secure.ts";
 
 export interface TcpTransport extends Transport {
-  /** The port that is bound. */
+  /** The bound port. */
   readonly port: number;
   /**
-   * Resolves with the cluster that this node must record: for a `new` node when all founders are connected or one of them has founded with
-   * it, for a `joining` node when a cluster names it. Stays pending after a refusal or a close, and for a member.
+   * Resolves with the cluster that this node must record. For a `new` node, resolves once all initial members
+   * are connected, or one of them has already bootstrapped a cluster with this node. For a `joining` node,
+   * resolves once a cluster adds the node. Stays pending if this node is rejected, is already a member, or
+   * closes its transport.
    */
-  foundation(): Promise<Foundation>;
-  /** Starts Raft's traffic under this member's identity. Called once, and only for a node that was `new` or `joining`. */
+  foundation(): Promise<ClusterEnrollment>;
+  /**
+   * Starts exchanging Raft messages under the given member identity. Call it once, and only for a node that
+   * was `new` or `joining`.
+   */
   enterCluster(identity: Identity): void;
-  /** Where another member takes clients, as it said when it connected last: `host:port`. Undefined before it ever did. */
+  /**
+   * Returns the client address (`host:port`) that a peer advertised when it last connected, or undefined if
+   * the peer has never connected.
+   */
   httpOf(member: MemberId): string | undefined;
 }
 
-/** The composition root turns it into exit code 71. `cause` is the error of the socket. */
+/**
+ * Thrown if the peer port cannot be bound. The composition root exits with 71. `cause` is the socket error.
+ */
 export class ListenError extends Error {
   override readonly name = "ListenError";
 }
 
 /**
- * Resolves when the port is bound; rejects with ListenError. With a member's identity messages may be delivered from the
- * next turn of the event loop on.
+ * Resolves once the port is bound, or rejects with ListenError. If the node is already a member, messages may
+ * be delivered starting with the next event loop turn.
  */
 export async function createTcpTransport(options: TcpTransportOptions): Promise<TcpTransport> {
   const { identity, members, listen } = options;
-  assert(identity.clusterName === options.clusterName, "the identity is of the configured cluster");
-  assert(identity.name === options.name, "the identity is of the configured node");
+  assert(identity.clusterName === options.clusterName, "the identity belongs to the configured cluster");
+  assert(identity.name === options.name, "the identity belongs to the configured node");
   assert(
     members.some(({ id }) => id === options.name),
     "the node is among the members",
   );
-  assert(identity.state !== "removed", "who was let go takes no part");
+  assert(identity.state !== "removed", "a removed node does not start a transport");
   const server = createServer({ noDelay: true });
   await new Promise<void>((resolve, reject) => {
     server.once("error", (cause: NodeJS.ErrnoException) => {
       const why = cause.code === "EADDRINUSE" ? "the port is in use by another process" : cause.message;
-      const message = `cannot listen for members on ${listen.host}:${listen.port}: ${why}`;
+      const message = `cannot listen for peers on ${listen.host}:${listen.port}: ${why}`;
       reject(new ListenError(message, { cause }));
     });
     server.listen(listen.port, listen.host, resolve);
@@ -92,8 +103,8 @@ export async function createTcpTransport(options: TcpTransportOptions): Promise<
 }
 
 const noticeKeysMax = 256;
-/** Names that a joining node remembers beside those of its cluster file. */
-const heardMax = 64;
+/** The maximum number of member addresses that a joining node learns beyond those in its cluster file. */
+const learnedAddressesMax = 64;
 
 class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, BootstrapHost {
   readonly #options: TcpTransportOptions;
@@ -103,40 +114,49 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   readonly #server: Server;
   readonly #digest: string;
   readonly #admission: Admission;
-  readonly #refusals = new RefusalWeight();
-  /** By id, or by name where the incarnation is not known: see above. */
+  readonly #rejectionPolicy = new RejectionPolicy();
+  /** Keyed by member ID, or by name if the incarnation is unknown (see the file header). */
   readonly #peers = new Map<string, Peer>();
   readonly #peerOf = new WeakMap<Connection, Peer>();
-  /** For a joining node: the addresses, learned from other nodes, of members that its cluster file does not name. */
-  readonly #heardPlaces = new Map<string, string>();
+  /** On a joining node, the addresses learned from peers for members that are not in its cluster file. */
+  readonly #learnedAddresses = new Map<string, string>();
   #members: TransportMembers | undefined;
-  /** True while members are known only from the identity. Any of them may have been replaced since. */
-  #goesByFounders = false;
-  /** Present until this node has entered its cluster. */
+  /**
+   * True while the members are known only from the identity file. Any of them may have been replaced since.
+   */
+  #isUsingInitialMembers = false;
+  /** Set until this node has entered its cluster. */
   #entering: Bootstrap | undefined;
-  /** Inbound sockets before their HELLO was accepted, oldest first, by their remote address and port. */
-  readonly #strangers = new Map<string, Socket>();
+  /**
+   * Inbound sockets whose HELLO has not been accepted yet, keyed by remote address and port, oldest first.
+   */
+  readonly #unauthenticated = new Map<string, Socket>();
   readonly #secure: SecureLayer | undefined;
-  /** When the certificates last changed. Older connections are replaced, one at each tick. */
+  /**
+   * The time of the last certificate change. Connections opened before that time are replaced, one per tick.
+   */
   #renewedAtMs = 0;
   readonly #noticedAt = new Map<string, number>();
-  readonly #foundation: Promise<Foundation>;
+  readonly #foundation: Promise<ClusterEnrollment>;
   #identity: Identity;
   #ticks = 0;
   #ticker: NodeJS.Timeout | undefined;
-  #isRefused = false;
+  #isRejected = false;
   #closing: Promise<void> | undefined;
 
   constructor(options: TcpTransportOptions, server: Server) {
     this.#options = options;
     this.#timing = { ...defaultTiming, ...options.timing };
     this.#limits = { ...defaultLimits, ...options.limits };
-    assert(this.#timing.handshakeTimeoutMs > this.#timing.aliveWithinMs, "a handshake outlasts a probe");
+    assert(
+      this.#timing.handshakeTimeoutMs > this.#timing.aliveWithinMs,
+      "the handshake timeout exceeds the liveness probe timeout",
+    );
     this.#admission = new Admission(this.#timing.aliveWithinMs);
     this.#events = options.events;
     this.#server = server;
     this.#identity = options.identity;
-    this.#digest = founderDigest({
+    this.#digest = bootstrapDigest({
       ...options,
       clusterKey: options.clusterKey,
       seed: options.identity.seed,
@@ -147,9 +167,9 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
         {
           clusterName: options.clusterName,
           handshakeTimeoutMs: this.#timing.handshakeTimeoutMs,
-          accepted: (stream, proof) => this.#connection(stream, undefined, true).prove(proof),
+          accepted: (stream, verification) => this.#connection(stream, undefined, true).prove(verification),
           failed: (remote, why) =>
-            this.notice("warn", `handshake ${remote}`, `no TLS handshake with ${remote}: ${why}`),
+            this.notice("warn", `handshake ${remote}`, `TLS handshake with ${remote} failed: ${why}`),
         },
         tls.certificates.current,
       );
@@ -159,10 +179,10 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       });
       this.#secure = secure;
     }
-    const founders = options.members.map(({ id }) => id);
+    const initialMembers = options.members.map(({ id }) => id);
     this.#entering = isMember(options.identity)
       ? undefined
-      : new Bootstrap(options.identity, this.#digest, founders, this, options.leaseMs);
+      : new Bootstrap(options.identity, this.#digest, initialMembers, this, options.leaseMs);
     this.#foundation = this.#entering?.foundation ?? new Promise(() => undefined);
   }
 
@@ -170,39 +190,48 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#server.on("connection", (socket) => this.#accept(socket));
     this.#server.on("error", (error) => this.notice("warn", "server", `peer port: ${error.message}`));
     this.#ticker = setInterval(() => this.#tick(), this.#timing.tickMs);
-    if (this.#entering === undefined) return this.#useFounders();
+    if (this.#entering === undefined) return this.#useInitialMembers();
     for (const { id } of this.#options.members) this.#dialByName(id);
     this.#entering.advance();
   }
 
-  /** Uses the founders as members until the host names others. A node that joined later is dialled by the members that named it. */
-  #useFounders(): void {
+  /**
+   * Uses the initial members until the host sets the current ones. A node that joined after bootstrap instead
+   * waits to be dialed by the members that added it.
+   */
+  #useInitialMembers(): void {
     const { state, founders } = this.#identity;
     if (state !== "founded" || founders === undefined) return;
     const ids = rosterMembers(founders);
-    this.setMembers({ members: ids.map((id) => ({ id, places: [] })), committed: { index: 0, ids } });
-    this.#goesByFounders = true;
+    this.setMembers({ members: ids.map((id) => ({ id, addresses: [] })), committed: { index: 0, ids } });
+    this.#isUsingInitialMembers = true;
   }
 
   #dialByName(name: string): void {
     if (name === this.#options.name) return;
-    this.#peer(name).setPlaces(this.#placesOf(name, []));
+    this.#peer(name).setAddresses(this.#addressesOf(name, []));
   }
 
-  /** The address of this node's own cluster file comes first. Other nodes may see the member under an address that is wrong from here. */
-  #placesOf(name: string, places: readonly string[]): readonly string[] {
+  /**
+   * Returns the addresses to dial for a member. The address from the local cluster file comes first. An
+   * address that works for other nodes may not work from here.
+   */
+  #addressesOf(name: string, addresses: readonly string[]): readonly string[] {
     const inFile = this.#options.members.find(({ id }) => id === name);
-    const heard = this.#heardPlaces.get(name);
+    const learned = this.#learnedAddresses.get(name);
     const all = [
       ...(inFile === undefined ? [] : [formatAddress(inFile)]),
-      ...places,
-      ...(heard === undefined ? [] : [heard]),
+      ...addresses,
+      ...(learned === undefined ? [] : [learned]),
     ];
-    // A member that this node has replaced may have had the same address. It is not dialled there.
-    return all.filter((place) => place !== formatAddress(this.#ownPlace()));
+    // Never dial this node's own address. It may still be listed for a member that this node replaced.
+    return all.filter((address) => address !== formatAddress(this.#ownAddress()));
   }
 
-  /** The peer of this id or name. A new peer is not dialled until it gets an address. */
+  /**
+   * Returns the peer with this ID or name, creating it if needed. A new peer is not dialed until it has an
+   * address.
+   */
   #peer(id: string): Peer {
     const peer = this.#peers.get(id) ?? new Peer(id, this.#timing, this);
     this.#peers.set(id, peer);
@@ -214,31 +243,33 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       this.#entering.members = members;
       return;
     }
-    this.#goesByFounders = false;
+    this.#isUsingInitialMembers = false;
     const before = this.#members?.committed;
-    // A newer committed configuration is not replaced by an older one.
+    // Never replace a committed configuration with an older one.
     const isOlder = before !== undefined && (members.committed?.index ?? -1) < before.index;
     this.#members = isOlder ? { ...members, committed: before } : members;
     const named = new Set(members.members.map(({ id }) => id));
-    for (const [id, peer] of this.#peers) if (!named.has(id)) peer.setPlaces([]);
-    for (const { id, places } of members.members) {
+    for (const [id, peer] of this.#peers) if (!named.has(id)) peer.setAddresses([]);
+    for (const { id, addresses } of members.members) {
       if (id === identityMember(this.#options.identity)) continue;
       const before = this.#peer(id);
-      // If neither the cluster file nor the configuration has an address for it, the address that it announces is used.
-      const said = before.connections.flatMap(({ hello }) => (hello === undefined ? [] : [hello.peer]));
-      // The other node was waiting to be added. The HELLO that it got from here does not name it as a member, so it needs a new one.
+      // Fall back to the advertised address if neither the cluster file nor the configuration has one.
+      const advertised = before.connections.flatMap(({ hello }) => (hello === undefined ? [] : [hello.peer]));
+      // Reconnect to send an updated HELLO. The peer was waiting to join, so this node's earlier HELLO does
+      // not list the peer as a member.
       if (before.connections.some(({ hello }) => hello?.state === "joining")) before.reset();
-      // `reset` may have dropped the peer, if only its connections kept it here.
+      // Look up the peer again: `reset` closes its connections, and a peer with no connections and no address
+      // is dropped.
       const peer = this.#peer(id);
-      peer.setPlaces(this.#placesOf(peer.name, [...places, ...said]));
+      peer.setAddresses(this.#addressesOf(peer.name, [...addresses, ...advertised]));
     }
-    this.#dropStrangers();
+    this.#dropUnusedPeers();
   }
 
-  /** Removes peers that are not dialled and have no connection. */
-  #dropStrangers(): void {
+  /** Removes the peers that have no address and no connection. */
+  #dropUnusedPeers(): void {
     for (const [id, peer] of this.#peers) {
-      if (peer.isDialled || peer.connections.length > 0) continue;
+      if (peer.isDialed || peer.connections.length > 0) continue;
       peer.stop();
       this.#peers.delete(id);
     }
@@ -250,7 +281,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       if (hello?.state !== "joining") continue;
       found.set(helloMember(hello), { member: helloMember(hello), peer: hello.peer, http: hello.http });
     }
-    return [...found.values()].sort((a, b) => compareText(a.member, b.member));
+    return [...found.values()].sort((a, b) => compareStrings(a.member, b.member));
   }
 
   get port(): number {
@@ -260,12 +291,12 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
 
   send(to: MemberId, message: PeerMessage): void {
     const connection = this.#peers.get(to)?.outbound;
-    if (connection === undefined || connection.member !== to || !this.#talksRaft(connection)) return;
+    if (connection === undefined || connection.member !== to || !this.#carriesRaft(connection)) return;
     if (connection.send(message)) return;
     this.notice(
       "warn",
       `queue ${to}`,
-      `messages to ${connection.hello?.name} are dropped: it does not take them`,
+      `dropping messages to ${connection.hello?.name}: the send queue is full`,
     );
   }
 
@@ -273,9 +304,9 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#peers.get(member)?.outbound?.hello?.takesClients;
   }
 
-  sendOfClients(to: MemberId, text: string): boolean {
+  sendProxied(to: MemberId, text: string): boolean {
     const connection = this.#peers.get(to)?.outbound;
-    return connection?.member === to && this.#talksRaft(connection) && connection.sendOfClients(text);
+    return connection?.member === to && this.#carriesRaft(connection) && connection.sendProxied(text);
   }
 
   probe(member: MemberId): void {
@@ -291,24 +322,24 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return ids.flatMap(({ id }) => this.#peers.get(id)?.status() ?? []);
   }
 
-  foundation(): Promise<Foundation> {
+  foundation(): Promise<ClusterEnrollment> {
     return this.#foundation;
   }
 
   enterCluster(identity: Identity): void {
     assert(this.#entering !== undefined && isMember(identity), "a node enters a cluster once");
-    assert(identity.incarnation === this.#identity.incarnation, "the incarnation stays");
+    assert(identity.incarnation === this.#identity.incarnation, "the incarnation never changes");
     this.#identity = identity;
     const { members } = this.#entering;
     this.#entering = undefined;
-    // The old connections began with the HELLO of a node without a cluster, so they cannot carry Raft messages. From now on,
-    // peers are known by their ids.
+    // The existing connections were opened before this node became a member, so they cannot carry Raft
+    // messages. From now on, peers are identified by ID.
     for (const peer of this.#peers.values()) {
       peer.stop();
       peer.reset();
     }
     this.#peers.clear();
-    this.#useFounders();
+    this.#useInitialMembers();
     if (members !== undefined) this.setMembers(members);
   }
 
@@ -317,14 +348,16 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#closing;
   }
 
-  /** Closes the port before it says goodbye, because a connect after the goodbye must be refused. */
+  /**
+   * Closes the port before sending goodbyes, because any connection attempt after a goodbye must be refused.
+   */
   async #close(): Promise<void> {
     clearInterval(this.#ticker);
     const stopped = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     for (const peer of this.#peers.values()) peer.stop();
-    const said = this.#connections().map((connection) => connection.sayGoodbye());
-    for (const socket of this.#strangers.values()) socket.destroy();
-    await Promise.all([stopped, ...said]);
+    const goodbyes = this.#connections().map((connection) => connection.sendGoodbye());
+    for (const socket of this.#unauthenticated.values()) socket.destroy();
+    await Promise.all([stopped, ...goodbyes]);
   }
 
   // ---- connections
@@ -335,22 +368,22 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       return;
     }
     const remote = remoteOf(socket);
-    this.#strangers.set(remote, socket);
-    socket.once("close", () => this.#strangers.delete(remote));
-    for (const [key, oldest] of this.#strangers) {
-      if (this.#strangers.size <= this.#limits.strangersMax) break;
-      this.#strangers.delete(key);
+    this.#unauthenticated.set(remote, socket);
+    socket.once("close", () => this.#unauthenticated.delete(remote));
+    for (const [key, oldest] of this.#unauthenticated) {
+      if (this.#unauthenticated.size <= this.#limits.unauthenticatedMax) break;
+      this.#unauthenticated.delete(key);
       oldest.destroy();
     }
     const secure = this.#secure;
     if (secure === undefined) return void this.#connection(socket, undefined, false);
-    whenSpoken(socket, this.#timing.handshakeTimeoutMs, ([firstByte]) => {
+    peekFirstBytes(socket, this.#timing.handshakeTimeoutMs, ([firstByte]) => {
       const isTls = firstByte === tlsHandshake;
       if (isTls) return secure.accept(socket);
       const connection = this.#connection(socket, undefined, false);
       if (!this.#isPlainAllowed()) {
-        const text = tlsRequiredText(this.#options.name);
-        connection.refuse(makeRefusal("tls-required", text));
+        const text = peerTlsRequiredMessage(this.#options.name);
+        connection.reject(createRejection("tls-required", text));
       }
     });
   }
@@ -369,10 +402,10 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     let connection: Connection;
     if (isPlain) connection = this.#connection(socket, target, false);
     else {
-      const stream = present(this.#secure, "TLS").dial(socket, (proof) => {
-        // While the cluster changes to TLS, the member may have gone back to plain connections.
-        if (proof.kind === "refused") peer.speaksTls = false;
-        connection.prove(proof);
+      const stream = present(this.#secure, "TLS").dial(socket, (verification) => {
+        // During a TLS migration, the peer may have reverted to plaintext.
+        if (verification.kind === "refused") peer.speaksTls = false;
+        connection.prove(verification);
       });
       connection = this.#connection(stream, target, true);
     }
@@ -389,7 +422,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
 
   hello(target: string): Hello {
     const { clusterName, name, incarnation, state, clusterId, founders, since } = this.#identity;
-    assert(state !== "removed", "who was let go says nothing");
+    assert(state !== "removed", "a removed node sends no HELLO");
     return {
       protocolMin,
       protocolMax,
@@ -402,7 +435,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       founders,
       since,
       known: this.#known(),
-      peer: formatAddress(this.#ownPlace()),
+      peer: formatAddress(this.#ownAddress()),
       http: this.#options.http,
       bootId: this.#options.bootId,
       step: this.#options.step(),
@@ -418,11 +451,11 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#options.step();
   }
 
-  stepped({ hello }: Connection, step: number): void {
+  noteStep({ hello }: Connection, step: number): void {
     if (hello !== undefined) this.#admission.remember(hello, step);
   }
 
-  #ownPlace(): Address {
+  #ownAddress(): Address {
     return present(
       this.#options.members.find(({ id }) => id === this.#options.name),
       "the node is among the members",
@@ -434,13 +467,13 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     const { members, committed } = this.#members;
     if (committed === undefined) return undefined;
     const known = committed.ids.map((id) => {
-      const places = members.find((one) => one.id === id)?.places ?? [];
-      return { id, peer: this.#placesOf(memberName(id), places)[0] };
+      const addresses = members.find((one) => one.id === id)?.addresses ?? [];
+      return { id, peer: this.#addressesOf(memberName(id), addresses)[0] };
     });
     return { index: committed.index, members: known };
   }
 
-  judge(hello: Hello, answer: (verdict: HelloVerdict) => void): void {
+  admit(hello: Hello, done: (verdict: HelloVerdict) => void): void {
     const self = () => ({
       identity: this.#identity,
       digest: this.#digest,
@@ -451,19 +484,19 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       this.#connections().filter(
         (connection) => connection.hello !== undefined && connection.member === helloMember(hello),
       );
-    this.#admission.judge({ hello, self, connections }, answer);
+    this.#admission.decide({ hello, self, connections }, done);
   }
 
   opened(connection: Connection): void {
     const { hello, member } = connection;
-    assert(hello !== undefined && member !== undefined, "an open connection has said HELLO");
-    if (connection.direction === "in") this.#strangers.delete(connection.remote);
+    assert(hello !== undefined && member !== undefined, "an open connection has received a HELLO");
+    if (connection.direction === "in") this.#unauthenticated.delete(connection.remote);
     const isOneTooMany = this.#connections().length >= this.#limits.connectionsMax;
     if (isOneTooMany || this.#closing !== undefined) {
       connection.destroy();
       return;
     }
-    const peer = this.#peerOf.get(connection) ?? this.#callingPeer(hello);
+    const peer = this.#peerOf.get(connection) ?? this.#inboundPeer(hello);
     if (peer.member !== undefined && peer.member !== member) {
       connection.destroy();
       return;
@@ -471,66 +504,70 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     this.#peerOf.set(connection, peer);
     peer.speaksTls = hello.speaksTls;
     if (this.#admission.remember(hello)) this.#events.leaderLost(member);
-    if (connection.direction === "out") this.#refusals.clear(hello.name);
+    if (connection.direction === "out") this.#rejectionPolicy.clear(hello.name);
     peer.opened(connection);
     this.#maybeEnter();
   }
 
   /**
-   * The peer to which this connection belongs. A node that is unknown here dials because its configuration is newer, or because it waits to
-   * be added. A member is dialled back at the address that it announces, because only then can it hear this node.
+   * Returns the peer for an inbound connection. An unknown node may connect: it may have a newer
+   * configuration, or be waiting to join. An unknown member is dialed back at its advertised address, because
+   * messages are sent only on outbound connections.
    */
-  #callingPeer(hello: Hello): Peer {
+  #inboundPeer(hello: Hello): Peer {
     const member = helloMember(hello);
     const known =
       this.#peers.get(member) ?? (isMember(this.#identity) ? undefined : this.#peers.get(hello.name));
     if (known !== undefined) return known;
     const peer = this.#peer(isMember(this.#identity) ? member : hello.name);
-    if (isMember(hello)) peer.setPlaces([hello.peer]);
+    if (isMember(hello)) peer.setAddresses([hello.peer]);
     return peer;
   }
 
-  closed(connection: Connection, fault: string | undefined): void {
+  closed(connection: Connection, error: string | undefined): void {
     const name = connection.hello?.name ?? connection.target;
-    if (fault !== undefined) {
-      const who = name === undefined ? connection.remote : `${name} (${connection.remote})`;
+    if (error !== undefined) {
+      const peerLabel = name === undefined ? connection.remote : `${name} (${connection.remote})`;
       this.notice(
         "warn",
         `fault ${hostOf(connection.remote)}`,
-        `closed the connection with ${who}: ${fault}`,
+        `closed the connection to ${peerLabel}: ${error}`,
       );
     }
     if (name === undefined) return;
     this.#peerOf.get(connection)?.closed(connection);
     if (connection.member !== undefined) this.#events.cut?.(connection.member);
-    this.#forgetCallers();
+    this.#forgetUnknownPeers();
   }
 
-  /** A node that no configuration here names is dialled only as long as it has a connection with this node. */
-  #forgetCallers(): void {
+  /**
+   * Stops dialing a node once its last connection has closed, unless that node appears in a locally known
+   * configuration.
+   */
+  #forgetUnknownPeers(): void {
     for (const [id, peer] of this.#peers)
-      if (peer.connections.length === 0 && !this.#isNamed(id)) peer.setPlaces([]);
-    this.#dropStrangers();
+      if (peer.connections.length === 0 && !this.#isNamed(id)) peer.setAddresses([]);
+    this.#dropUnusedPeers();
   }
 
   #isNamed(id: string): boolean {
     if (isMember(this.#identity)) return this.#members?.members.some((one) => one.id === id) ?? false;
-    return this.#heardPlaces.has(id) || this.#options.members.some((one) => one.id === id);
+    return this.#learnedAddresses.has(id) || this.#options.members.some((one) => one.id === id);
   }
 
   // ---- messages and evidence
 
-  #talksRaft(connection: Connection): boolean {
+  #carriesRaft(connection: Connection): boolean {
     return isMember(this.#identity) && connection.hello !== undefined && isMember(connection.hello);
   }
 
   message(connection: Connection, message: PeerMessage): void {
-    if (connection.member === undefined || !this.#talksRaft(connection)) return;
+    if (connection.member === undefined || !this.#carriesRaft(connection)) return;
     this.#events.message(connection.member, message);
   }
 
   clients(connection: Connection, text: string): void {
-    if (connection.member !== undefined && this.#talksRaft(connection))
+    if (connection.member !== undefined && this.#carriesRaft(connection))
       this.#events.clients?.(connection.member, text);
   }
 
@@ -546,47 +583,57 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#options.random();
   }
 
-  // ---- refusals, founding, upkeep
+  // ---- rejections, bootstrap, maintenance
 
-  refusing(connection: Connection, refusal: TransportRefusal): void {
-    const text = `refused ${connection.hello?.name ?? "a connection"} (${connection.remote}): ${refusal.text}`;
-    this.notice("warn", `refusing ${hostOf(connection.remote)} ${refusal.code}`, text);
+  rejecting(connection: Connection, rejection: TransportRejection): void {
+    const text = `rejected ${connection.hello?.name ?? "a connection"} (${connection.remote}): ${rejection.text}`;
+    this.notice("warn", `refusing ${hostOf(connection.remote)} ${rejection.code}`, text);
   }
 
-  refusedBy(connection: Connection, refusal: TransportRefusal): void {
+  rejectedBy(connection: Connection, rejection: TransportRejection): void {
     if (connection.target === undefined) return;
     const peer = this.#peerOf.get(connection);
-    if (refusal.code === "tls-required" && this.#secure !== undefined && peer !== undefined) {
-      // The next dial speaks TLS.
+    if (rejection.code === "tls-required" && this.#secure !== undefined && peer !== undefined) {
+      // Use TLS for the next dial.
       peer.speaksTls = true;
       return;
     }
-    if (refusal.code === "other-incarnation" && this.#mayBeReplaced(connection.target)) return;
+    if (rejection.code === "other-incarnation" && this.#mayBeReplaced(connection.target)) return;
     const from = memberName(connection.target);
     const others = this.#others();
     const knowsLeader = this.#options.knowsLeader();
     const isBound = isMember(this.#identity);
-    const weight = this.#refusals.weigh({ from, code: refusal.code, isMember: isBound, others, knowsLeader });
-    const text = `${from} (${connection.remote}) refused this node (${refusal.code}): ${refusal.text}`;
-    if (weight === "final") this.refuse({ ...refusal, text });
-    else this.notice("warn", `refused ${from} ${refusal.code}`, text);
+    const severity = this.#rejectionPolicy.classify({
+      from,
+      code: rejection.code,
+      isMember: isBound,
+      others,
+      knowsLeader,
+    });
+    const text = `${from} (${connection.remote}) rejected this node (${rejection.code}): ${rejection.text}`;
+    if (severity === "final") this.refuse({ ...rejection, text });
+    else this.notice("warn", `refused ${from} ${rejection.code}`, text);
   }
 
-  /** True when the dialled member may have been replaced. Then its successor answers at the same address, and that is no fault. */
+  /**
+   * Returns true if the dialed member may have been replaced. Reaching its successor at the same address is
+   * then not an error.
+   */
   #mayBeReplaced(target: string): boolean {
     const members = this.#members?.members ?? [];
     return (
-      this.#goesByFounders || members.some(({ id }) => id !== target && memberName(id) === memberName(target))
+      this.#isUsingInitialMembers ||
+      members.some(({ id }) => id !== target && memberName(id) === memberName(target))
     );
   }
 
-  refuse(refusal: TransportRefusal): void {
-    if (this.#isRefused || this.#closing !== undefined) return;
-    this.#isRefused = true;
-    this.#events.refused(refusal);
+  refuse(rejection: TransportRejection): void {
+    if (this.#isRejected || this.#closing !== undefined) return;
+    this.#isRejected = true;
+    this.#events.refused(rejection);
   }
 
-  /** Names of the other members. */
+  /** Returns the names of the other members. */
   #others(): readonly string[] {
     const members = this.#members?.members ?? this.#options.members;
     return [...new Set(members.map(({ id }) => memberName(id)))].filter(
@@ -595,36 +642,38 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   #maybeEnter(): void {
-    if (!this.#isRefused) this.#entering?.advance();
+    if (!this.#isRejected) this.#entering?.advance();
   }
 
   hellos(): readonly Hello[] {
     return this.#connections().flatMap(({ hello }) => hello ?? []);
   }
 
-  heard(name: string, place: string): void {
-    if (this.#heardPlaces.get(name) === place || this.#heardPlaces.size >= heardMax) return;
-    this.#heardPlaces.set(name, place);
+  learnAddress(name: string, address: string): void {
+    if (this.#learnedAddresses.get(name) === address || this.#learnedAddresses.size >= learnedAddressesMax)
+      return;
+    this.#learnedAddresses.set(name, address);
     this.#dialByName(name);
   }
 
   #tick(): void {
     this.#ticks += 1;
-    // After a change of certificates, a member whose authority is no longer trusted must not stay connected.
+    // Reconnect after a certificate change. This disconnects any member whose CA is no longer trusted.
     const isOld = (one: Connection): boolean => one.isSecure && one.openedAtMs < this.#renewedAtMs;
     this.#connections().find(isOld)?.destroy();
     const version = this.#options.versions.current();
     for (const connection of this.#connections()) {
-      // The cluster went on to a version that the other build does not know. That node is told so when it dials again.
-      const isOutgrown = connection.hello !== undefined && connection.hello.knownVersion < version;
-      // While the cluster changes over, members connect anew with TLS as soon as both sides speak it.
+      // The cluster has moved to a version that the peer's build does not support. When the peer redials, the
+      // handshake rejects it and reports this reason.
+      const isOutdated = connection.hello !== undefined && connection.hello.knownVersion < version;
+      // During a TLS migration, members reconnect with TLS as soon as both sides support it.
       const peer = this.#peerOf.get(connection);
       const isOverdue =
         !connection.isSecure &&
         this.#secure !== undefined &&
         (!this.#isPlainAllowed() || (connection.direction === "out" && peer?.speaksTls === true));
       const isSilent = connection.countSilence() > this.#timing.silentTicksMax;
-      if (isOutgrown || isOverdue || isSilent) connection.destroy();
+      if (isOutdated || isOverdue || isSilent) connection.destroy();
       else if (connection.direction === "out" && this.#ticks % 2 === 0) connection.ping();
     }
     this.#maybeEnter();
@@ -634,7 +683,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return [...this.#peers.values()].flatMap((peer) => peer.connections);
   }
 
-  /** The same `key` is repeated only after `noticeTicks`. */
+  /** Logs a notice, at most once per `noticeTicks` for each `key`. */
   notice(level: LogLevel, key: string, text: string): void {
     const last = this.#noticedAt.get(key);
     if (last !== undefined && this.#ticks - last < this.#timing.noticeTicks) return;
@@ -644,7 +693,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 }
 
-/** The address without its port: a stranger comes from another port each time. */
+/** Strips the port from an address, because each inbound connection comes from a different port. */
 function hostOf(remote: string): string {
   return remote.slice(0, remote.lastIndexOf(":"));
 }

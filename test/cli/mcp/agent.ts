@@ -1,6 +1,6 @@
 /**
- * A coding agent's program, as the official client of the protocol makes one: it starts `holdfast mcp` and speaks with it. Like an agent, it
- * gives the name that it was told in all later calls.
+ * A simulated coding agent built on the official MCP client. The agent starts `holdfast mcp`. Like a real
+ * agent, it includes its server-assigned name in all later calls.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,10 +9,10 @@ import { StdioClientTransport } from "@modelcontextprotocol/sdk/client/stdio.js"
 import { LoggingMessageNotificationSchema } from "@modelcontextprotocol/sdk/types.js";
 import { program } from "../../support/root.ts";
 
-export interface Answer {
+export interface AgentToolResult {
   readonly text: string;
-  /** The part for programs. */
-  readonly facts: Readonly<Record<string, unknown>>;
+  /** The result's `structuredContent`. */
+  readonly fields: Readonly<Record<string, unknown>>;
   readonly isError: boolean;
 }
 
@@ -20,14 +20,18 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface AgentProgram {
+export interface TestAgent {
   readonly client: Client;
   readonly pid: number;
-  /** What the server said without being asked. */
-  readonly told: readonly string[];
-  call(tool: string, given?: Readonly<Record<string, unknown>>, options?: CallOptions): Promise<Answer>;
-  take(path: string): Promise<Answer>;
-  /** Ends as programs do: by the end of stdin. */
+  /** Log notifications received from the server. */
+  readonly notifications: readonly string[];
+  call(
+    tool: string,
+    given?: Readonly<Record<string, unknown>>,
+    options?: CallOptions,
+  ): Promise<AgentToolResult>;
+  take(path: string): Promise<AgentToolResult>;
+  /** Closes the server's stdin, as real agents do. */
   close(): Promise<void>;
 }
 
@@ -38,7 +42,7 @@ export interface AgentOptions {
   readonly words?: readonly string[];
 }
 
-export async function startAgent(options: AgentOptions): Promise<AgentProgram> {
+export async function startAgent(options: AgentOptions): Promise<TestAgent> {
   const { name, folder, endpoints, words = [] } = options;
   const transport = new StdioClientTransport({
     command: process.execPath,
@@ -48,39 +52,42 @@ export async function startAgent(options: AgentOptions): Promise<AgentProgram> {
     stderr: "ignore",
   });
   const client = new Client({ name, version: "1.0.0" });
-  const told: string[] = [];
+  const notifications: string[] = [];
   client.setNotificationHandler(LoggingMessageNotificationSchema, ({ params }) => {
-    told.push(String(params.data));
+    notifications.push(String(params.data));
   });
   await client.connect(transport as Parameters<Client["connect"]>[0]);
-  /** The name that the server gave this agent. Until there is one, calls that may bring it come one after the other. */
+  /**
+   * The name that the server assigned to this agent. Calls are serialized until the name is known, since any
+   * call may return it.
+   */
   let given: unknown;
-  let introducing: Promise<unknown> = Promise.resolve();
-  const send: AgentProgram["call"] = async (tool, args = {}, more = {}) => {
+  let pendingCall: Promise<unknown> = Promise.resolve();
+  const send: TestAgent["call"] = async (tool, args = {}, more = {}) => {
     const named = given === undefined ? args : { ...args, agent: args["agent"] ?? given };
     const result = await client.callTool({ name: tool, arguments: named }, undefined, more);
     const [{ text }] = result.content as readonly [{ readonly text: string }];
-    const facts = (result.structuredContent ?? {}) as Answer["facts"];
-    given ??= facts["agent"];
-    return { text, facts, isError: result.isError === true };
+    const fields = (result.structuredContent ?? {}) as AgentToolResult["fields"];
+    given ??= fields["agent"];
+    return { text, fields, isError: result.isError === true };
   };
-  const call: AgentProgram["call"] = (...request) => {
+  const call: TestAgent["call"] = (...request) => {
     if (given !== undefined) return send(...request);
-    const answer = introducing.then(() => send(...request));
-    introducing = answer.catch(() => undefined);
-    return answer;
+    const response = pendingCall.then(() => send(...request));
+    pendingCall = response.catch(() => undefined);
+    return response;
   };
   return {
     client,
     pid: transport.pid ?? 0,
-    told,
+    notifications,
     call,
     take: (path) => call("take_lock", { path, why: `${name} changes ${path}` }),
     close: () => client.close(),
   };
 }
 
-/** A folder that looks like a clone of `url`. */
+/** Creates a directory that looks like a git clone of `url`. */
 export function makeClone(folder: string, url: string): string {
   mkdirSync(join(folder, ".git"), { recursive: true });
   mkdirSync(join(folder, "src/api"), { recursive: true });

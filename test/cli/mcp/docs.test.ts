@@ -1,22 +1,22 @@
-/** docs/AGENTS.md says what an agent's program has to know. */
+/** Checks the agent configurations in docs/guides/coding-agents.md against the implementation. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { eventIn } from "../../../src/cli/mcp/hook-event.ts";
-import { agreedVersions, namedVersions } from "../../../src/cli/mcp/server.ts";
+import { parseHookEvent } from "../../../src/cli/mcp/hook-event.ts";
+import { negotiatedVersions, perRequestVersions } from "../../../src/cli/mcp/server.ts";
 import { toolList } from "../../../src/cli/mcp/tools.ts";
 import { root } from "../../support/root.ts";
 import { run } from "../process.ts";
 
-const page = readFileSync(join(root, "docs/AGENTS.md"), "utf8");
+const page = readFileSync(join(root, "docs/guides/coding-agents.md"), "utf8");
 const tools = toolList().map(({ name }) => name);
 
-/** The first JSON block below a heading. */
+/** Returns the first JSON block below the heading. */
 function jsonBelow(heading: string): string {
   return new RegExp(`^#+ ${heading}\\n[^]*?\`\`\`json\\n([^]*?)\`\`\``, "m").exec(page)?.[1] ?? "";
 }
 
-const servers = jsonBelow("Tools for folders and tasks");
+const servers = jsonBelow("MCP server");
 
 interface HookEntry {
   readonly matcher?: string;
@@ -26,7 +26,10 @@ interface HookEntry {
 
 const patch = "*** Begin Patch\n*** Update File: a\n@@\n+x\n*** End Patch";
 
-/** Event names, editing tools with their arguments, and the prefix of MCP tools, as each agent documents them. */
+/**
+ * Values from each agent's documentation: the event names, the editing tools and their arguments, and the MCP
+ * tool name prefix.
+ */
 describe.each([
   {
     agent: "Claude Code",
@@ -65,15 +68,18 @@ describe.each([
     },
     prefix: "mcp_holdfast_",
   },
-])("the configuration for $agent", ({ agent, events, edits, prefix }) => {
+])("the documented hook configuration for $agent", ({ agent, events, edits, prefix }) => {
   const { hooks } = JSON.parse(jsonBelow(agent)) as {
     readonly hooks: Readonly<Record<string, readonly HookEntry[]>>;
   };
   const [before = "", ...ends] = events;
-  /** What the hook makes of an event. Undefined if the configuration does not run the hook for it. */
+  /**
+   * Returns the event as the hook parses it. Returns undefined if the configuration does not run the hook for
+   * this event.
+   */
   const handled = (event: string, tool = "", input = {}) =>
     hooks[event]?.some(({ matcher = ".*" }) => new RegExp(`^(?:${matcher})$`).test(tool))
-      ? eventIn(
+      ? parseHookEvent(
           JSON.stringify({ session_id: "s", hook_event_name: event, tool_name: tool, tool_input: input }),
         )
       : undefined;
@@ -89,22 +95,22 @@ describe.each([
     );
   });
 
-  it("locks the file of every editing tool", () => {
+  it("locks the edited file for every editing tool", () => {
     for (const [tool, input] of Object.entries(edits))
       expect(handled(before, tool, input), tool).toMatchObject({ kind: "edit", paths: ["a"] });
   });
 
-  it("checks the agent's name for the locking tools", () => {
+  it("checks the agent name in calls to the locking tools", () => {
     for (const tool of ["take_lock", "wait_for_lock", "release_lock"])
       expect(handled(before, prefix + tool), tool).toMatchObject({ kind: "lock" });
   });
 
-  it("releases the files at the end", () => {
+  it("releases the file locks when the turn or session ends", () => {
     for (const event of ends) expect(handled(event), event).toMatchObject({ kind: "end" });
   });
 });
 
-it("the JSON starts the server", async () => {
+it("the documented JSON configuration starts the MCP server", async () => {
   const { mcpServers } = JSON.parse(servers) as {
     readonly mcpServers: {
       readonly holdfast: {
@@ -117,10 +123,10 @@ it("the JSON starts the server", async () => {
   const { command, args, env } = mcpServers.holdfast;
 
   expect(command).toBe("holdfast");
-  expect(await run(args, { environment: env, isHere: false })).toMatchObject({ code: 0, stdout: "" });
+  expect(await run(args, { environment: env, inProcess: false })).toMatchObject({ code: 0, stdout: "" });
 });
 
-it("the commands pass on the address, as the JSON does", () => {
+it("the documented `mcp add` commands pass HOLDFAST_ENDPOINTS to the server", () => {
   const commands = [...page.matchAll(/`(\w+ mcp add [^`]*)`/g)].map(([, command]) => command);
 
   expect(commands).toHaveLength(2);
@@ -128,20 +134,22 @@ it("the commands pass on the address, as the JSON does", () => {
     expect(command).toMatch(/ --env HOLDFAST_ENDPOINTS=http:\S+ -- holdfast mcp$/);
 });
 
-it("the table has all tools, and what agents are told names no others", () => {
-  const [, table = ""] = /## Tools\n([^]*?)\n## /.exec(page) ?? [];
+it("the documented tool table lists every MCP tool, and the agent instructions mention only those tools", () => {
+  const [, table = ""] = /### Tools\n([^]*?)\n### /.exec(page) ?? [];
   const [, advice = ""] = /```md\n([^]*?)```/.exec(page) ?? [];
 
   expect([...table.matchAll(/^\| `(\w+)`/gm)].map(([, name]) => name)).toEqual(tools);
   expect([...advice.matchAll(/`(\w+_\w+)`/g)].filter(([, name]) => !tools.includes(name))).toEqual([]);
 });
 
-it("the versions are those that are spoken", () => {
-  expect(page).toContain(`Versions of the protocol: ${agreedVersions.at(-1)} to ${namedVersions[0]}.`);
+it("the documented MCP versions match the supported ones", () => {
+  expect(page).toContain(
+    `It supports protocol versions ${negotiatedVersions.at(-1)} to ${perRequestVersions[0]}.`,
+  );
 });
 
-it("the options are there", async () => {
-  const { stdout } = await run(["mcp", "--help"], { isHere: false });
+it("the documented options exist in `holdfast mcp --help`", async () => {
+  const { stdout } = await run(["mcp", "--help"], { inProcess: false });
   const named = [...page.matchAll(/--(?:prefix|ttl|max-hold)\b/g)].map(([option]) => option);
 
   expect(named.length).toBeGreaterThan(2);

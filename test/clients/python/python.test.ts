@@ -1,4 +1,7 @@
-/** src/clients/python/holdfast.py against a cluster, beside the TypeScript client. Skipped where there is no python3. */
+/**
+ * Tests src/clients/python/holdfast.py against a cluster, together with the TypeScript client. Skipped if
+ * python3 is not installed.
+ */
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -15,7 +18,7 @@ let cluster: Cluster;
 let library: Holdfast;
 
 function python(code: string, endpoints = cluster.urls): Program {
-  const file = join(cluster.place, `program-${Math.random().toString(36).slice(2)}.py`);
+  const file = join(cluster.directory, `program-${Math.random().toString(36).slice(2)}.py`);
   writeFileSync(file, `from holdfast import *\nimport time, threading\n${code}\n`);
   return new Program([file], { HOLDFAST_ENDPOINTS: endpoints.join() });
 }
@@ -31,16 +34,16 @@ describe.skipIf(!hasPython)("the Python client", () => {
     await cluster.destroy();
   });
 
-  it("the example holds a lock, and gives it back", async () => {
+  it("runs the example from the docs, which acquires and releases a lock", async () => {
     const program = new Program([join(root, "docs/examples/lock.py"), "1"], {
       HOLDFAST_ENDPOINTS: cluster.urls.join(),
     });
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toMatch(/^held, fence \d+\nreleased\n$/);
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toMatch(/^held, fence \d+\nreleased\n$/);
   });
 
-  it("excludes others, waits behind them, and says who has it", async () => {
+  it("reports another client's lock and waits for its release", async () => {
     const lock = await library.lock("shared/by-both");
     const tried = python(`
 with Holdfast() as h:
@@ -49,16 +52,16 @@ with Holdfast() as h:
             with h.lock("shared/by-both", wait=wait): print("got it")
         except NotAcquired as error: print(error.code, error)
     with h.lock("shared/by-both") as lock: print("waited", lock.fence > ${lock.fence})`);
-    await tried.said("wait-timeout");
+    await tried.waitForOutput("wait-timeout");
     await lock.release();
 
-    expect(await tried.ended, tried.text).toBe(0);
-    expect(tried.text).toBe(
+    expect(await tried.ended, tried.output).toBe(0);
+    expect(tried.output).toBe(
       "locked shared/by-both was not acquired: typescript has it\nwait-timeout shared/by-both was not acquired: typescript has it\nwaited True\n",
     );
   });
 
-  it("takes several things in one step, in any order", async () => {
+  it("acquires several resources atomically, in any order", async () => {
     const program = python(`
 balances, mistakes = {"py/1": 100, "py/2": 100}, []
 def move(h, source, target):
@@ -92,13 +95,13 @@ with Holdfast() as h:
     except LockLost as error: print(error)
     with h.permits("py/phones", 2, capacity=3, slots=True) as two, h.permits("py/phones", slots=True) as one: print(two.slots, one.slots)`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe(
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe(
       "{'py/1': 100, 'py/2': 100} []\n['py/1', 'py/2']\nsuperseded\nwait-timeout\nlost True\npy/taken is lost: an operator took it back (hotfix)\n[0, 1] [2]\n",
     );
   });
 
-  it("goes on where the last holder stopped, in whatever language that was written", async () => {
+  it("reads and writes notes, including those shared with the TypeScript client", async () => {
     await library.withLock("py/import", (lock) => lock.write("row 1"));
     const program = python(`
 import asyncio
@@ -141,8 +144,8 @@ try: late.write("x")
 except LockLost as error: print(error, late.lost.is_set())
 print("end")`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text.split("\n")).toEqual([
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output.split("\n")).toEqual([
       "row 1",
       "row 2",
       "invalid",
@@ -153,14 +156,14 @@ print("end")`);
       "of b!",
       "invalid",
       "3",
-      "py/late is lost: The claim is not held any more (released), so the note was not written. True",
+      "py/late is lost: The note was not written, because the claim is no longer held (released). True",
       "end",
       "",
     ]);
     await library.withLock("py/import", (lock) => expect(lock.note).toBe("row 3"));
   });
 
-  it("runs beside other programs of its name: each has a phone, and none waits for what another one waits for", async () => {
+  it("gives separate slots and independent waits to concurrent clients with the same named holder", async () => {
     const program = python(`
 name = "jenkins-" + "x" * 200
 h = Holdfast()
@@ -180,16 +183,16 @@ b.release_all()
 waiting.join(20)
 print(ended)`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("us\n[0] [1]\n404\n['session-closed']\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("us\n[0] [1]\n404\n['session-closed']\n");
   });
 
-  it("opens another session when its first one was over before it heard of it", async () => {
+  it("opens a new session if the first session ends before its open response arrives", async () => {
     let isFirst = true;
-    const proxy = createServer(async (request, answer) => {
+    const proxy = createServer(async (request, response) => {
       const url = `${cluster.urls[0]}${request.url}`;
       if (!isFirst || request.url !== "/v1/sessions")
-        return void answer.writeHead(307, { location: url }).end();
+        return void response.writeHead(307, { location: url }).end();
       isFirst = false;
       const body = await text(request);
       const opened = await fetch(url, {
@@ -205,27 +208,28 @@ print(ended)`);
     const { port } = proxy.address() as AddressInfo;
     const program = python('with Holdfast().lock("py/late"): print("held")', [`http://127.0.0.1:${port}`]);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect([program.text, isFirst]).toEqual(["held\n", false]);
+    expect(await program.ended, program.output).toBe(0);
+    expect([program.output, isFirst]).toEqual(["held\n", false]);
     proxy.close();
   });
 
-  it("tries on while a proxy has no node behind it", async () => {
-    let asked = 0;
-    const proxy = createServer((request, answer) => {
-      if (asked++ < 3) return void answer.writeHead(502, { "content-type": "text/html" }).end("<h1>502</h1>");
-      answer.writeHead(307, { location: `${cluster.urls[0]}${request.url}` }).end();
+  it("retries while a proxy responds with 502", async () => {
+    let requestCount = 0;
+    const proxy = createServer((request, response) => {
+      if (requestCount++ < 3)
+        return void response.writeHead(502, { "content-type": "text/html" }).end("<h1>502</h1>");
+      response.writeHead(307, { location: `${cluster.urls[0]}${request.url}` }).end();
     });
     await once(proxy.listen(0, "127.0.0.1"), "listening");
     const { port } = proxy.address() as AddressInfo;
     const program = python('with Holdfast().lock("py/proxy"): print("held")', [`http://127.0.0.1:${port}`]);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect([program.text, asked > 3]).toEqual(["held\n", true]);
+    expect(await program.ended, program.output).toBe(0);
+    expect([program.output, requestCount > 3]).toEqual(["held\n", true]);
     proxy.close();
   });
 
-  it("locks for itself in a process that a server in C has forked without telling Python", async () => {
+  it("acquires separate locks in a child process forked by C code, which bypasses Python's fork hooks", async () => {
     const program = python(`
 import ctypes, os
 h = Holdfast(lock_delay=0)
@@ -237,11 +241,11 @@ if child == 0:
 os.waitpid(child, 0)
 with h.lock("py/child", wait=0): print("free")`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("child True\nfree\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("child True\nfree\n");
   });
 
-  it("reads both forms of a letter as one name, and refuses addresses of two clusters", async () => {
+  it("normalizes lock names to NFC and rejects endpoints from two different clusters", async () => {
     const other = await Cluster.start({ size: 1 });
     try {
       const program = python(
@@ -253,8 +257,8 @@ except HoldfastError as error: print(error.code, error)`,
         [cluster.urls[0] as string, other.urls[0] as string],
       );
 
-      expect(await program.ended, program.text).toBe(0);
-      expect(program.text).toMatch(
+      expect(await program.ended, program.output).toBe(0);
+      expect(program.output).toMatch(
         /^held\ntwo-clusters the endpoints belong to two clusters, .* and .*: name the/,
       );
     } finally {
@@ -262,7 +266,7 @@ except HoldfastError as error: print(error.code, error)`,
     }
   });
 
-  it("works under what its name has, and learns once what the name lost", async () => {
+  it("reuses a named holder's locks across clients and reports a lost lock once", async () => {
     const program = python(`
 def seen(): return h._nodes.ask("GET", "/v1/locks/py%2Fnamed")[1]
 with Holdfast(as_="release 42", ttl=60, lock_delay=0) as h:
@@ -286,8 +290,8 @@ with Holdfast(as_="release 42") as h:
         try: print(type(call()).__name__)
         except LockLost as error: print("lost", "release_all" in str(error))`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text.split("\n")).toEqual([
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output.split("\n")).toEqual([
       "release 42",
       "True",
       "held",
@@ -302,7 +306,7 @@ with Holdfast(as_="release 42") as h:
     ]);
   });
 
-  it("asks any node, and goes on when the leader is killed while it holds and waits", async () => {
+  it("works through followers and keeps its lock when the leader is killed", async () => {
     const leader = await cluster.leaderToKill();
     const followers = cluster.nodes.filter((node) => node !== leader).map(({ url }) => url);
     const program = python(
@@ -315,16 +319,16 @@ with Holdfast() as h, h.lock("over a death") as lock:
 print("released")`,
       followers,
     );
-    await program.said("held");
+    await program.waitForOutput("held");
     await leader.kill();
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("held\npermits\nreleased\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("held\npermits\nreleased\n");
     leader.start();
     await cluster.ready(leader);
   });
 
-  it("learns the other nodes, and keeps its lock when the only one that was named dies", async () => {
+  it("discovers the other nodes and keeps its lock when the only configured endpoint dies", async () => {
     const leader = await cluster.leaderToKill();
     const program = python(
       `
@@ -339,17 +343,17 @@ with Holdfast() as h, h.lock("one named") as lock:
     print("renewed")`,
       [leader.url],
     );
-    await program.said("knows them");
+    await program.waitForOutput("knows them");
     await leader.kill();
     program.stop();
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("knows them\nrenewed\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("knows them\nrenewed\n");
     leader.start();
     await cluster.ready(leader);
   });
 
-  it("takes addresses without http://, and refuses at once what is none", async () => {
+  it("accepts endpoints without http:// and rejects invalid endpoints immediately", async () => {
     const program = python(
       `
 with Holdfast() as h, h.lock("no scheme"): print("held")
@@ -359,8 +363,8 @@ for wrong in ("redis://127.0.0.1:6379", "127.0.0.1:port", "http://", "7400", ","
       cluster.urls.map((url) => url.replace("http://", "")),
     );
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text.split("\n")).toEqual([
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output.split("\n")).toEqual([
       "held",
       "setup redis://127.0.0.1:6379 is no address of a node; one is http://10.0.3.7:7400",
       "setup 127.0.0.1:port is no address of a node; one is http://10.0.3.7:7400",
@@ -371,7 +375,7 @@ for wrong in ("redis://127.0.0.1:6379", "127.0.0.1:port", "http://", "7400", ","
     ]);
   });
 
-  it("goes to no learned node without TLS where those that were named have it", async () => {
+  it("ignores discovered plain HTTP nodes if all configured endpoints use TLS", async () => {
     const program = python(`
 from holdfast import _Nodes
 for named in ("https://a", "https://a,http://b"):
@@ -382,11 +386,11 @@ for named in ("https://a", "https://a,http://b"):
     nodes._learn()
     print(*nodes.origins)`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("https://a https://d\nhttps://a http://b http://c https://d\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("https://a https://d\nhttps://a http://b http://c https://d\n");
   });
 
-  it("waits on under a new session when an operator ends the one that waits", async () => {
+  it("keeps waiting in a new session if an operator kills the original session", async () => {
     const lock = await library.lock("py/wanted");
     const program = python(`
 with Holdfast(label="ended") as h:
@@ -395,18 +399,18 @@ with Holdfast(label="ended") as h:
       const { queue = [] } = (await bodyOf(`${cluster.urls[0]}/v1/locks/py%2Fwanted`)) ?? {};
       return (queue as readonly { sessionRef: string }[])[0]?.sessionRef;
     };
-    const before = await eventually(waiting, () => program.text);
+    const before = await eventually(waiting, () => program.output);
     expect((await command(["session", "kill", before, "--reason", "by a test"], cluster.urls)).code).toBe(0);
-    const isOver = program.ended.then(() => true);
+    const hasExited = program.ended.then(() => true);
     const isNew = async (): Promise<boolean> => ![before, undefined].includes(await waiting());
-    await Promise.race([isOver, eventually(isNew, () => program.text)]);
+    await Promise.race([hasExited, eventually(isNew, () => program.output)]);
     await lock.release();
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("got it\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("got it\n");
   });
 
-  it("is told when its session is killed, and when its max_hold is over", async () => {
+  it("reports a lost lock when the session is killed or max_hold elapses", async () => {
     const program = python(`
 h = Holdfast(ttl=9, label="victim")
 try:
@@ -419,38 +423,38 @@ try:
 except LockLost as error: print(error)
 with h.lock("doomed", wait=60): print("a new session has it")
 h.close()`);
-    await program.said("doomed\n");
+    await program.waitForOutput("doomed\n");
     const { holders } = (await (await fetch(`${cluster.urls[0]}/v1/locks/doomed`)).json()) as {
       holders: readonly { sessionRef: string }[];
     };
     const ref = holders[0]?.sessionRef ?? "";
     expect((await command(["session", "kill", ref, "--reason", "by a test"], cluster.urls)).code).toBe(0);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toMatch(
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toMatch(
       /told True\nlimited is lost: its max_hold is over\ndoomed\ntold True\ndoomed is lost: .*killed/,
     );
-    expect(program.text).toMatch(/a new session has it\n$/);
+    expect(program.output).toMatch(/a new session has it\n$/);
   });
 
-  it("counts max_hold from the grant, however long it waited", async () => {
+  it("measures max_hold from the grant, regardless of the time spent waiting", async () => {
     const lock = await library.lock("limited/later");
     const program = python(`
 with Holdfast() as h, h.lock("limited/later", max_hold=1) as lock: print("lost", lock.lost.is_set())`);
     await eventually(
       async () => {
-        const answer = await fetch(`${cluster.urls[0]}/v1/locks/limited%2Flater`);
-        return (((await answer.json()) as { readonly waitedMs?: number }).waitedMs ?? 0) > 1_200;
+        const response = await fetch(`${cluster.urls[0]}/v1/locks/limited%2Flater`);
+        return (((await response.json()) as { readonly waitedMs?: number }).waitedMs ?? 0) > 1_200;
       },
-      () => "nobody waits",
+      () => "no claim is waiting",
     );
     await lock.release();
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("lost False\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("lost False\n");
   });
 
-  it("takes nothing after close, nor for who waited at that moment", async () => {
+  it("fails pending and new acquires after close", async () => {
     const held = await library.lock("closing");
     const program = python(`
 h = Holdfast()
@@ -467,16 +471,16 @@ waiter.join()
 take("another")`);
     await eventually(
       async () => (await bodyOf(`${cluster.urls[0]}/v1/locks/closing`))?.["queueLength"] === 1,
-      () => `it does not wait:\n${program.text}`,
+      () => `the client is not waiting:\n${program.output}`,
     );
     program.stop();
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("closed this client was closed\nclosed this client was closed\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("closed this client was closed\nclosed this client was closed\n");
     await held.release();
   });
 
-  it("is told of the end of its lease in time, whatever happens to its renewals", async () => {
+  it("reports lease expiry on time when renewals hang or throw", async () => {
     const program = python(`
 import http.client
 for failure in (lambda: time.sleep(20), lambda: (_ for _ in ()).throw(http.client.IncompleteRead(b""))):
@@ -489,11 +493,11 @@ for failure in (lambda: time.sleep(20), lambda: (_ for _ in ()).throw(http.clien
     h._nodes.ask = ask
 print("threads", threading.active_count() < 9)`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("told True\ntold True\nthreads True\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("told True\ntold True\nthreads True\n");
   });
 
-  it("a lock stays with the process that took it, however a forked child ends", async () => {
+  it("keeps the parent process's lock regardless of how a forked child exits", async () => {
     const program = python(`
 import os, sys
 with Holdfast(label="parent") as h, h.lock("forked") as lock:
@@ -509,17 +513,17 @@ with Holdfast(label="parent") as h, h.lock("forked") as lock:
         try: Holdfast(label="other").lock("forked", wait=0).__enter__()
         except NotAcquired as error: print(end, error)`);
 
-    expect(await program.ended, program.text).toBe(0);
-    const refused =
+    expect(await program.ended, program.output).toBe(0);
+    const lostLine =
       "lost forked is lost: it belongs to process PARENT, which took it before this one was forked";
-    const lines = program.text.split("\n");
-    expect(lines.filter((line) => line === refused)).toHaveLength(3);
+    const lines = program.output.split("\n");
+    expect(lines.filter((line) => line === lostLine)).toHaveLength(3);
     expect(lines.filter((line) => line.endsWith("forked was not acquired: parent has it"))).toHaveLength(3);
-    // The child that goes on behind its `with` hears that it was not protected.
+    // The child gets LockLost when it exits its `with` block normally. The lock did not protect the child.
     expect(lines.filter((line) => line.startsWith("holdfast.LockLost:"))).toHaveLength(1);
   });
 
-  it.each(["fork", "spawn"])("workers of multiprocessing (%s) have sessions of their own", async (way) => {
+  it.each(["fork", "spawn"])("gives each multiprocessing worker its own session (%s)", async (variant) => {
     const program = python(`
 import multiprocessing
 h = Holdfast()
@@ -529,16 +533,16 @@ def work(number):
         return h._nodes.ask("GET", "/v1/locks/worker/%d" % number)[1]["holders"][0]["sessionRef"]
 if __name__ == "__main__":
     with h.lock("master") as lock:
-        with multiprocessing.get_context("${way}").Pool(3, maxtasksperchild=1) as pool:
+        with multiprocessing.get_context("${variant}").Pool(3, maxtasksperchild=1) as pool:
             print("sessions", len(set(pool.map(work, range(4), chunksize=1))))
         lock.check()
     print("kept")`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("sessions 4\nkept\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("sessions 4\nkept\n");
   });
 
-  it("a fork while another thread opens the session does not block the child", async () => {
+  it("does not block a child forked while another thread was opening the session", async () => {
     const program = python(`
 import os
 h = Holdfast()
@@ -560,11 +564,11 @@ forked.set()
 thread.join()
 print("parent")`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("child\nparent\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("child\nparent\n");
   });
 
-  it("eight threads share one lock object, each with a hold of its own", async () => {
+  it("lets eight threads share one lock object, each with its own hold", async () => {
     const program = python(`
 from concurrent.futures import ThreadPoolExecutor
 with Holdfast() as h:
@@ -580,11 +584,11 @@ with Holdfast() as h:
     print("turns", len(set(fences)))
     print(h._nodes.ask("GET", "/v1/locks/by%20eight")[1]["state"])`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("turns 24\nfree\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("turns 24\nfree\n");
   });
 
-  it("a `with` releases its own hold on whichever thread or task it exits", async () => {
+  it("releases a `with` block's hold even if the block exits on another thread or task", async () => {
     const program = python(`
 import asyncio, contextlib, contextvars
 from concurrent.futures import ThreadPoolExecutor
@@ -616,14 +620,14 @@ for name in (None, "py pool"):
             print(dependency.__name__, [hold.slots for hold in holds], step(1, fourth).slots)
             for request in (first, third, fourth): step(1, request)`);
 
-    expect(await program.ended, program.text).toBe(0);
+    expect(await program.ended, program.output).toBe(0);
     const lines = ["plain", "stacked", "awaited", "async_stacked"].map(
-      (way) => `${way} [[0], [1], [2]] [1]\n`,
+      (variant) => `${variant} [[0], [1], [2]] [1]\n`,
     );
-    expect(program.text).toBe(lines.join("").repeat(2));
+    expect(program.output).toBe(lines.join("").repeat(2));
   });
 
-  it("an explicit __exit__ releases no hold that may still be in use", async () => {
+  it("does not let an explicit __exit__ call release a hold that may still be in use", async () => {
     const program = python(`
 import warnings
 def held(*holds): print([hold._why is None for hold in holds])
@@ -638,8 +642,8 @@ with Holdfast() as h, warnings.catch_warnings(record=True) as warned:
             held(paired, a, b, c)
     print(h._nodes.ask("GET", "/v1/locks/py%2Fexplicit")[1]["state"], [each.category.__name__ for each in warned if each.filename == __file__])`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text.split("\n")).toEqual([
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output.split("\n")).toEqual([
       "[True, False, True, True]",
       "[True, False, True, True]",
       "[True, False, False, False]",
@@ -649,7 +653,7 @@ with Holdfast() as h, warnings.catch_warnings(record=True) as warned:
     ]);
   });
 
-  it("a forked child that exits another thread's `with` leaves the hold to the parent", async () => {
+  it("keeps the parent's hold when a forked child exits another thread's `with` block", async () => {
     const program = python(`
 import os
 def request():
@@ -666,11 +670,11 @@ with Holdfast() as h:
     print(h._nodes.ask("GET", "/v1/locks/py%2Finherited")[1]["state"])
     running.close()`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toMatch(/^held$/m);
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toMatch(/^held$/m);
   });
 
-  it("one object can be entered again inside its own `with`", async () => {
+  it("allows re-entering a lock object inside its own `with` block", async () => {
     const program = python(`
 with Holdfast() as h:
     for lock in (h.lock("nested", shared=True), h.permits("nested", 1, capacity=2), h.lock("nested alone", wait=0)):
@@ -683,12 +687,12 @@ with Holdfast() as h:
         try: outer.check()
         except LockLost as error: print(error)`);
 
-    expect(await program.ended, program.text).toBe(0);
+    expect(await program.ended, program.output).toBe(0);
     const both = "inner True\nouter True\nnested is lost: it was released\n";
-    expect(program.text).toBe(`${both}${both}locked\nouter True\nnested alone is lost: it was released\n`);
+    expect(program.output).toBe(`${both}${both}locked\nouter True\nnested alone is lost: it was released\n`);
   });
 
-  it("`async with` waits without blocking the event loop, and a cancelled task leaves nothing", async () => {
+  it("waits in `async with` without blocking the event loop, and cleans up after a cancelled task", async () => {
     const program = python(`
 import asyncio
 async def main():
@@ -716,11 +720,11 @@ async def main():
         async with h.lock("async", wait=1): print("free")
 asyncio.run(main())`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toBe("turns 40\ncancelled True 0\nfree\n");
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("turns 40\ncancelled True 0\nfree\n");
   });
 
-  it("a plain `with` in asyncio waits for other programs, but never for another task", async () => {
+  it("lets a synchronous `with` under asyncio wait for other clients, but never for another task in the same process", async () => {
     const held = await library.lock("plain/other");
     const program = python(`
 import asyncio
@@ -732,17 +736,17 @@ async def main():
 with Holdfast(label="me") as h: asyncio.run(main())`);
     await eventually(
       async () => (await bodyOf(`${cluster.urls[0]}/v1/locks/plain/other`))?.["queueLength"] === 1,
-      () => `it does not wait:\n${program.text}`,
+      () => `the client is not waiting:\n${program.output}`,
     );
     await held.release();
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toMatch(
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toMatch(
       /^waited\nNoneType None\nNotAcquired plain\/same was not acquired: me has it\. .* use `async with`\n$/,
     );
   });
 
-  it("a lease ends by the wall clock too, for a machine that slept or was paused", async () => {
+  it("also checks lease expiry against the wall clock, in case the machine was suspended", async () => {
     const program = python(`
 h = Holdfast()
 for look in (lambda lock: lock.check(), lambda lock: print("told", lock.lost.wait(20))):
@@ -756,31 +760,31 @@ for look in (lambda lock: lock.check(), lambda lock: print("told", lock.lost.wai
     h.close()
     h = Holdfast()`);
 
-    expect(await program.ended, program.text).toBe(0);
-    expect(program.text).toMatch(/^paused is lost: .*\ntold True\npaused is lost: .*\n$/);
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toMatch(/^paused is lost: .*\ntold True\npaused is lost: .*\n$/);
   });
 
-  it("ends at once where every attempt would end the same", async () => {
-    const stranger = createServer((_, answer) => answer.end("hello"));
-    const mute = createTcpServer((socket) => socket.end("no HTTP\r\n\r\n"));
+  it("fails fast on connection errors that a retry cannot fix", async () => {
+    const plainHttp = createServer((_, response) => response.end("hello"));
+    const nonHttp = createTcpServer((socket) => socket.end("no HTTP\r\n\r\n"));
     const ports = await Promise.all(
-      [stranger, mute].map(async (server) => {
+      [plainHttp, nonHttp].map(async (server) => {
         await once(server.listen(0, "127.0.0.1"), "listening");
         return (server.address() as AddressInfo).port;
       }),
     );
-    const [nobody] = await cluster.spareAddresses(1);
-    const urls = [`https://127.0.0.1:${ports[0]}`, `http://127.0.0.1:${ports[1]}`, `http://${nobody}`];
+    const [unusedAddress] = await cluster.spareAddresses(1);
+    const urls = [`https://127.0.0.1:${ports[0]}`, `http://127.0.0.1:${ports[1]}`, `http://${unusedAddress}`];
     const program = python(
       `
 for url in ${JSON.stringify(urls)}:
-    try: Holdfast(url, timeout=None if url == ${JSON.stringify(`http://${nobody}`)} else 3600).lock("a").__enter__()
+    try: Holdfast(url, timeout=None if url == ${JSON.stringify(`http://${unusedAddress}`)} else 3600).lock("a").__enter__()
     except HoldfastError as error: print(error.code, error)`,
     );
 
-    expect(await program.ended, program.text).toBe(0);
-    for (const server of [stranger, mute]) server.close();
-    expect(program.text.split("\n")).toMatchObject([
+    expect(await program.ended, program.output).toBe(0);
+    for (const server of [plainHttp, nonHttp]) server.close();
+    expect(program.output.split("\n")).toMatchObject([
       expect.stringMatching(/speaks no TLS: write http/),
       expect.stringMatching(/does not speak HTTP/),
       expect.stringMatching(/no node answers \(connection refused\)/),
@@ -788,17 +792,17 @@ for url in ${JSON.stringify(urls)}:
     ]);
   });
 
-  it("says what is wrong when no node answers", async () => {
-    const nobody = await cluster.spareAddresses(1);
+  it("reports the cause and the endpoints tried when no node is reachable", async () => {
+    const unusedAddresses = await cluster.spareAddresses(1);
     const program = python(
       `
 try: Holdfast(timeout=0.5).lock("a").__enter__()
 except HoldfastError as error: print(error.code, error)`,
-      [`http://${nobody[0]}`],
+      [`http://${unusedAddresses[0]}`],
     );
 
     expect(await program.ended).toBe(0);
-    expect(program.text).toMatch(
+    expect(program.output).toMatch(
       /^unavailable no node answers \(connection refused\); asked: http:.*ENDPOINTS/,
     );
   });

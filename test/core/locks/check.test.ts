@@ -1,24 +1,32 @@
-/** SEMANTICS §6: what a resource is told of a grant. Anything but `current` means no. */
+/**
+ * Tests the status that a protected resource receives when it checks a grant (Guarantees §6). The resource
+ * must reject the grant unless the status is `current`.
+ */
 import { describe, expect, it } from "vitest";
-import { checkGrant, type GrantAsked } from "../../../src/core/locks/check.ts";
+import { checkGrant, type GrantIdentity } from "../../../src/core/locks/check.ts";
 import { Bench } from "./bench.ts";
 
 const wait = { waitMs: 60_000 } as const;
 
 function bench(): Bench {
-  const made = new Bench();
-  for (const id of ["s", "t", "u"]) made.open(id, { ttlMs: 20_000, lockDelayMs: 0 });
-  return made;
+  const b = new Bench();
+  for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 20_000, lockDelayMs: 0 });
+  return b;
 }
 
-/** The grant of a claim, as its holder could show it. */
-function grantOf(b: Bench, claimId: string, mode: GrantAsked["mode"] = "exclusive", name = "a"): GrantAsked {
+/** Returns the grant of a claim, as its holder would present it. */
+function grantOf(
+  b: Bench,
+  claimId: string,
+  mode: GrantIdentity["mode"] = "exclusive",
+  name = "a",
+): GrantIdentity {
   const fence = b.claim(claimId).grant?.fence ?? 0;
   return { clusterId: "test", name, mode, fence, claimId };
 }
 
-describe("a grant is", () => {
-  it("current while that claim holds that name in that mode under that fence, and not otherwise", () => {
+describe("a grant check", () => {
+  it("returns `current` only if every field of the grant matches a hold", () => {
     const b = bench();
     b.acquire("s", "c");
     const grant = grantOf(b, "c");
@@ -35,7 +43,7 @@ describe("a grant is", () => {
     }
   });
 
-  it("unknown in another cluster, and when nothing is remembered of it", () => {
+  it("returns `unknown` for a forgotten grant or another cluster's grant", () => {
     const b = bench();
     b.acquire("s", "c");
 
@@ -48,7 +56,7 @@ describe("a grant is", () => {
     );
   });
 
-  it("superseded when a later grant that excludes it is known, and the newest fence is shown", () => {
+  it("returns `superseded` with the newest fencing token after a later conflicting grant", () => {
     const b = bench();
     b.acquire("s", "c");
     const first = grantOf(b, "c");
@@ -60,7 +68,7 @@ describe("a grant is", () => {
     expect(checkGrant(b.state, second).status).toBe("current");
   });
 
-  it("of a reader superseded by a later writer, not by another reader", () => {
+  it("returns `superseded` for a reader after a later writer, but not after a later reader", () => {
     const b = bench();
     b.acquire("s", "r1", { mode: "shared" });
     b.acquire("t", "r2", { mode: "shared" });
@@ -74,7 +82,7 @@ describe("a grant is", () => {
     expect(checkGrant(b.state, r2).status).toBe("superseded");
   });
 
-  it("of a writer superseded by later readers", () => {
+  it("returns `superseded` for a writer if readers were granted later", () => {
     const b = bench();
     b.acquire("s", "w");
     const writer = grantOf(b, "w");
@@ -84,7 +92,7 @@ describe("a grant is", () => {
     expect(checkGrant(b.state, writer).status).toBe("superseded");
   });
 
-  it("released when its holder let it go, expired when it was taken", () => {
+  it("returns `released` for a released lock, and `expired` for a lost lock", () => {
     const b = bench();
     b.acquire("s", "released", { lock: "l1" });
     b.acquire("s", "max", { lock: "l2", maxHoldMs: 1_000 });
@@ -94,7 +102,7 @@ describe("a grant is", () => {
       grantOf(b, id, "exclusive", `l${i + 1}`),
     );
     b.release("s", "released");
-    b.pass(1_000);
+    b.advance(1_000);
     b.close("t");
     b.kill("u");
 
@@ -106,7 +114,7 @@ describe("a grant is", () => {
     ]);
   });
 
-  it("of permits never superseded: their holders have no order", () => {
+  it("returns `released` for permits, never `superseded`, because permit holders are unordered", () => {
     const b = bench();
     b.semaphore("a", 1);
     b.acquire("s", "c", { semaphore: "a" });

@@ -1,27 +1,27 @@
-/** SEMANTICS §3 and §4 as far as they exist: claims, queues, lock-delay, idempotent ids. One named test for each rule. */
+/** Tests claims, queues, lock-delay and idempotent IDs (Guarantees §3 and §4), with one test per rule. */
 import { describe, expect, it } from "vitest";
 import { Bench, firstFence } from "./bench.ts";
 
 function bench(settings: ConstructorParameters<typeof Bench>[0] = {}): Bench {
-  const made = new Bench(settings);
-  for (const id of ["s", "t", "u"]) made.open(id, { ttlMs: 60_000 });
-  return made;
+  const b = new Bench(settings);
+  for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
+  return b;
 }
 
 describe("acquire", () => {
-  it("a free lock is held at once, with the next fence", () => {
+  it("grants a free lock immediately, with the next fencing token", () => {
     const b = bench();
 
     expect(b.acquire("s", "c")).toMatchObject({ kind: "claim", claim: { state: "held" } });
     expect(b.claim("c").grant?.fence).toBe(firstFence + 1);
   });
 
-  it("a try-lock of a held one is refused, and says who holds it", () => {
+  it("rejects a try-lock of a held lock and reports the holder", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d");
 
-    expect(b.how("d")).toBe("ended: refused");
+    expect(b.stateOf("d")).toBe("ended: refused");
     expect(b.claim("d").end?.refusal).toMatchObject({
       reason: "held",
       blockedBy: [{ claimId: "c", label: "s" }],
@@ -29,19 +29,19 @@ describe("acquire", () => {
     });
   });
 
-  it("waits in the order of arrival and is granted in that order", () => {
+  it("queues waiters and grants them the lock in arrival order", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
     b.acquire("u", "e", { waitMs: 1_000 });
 
     b.release("s", "c");
-    expect([b.how("d"), b.how("e")]).toEqual(["held", "waiting"]);
+    expect([b.stateOf("d"), b.stateOf("e")]).toEqual(["held", "waiting"]);
     b.release("t", "d");
-    expect(b.how("e")).toBe("held");
+    expect(b.stateOf("e")).toBe("held");
   });
 
-  it("release and the next grant are one step: exactly one waiter is woken", () => {
+  it("grants the lock to exactly one waiter in the same entry as the release", () => {
     const b = bench();
     b.acquire("s", "c");
     for (let i = 0; i < 1_000; i++) b.acquire("t", `w${i}`, { waitMs: 1_000 });
@@ -51,33 +51,33 @@ describe("acquire", () => {
     expect(b.changes.filter(({ state }) => state === "held").map(({ claim }) => claim.id)).toEqual(["w0"]);
   });
 
-  it("a newcomer never passes the queue, not even when the lock is free this instant (no barging)", () => {
+  it("never lets a new claim bypass the queue, even while the lock has no holder (no barging)", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
     b.acquire("t", "d", { waitMs: 60_000 });
-    b.pass(6_500);
-    // Free but delayed: d has its place.
+    b.advance(6_500);
+    // The lock has no holder but is in lock-delay; d keeps its queue position.
     b.acquire("u", "e");
     expect(b.claim("e").end?.refusal).toMatchObject({ reason: "lock-delay" });
-    b.pass(500);
+    b.advance(500);
 
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
   });
 
-  it("a wait ends at its deadline, with one definite outcome", () => {
+  it("times out a waiter at its deadline, and that outcome is final", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
-    b.pass(1_000);
+    b.advance(1_000);
 
-    expect(b.how("d")).toBe("ended: wait-timeout");
+    expect(b.stateOf("d")).toBe("ended: wait-timeout");
     expect(b.claim("d").end).toMatchObject({ at: 1_000, refusal: { reason: "held" } });
     b.release("s", "c");
-    expect(b.how("d")).toBe("ended: wait-timeout");
+    expect(b.stateOf("d")).toBe("ended: wait-timeout");
   });
 
-  it("a wait that is due is not granted, although the release comes in the same entry", () => {
+  it("does not grant the lock to a waiter that expires in the same entry as the release", () => {
     const b = bench({ sweepBudget: 1 });
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -86,23 +86,27 @@ describe("acquire", () => {
 
     b.release("s", "c");
 
-    expect([b.how("d"), b.how("e")]).toEqual(["ended: wait-timeout", "held"]);
+    expect([b.stateOf("d"), b.stateOf("e")]).toEqual(["ended: wait-timeout", "held"]);
   });
 
-  it("a dead waiter in the middle of the queue does not promote the one behind it", () => {
+  it("does not grant a held lock to the next waiter when an earlier waiter expires", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000 });
     b.acquire("s", "c");
     b.acquire("dead", "d", { waitMs: 60_000 });
     b.acquire("t", "e", { waitMs: 60_000 });
-    b.pass(6_000);
+    b.advance(6_000);
 
-    expect([b.how("c"), b.how("d"), b.how("e")]).toEqual(["held", "ended: session-expired", "waiting"]);
+    expect([b.stateOf("c"), b.stateOf("d"), b.stateOf("e")]).toEqual([
+      "held",
+      "ended: session-expired",
+      "waiting",
+    ]);
     b.release("s", "c");
-    expect(b.how("e")).toBe("held");
+    expect(b.stateOf("e")).toBe("held");
   });
 
-  it("for a session that is ended, due or unknown grants nothing (I5, etcd #11456)", () => {
+  it("grants nothing to an ended, expired or unknown session (I5, etcd #11456)", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000 });
     b.time += 6_000;
@@ -112,21 +116,21 @@ describe("acquire", () => {
     expect(b.state.resources.size).toBe(0);
   });
 
-  it("several freed in one step: the oldest waiting is granted first, its fence is lower", () => {
+  it("serves the oldest waiter first, with the lower fencing token, when one entry frees several locks", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 0 });
     b.acquire("dead", "x", { lock: "x" });
     b.acquire("dead", "y", { lock: "y" });
     b.acquire("t", "second", { lock: "y", waitMs: 60_000 });
     b.acquire("u", "third", { lock: "x", waitMs: 60_000 });
-    b.pass(6_000);
+    b.advance(6_000);
 
     expect(b.claim("second").grant?.fence).toBeLessThan(b.claim("third").grant?.fence ?? 0);
   });
 });
 
-describe("ends that cause ends", () => {
-  it("sessions that wait for each other's locks and are due together end, and the one behind them too", () => {
+describe("cascading expiry", () => {
+  it("ends all sessions that expire together, even if they wait for each other's locks", () => {
     const b = new Bench();
     for (const id of ["a", "s", "w"]) b.open(id, { lockDelayMs: 0 });
     b.acquire("s", "s1", { lock: "1" });
@@ -135,18 +139,18 @@ describe("ends that cause ends", () => {
     b.acquire("s", "s2", { lock: "2", waitMs: 60_000 });
     b.acquire("w", "w1", { lock: "1", waitMs: 60_000 });
 
-    b.pass(10_000);
+    b.advance(10_000);
 
     expect(b.state).toMatchObject({ heldCount: 0, waitingCount: 0 });
     expect(b.state.sessions.size).toBe(0);
   });
 });
 
-describe("whoever is due is settled before anybody is told of it, however far the sweep has come", () => {
+describe("regardless of sweep progress", () => {
   for (const sweepBudget of [1, 1_000]) {
     const settings = { sweepBudget };
 
-    it(`a grant given back after its session's deadline ends by the deadline, with its lock-delay (budget ${sweepBudget})`, () => {
+    it(`cancelling a grant after its session has expired ends the claim as expired, with lock-delay (budget ${sweepBudget})`, () => {
       const b = new Bench(settings);
       b.open("a", { ttlMs: 6_000 });
       b.open("z", { ttlMs: 6_000, lockDelayMs: 5_000 });
@@ -154,11 +158,11 @@ describe("whoever is due is settled before anybody is told of it, however far th
       b.time += 6_000;
       b.cancel("c", b.claim("c").grant?.fence);
 
-      expect(b.how("c")).toBe("ended: session-expired");
+      expect(b.stateOf("c")).toBe("ended: session-expired");
       expect(b.barriers("a")).toEqual([{ until: 11_000, reason: "lock-delay" }]);
     });
 
-    it(`releasing a wait that is due ends it as timed out (budget ${sweepBudget})`, () => {
+    it(`releasing an expired waiting claim ends it as timed out (budget ${sweepBudget})`, () => {
       const b = new Bench(settings);
       b.open("a", { ttlMs: 6_000 });
       for (const id of ["h", "w"]) b.open(id, { ttlMs: 60_000 });
@@ -167,11 +171,11 @@ describe("whoever is due is settled before anybody is told of it, however far th
       b.time += 6_000;
       b.release("w", "w1");
 
-      expect(b.how("w1")).toBe("ended: wait-timeout");
+      expect(b.stateOf("w1")).toBe("ended: wait-timeout");
       expect(b.acquire("w", "w1", { waitMs: 6_000 })).toMatchObject({ kind: "claim" });
     });
 
-    it(`waiters and sessions that are due fill no limit and no queue (budget ${sweepBudget})`, () => {
+    it(`expired waiters and sessions do not count toward any limit or queue length (budget ${sweepBudget})`, () => {
       const b = new Bench({ ...settings, waitersPerName: 3, sessions: 6 });
       for (const id of ["h", "n", "s0", "s1", "s2"]) b.open(id, { ttlMs: 60_000 });
       b.open("x", { ttlMs: 6_000 });
@@ -187,20 +191,20 @@ describe("whoever is due is settled before anybody is told of it, however far th
       expect(b.open("another")).toMatchObject({ kind: "session" });
     });
 
-    it(`what was due in one term is not revived by the grace of the next (budget ${sweepBudget})`, () => {
+    it(`a session that expired in one term is not revived by the next term's grace period (budget ${sweepBudget})`, () => {
       const b = new Bench(settings);
       for (const id of ["a", "b", "z"]) b.open(id, { ttlMs: 6_000 });
-      b.pass(6_000);
-      b.term();
-      b.pass(0);
+      b.advance(6_000);
+      b.startTerm();
+      b.advance(0);
 
       expect(b.state.sessions.size).toBe(0);
     });
   }
 });
 
-describe("ids of the safe form", () => {
-  it("releasing a forgotten one says that it is forgotten, and remembers nothing", () => {
+describe("a session-scoped claim ID (<ref>_<n>)", () => {
+  it("is reported as forgotten when released after being forgotten, and leaves no record", () => {
     const b = bench({ rememberedClaimsPerSession: 2 });
     const { ref } = b.session("s");
     for (let n = 1; n <= 5; n++) {
@@ -212,7 +216,7 @@ describe("ids of the safe form", () => {
     expect(b.state.claims.get(`${ref}_1`)).toBeUndefined();
   });
 
-  it("belong to the session that they name: nobody else can occupy them", () => {
+  it("cannot be used by another session", () => {
     const b = bench();
     const { ref } = b.session("s");
 
@@ -222,8 +226,8 @@ describe("ids of the safe form", () => {
   });
 });
 
-describe("idempotent ids", () => {
-  it("the same claim again is the same claim, with no second place in the queue (zk-ruby#54)", () => {
+describe("idempotent claim IDs", () => {
+  it("a retried acquire returns the same claim and does not queue twice (zk-ruby#54)", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 5_000 });
@@ -234,7 +238,7 @@ describe("idempotent ids", () => {
     expect(b.acquire("s", "c")).toMatchObject({ claim: { id: "c", state: "held" } });
   });
 
-  it("an id of another session, or for another lock, is a conflict", () => {
+  it("reusing an ID for another session or another lock is a conflict", () => {
     const b = bench();
     b.acquire("s", "c");
 
@@ -242,12 +246,12 @@ describe("idempotent ids", () => {
     expect(b.acquire("s", "c", { lock: "b" })).toEqual({ kind: "claim-conflict", forgotten: false });
   });
 
-  it("a refused or timed-out id gives the same refusal again, also when the lock is free now", () => {
+  it("retrying a rejected or timed-out claim returns the same result, even if the lock is now free", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d");
     b.acquire("u", "e", { waitMs: 100 });
-    b.pass(100);
+    b.advance(100);
     b.release("s", "c");
 
     expect(b.acquire("t", "d")).toMatchObject({
@@ -258,7 +262,7 @@ describe("idempotent ids", () => {
     });
   });
 
-  it("an id that its caller released or cancelled is over", () => {
+  it("retrying a released or cancelled claim returns claim-ended", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 100 });
@@ -269,7 +273,7 @@ describe("idempotent ids", () => {
     expect(b.acquire("t", "d", { waitMs: 100 })).toMatchObject({ kind: "claim-ended" });
   });
 
-  it("releasing an id never heard of makes a late acquire under it end at once: no ghost grant", () => {
+  it("releasing an unknown ID prevents a delayed acquire with that ID from being granted", () => {
     const b = bench();
 
     expect(b.release("s", "c")).toMatchObject({ kind: "released", claim: { end: { reason: "cancelled" } } });
@@ -277,7 +281,7 @@ describe("idempotent ids", () => {
     expect(b.state.heldCount).toBe(0);
   });
 
-  it("of ids <ref>_<n> even a forgotten one is never executed again", () => {
+  it("an ID of the form <ref>_<n> is never executed again, even after it is forgotten", () => {
     const b = bench({ rememberedClaimsPerSession: 2 });
     const { ref } = b.session("s");
     for (let n = 1; n <= 5; n++) {
@@ -291,7 +295,7 @@ describe("idempotent ids", () => {
     expect(b.acquire("s", `${ref}_6`)).toMatchObject({ kind: "claim", claim: { state: "held" } });
   });
 
-  it("what is remembered is bounded, over all sessions too", () => {
+  it("the number of remembered claims is bounded across all sessions", () => {
     const b = bench({ rememberedClaims: 10, rememberedClaimsPerSession: 100 });
     for (let i = 0; i < 50; i++) {
       b.acquire("s", `c${i}`);
@@ -304,35 +308,35 @@ describe("idempotent ids", () => {
 });
 
 describe("release", () => {
-  it("names a claim: a late repetition cannot free a newer hold of the same lock (etcd #22082)", () => {
+  it("targets one claim, so a late retry cannot free a newer hold of the same lock (etcd #22082)", () => {
     const b = bench();
     b.acquire("s", "c");
     b.release("s", "c");
     b.acquire("s", "d");
 
     expect(b.release("s", "c")).toMatchObject({ kind: "released", claim: { id: "c" } });
-    expect(b.how("d")).toBe("held");
+    expect(b.stateOf("d")).toBe("held");
   });
 
-  it("by another session is refused and changes nothing", () => {
+  it("by another session is rejected and changes nothing", () => {
     const b = bench();
     b.acquire("s", "c");
 
     expect(b.release("t", "c")).toEqual({ kind: "not-holder" });
-    expect(b.how("c")).toBe("held");
+    expect(b.stateOf("c")).toBe("held");
   });
 
-  it("of a lost hold says that it was lost, and why, also after the session's end", () => {
+  it("of a lost hold reports the loss and its reason, even after the session has ended", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000 });
     b.acquire("dead", "c");
-    b.pass(6_000);
+    b.advance(6_000);
 
     expect(b.release("dead", "c")).toMatchObject({ kind: "claim-lost", reason: "session-expired" });
     expect(b.release("dead", "unheard")).toMatchObject({ kind: "session-ended" });
   });
 
-  it("of what the closed session let go is no loss", () => {
+  it("after the session was closed succeeds instead of reporting a loss", () => {
     const b = bench();
     b.acquire("s", "c");
     b.close("s");
@@ -343,7 +347,7 @@ describe("release", () => {
     });
   });
 
-  it("leaves nothing behind: idle locks vanish", () => {
+  it("removes the lock from the state if it is left idle", () => {
     const b = bench();
     for (let i = 0; i < 100; i++) {
       b.acquire("s", `c${i}`, { lock: `lock-${i}` });
@@ -353,7 +357,7 @@ describe("release", () => {
     expect(b.state.resources.size).toBe(0);
   });
 
-  it("fences rise over the life of a name, whatever happened to it between", () => {
+  it("does not reset a lock's fencing token, which keeps increasing when the lock is reacquired", () => {
     const b = bench();
     const fences: number[] = [];
     for (let i = 0; i < 5; i++) {
@@ -369,62 +373,62 @@ describe("release", () => {
 
 describe("lock-delay", () => {
   const cases = [
-    { of: "the claim", session: 9_000, claim: 2_000, expected: 2_000 },
-    { of: "the session", session: 3_000, claim: undefined, expected: 3_000 },
-    { of: "the settings", session: undefined, claim: undefined, expected: 5_000 },
-    { of: "zero, which means zero", session: 9_000, claim: 0, expected: 0 },
+    { of: "the claim's setting", session: 9_000, claim: 2_000, expected: 2_000 },
+    { of: "the session's setting", session: 3_000, claim: undefined, expected: 3_000 },
+    { of: "the cluster default", session: undefined, claim: undefined, expected: 5_000 },
+    { of: "a claim's explicit zero", session: 9_000, claim: 0, expected: 0 },
   ];
   for (const { of, session, claim, expected } of cases) {
-    it(`after an unclean end is that of ${of}, counted from the end`, () => {
+    it(`after a session expiry uses ${of}, measured from the expiry`, () => {
       const b = bench();
       b.open("dead", { ttlMs: 6_000, ...(session === undefined ? {} : { lockDelayMs: session }) });
       b.acquire("dead", "c", claim === undefined ? {} : { lockDelayMs: claim });
       b.acquire("t", "d", { waitMs: 60_000 });
-      b.pass(6_000 + expected - 1);
-      if (expected > 0) expect(b.how("d")).toBe("waiting");
-      b.pass(1);
+      b.advance(6_000 + expected - 1);
+      if (expected > 0) expect(b.stateOf("d")).toBe("waiting");
+      b.advance(1);
 
-      expect(b.how("d")).toBe("held");
+      expect(b.stateOf("d")).toBe("held");
     });
   }
 
-  it("counts from the deadline, not from the entry that noticed it", () => {
+  it("starts at the session's deadline, not at the time of the entry that detected the expiry", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
-    b.pass(6_900);
+    b.advance(6_900);
     b.acquire("t", "d");
     expect(b.claim("d").end?.refusal).toMatchObject({ reason: "lock-delay", availableAt: 7_000 });
-    b.pass(100);
+    b.advance(100);
 
     expect(b.acquire("t", "e")).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("never follows a clean release, a close, or the end of a waiter", () => {
+  it("does not apply after a clean release or a waiter's expiry", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000 });
     b.acquire("s", "c");
     b.acquire("dead", "w", { waitMs: 60_000 });
-    b.pass(6_000);
+    b.advance(6_000);
     b.release("s", "c");
 
     expect(b.acquire("t", "d")).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("passes by itself, and then the lock leaves nothing behind", () => {
+  it("expires automatically, after which the idle lock is removed", () => {
     const b = bench();
     b.open("dead", { ttlMs: 6_000, lockDelayMs: 1_000 });
     b.acquire("dead", "c");
-    b.pass(6_000);
+    b.advance(6_000);
     expect(b.state.resources.size).toBe(1);
-    b.pass(1_000);
+    b.advance(1_000);
 
     expect(b.state.resources.size).toBe(0);
   });
 });
 
-describe("the leader's cancel", () => {
-  it("ends a waiting claim and leaves a held one alone", () => {
+describe("a cancel proposed by the leader", () => {
+  it("ends a waiting claim but not a held one", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -432,23 +436,23 @@ describe("the leader's cancel", () => {
     b.cancel("d");
     b.cancel("never");
 
-    expect([b.how("c"), b.how("d")]).toEqual(["held", "ended: cancelled"]);
+    expect([b.stateOf("c"), b.stateOf("d")]).toEqual(["held", "ended: cancelled"]);
   });
 
-  it("with a fence gives back that very grant, cleanly, and no other", () => {
+  it("with a fencing token cleanly releases exactly that grant", () => {
     const b = bench();
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
     b.cancel("c", firstFence);
-    expect(b.how("c")).toBe("held");
+    expect(b.stateOf("c")).toBe("held");
     b.cancel("c", firstFence + 1);
 
-    expect([b.how("c"), b.how("d")]).toEqual(["ended: cancelled", "held"]);
+    expect([b.stateOf("c"), b.stateOf("d")]).toEqual(["ended: cancelled", "held"]);
   });
 });
 
-describe("limits are refused loudly", () => {
-  it("waiters of a name", () => {
+describe("an acquire", () => {
+  it("fails with a quota error when the lock's queue has reached the waitersPerName limit", () => {
     const b = bench({ waitersPerName: 1 });
     b.acquire("s", "c");
     b.acquire("t", "d", { waitMs: 1_000 });
@@ -461,15 +465,15 @@ describe("limits are refused loudly", () => {
     expect(b.acquire("u", "e", { waitMs: 0 })).toMatchObject({ kind: "claim" });
   });
 
-  it("claims of a session, with its unacknowledged ends, and claims in all", () => {
+  it("fails with a quota error at the cluster and session claim limits, counting a session's unacknowledged lost holds", () => {
     const b = bench({ claimsPerSession: 2, claims: 3 });
     b.acquire("s", "1", { lock: "1" });
     b.acquire("s", "2", { lock: "2" });
     expect(b.acquire("s", "3", { lock: "3" })).toMatchObject({ kind: "quota", limit: "claimsPerSession" });
     b.cancel("2", b.claim("2").grant?.fence);
     expect(b.acquire("s", "3", { lock: "3" })).toMatchObject({ kind: "quota", limit: "claimsPerSession" });
-    b.keep("s");
-    b.keep("s", b.session("s").lastRenewal);
+    b.keepAlive("s");
+    b.keepAlive("s", b.session("s").lastRenewal);
     b.acquire("s", "3", { lock: "3" });
     b.acquire("t", "4", { lock: "4" });
 

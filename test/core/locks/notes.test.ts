@@ -1,10 +1,13 @@
-/** The note of a lock (SEMANTICS §4). `model.test.ts` compares the rule with a naive one over random operations. */
+/**
+ * Tests lock notes (Guarantees §4). `model.test.ts` checks them against the naive model with random
+ * operations.
+ */
 import { describe, expect, it } from "vitest";
 import { Bench } from "./bench.ts";
 
 function held(): Bench {
   const b = new Bench({ claims: 4, claimsPerSession: 4 });
-  b.raise();
+  b.raiseVersion();
   b.open("s", { lockDelayMs: 0 });
   b.acquire("s", "c");
   return b;
@@ -12,7 +15,7 @@ function held(): Bench {
 
 const noteOf = ({ state }: Bench, name = "a"): string | undefined => state.notes.get(name)?.text;
 
-it("a note stays when its hold is over, and only the next holder can change it", () => {
+it("a note outlives its hold, and only the next holder can change it", () => {
   const b = held();
   b.note("s", "c", "one");
   b.release("s", "c");
@@ -24,7 +27,7 @@ it("a note stays when its hold is over, and only the next holder can change it",
   expect(b.state.notes.get("a")).toMatchObject({ text: "two", fence: b.claim("d").grant?.fence });
 });
 
-it("a late copy of an earlier write changes nothing, also when the note was removed since", () => {
+it("a delayed duplicate of a note write changes nothing, even if the note has since been cleared", () => {
   const b = held();
   const seen = b.claim("c").revision;
   b.note("s", "c", "one", { seen });
@@ -34,7 +37,7 @@ it("a late copy of an earlier write changes nothing, also when the note was remo
   expect(noteOf(b)).toBeUndefined();
 });
 
-it("a late write with another text does not come after one that changed nothing", () => {
+it("a no-op note write still causes a conflict for a delayed write with the same `seen` revision", () => {
   const b = held();
   b.note("s", "c", "a");
   const seen = b.claim("c").revision;
@@ -42,7 +45,7 @@ it("a late write with another text does not come after one that changed nothing"
   expect(b.note("s", "c", "b", { seen }).kind).toBe("note-conflict");
 });
 
-it("who holds several locks names one, and who shares a lock writes nothing", () => {
+it("a note write must specify the lock if the hold covers several locks, and is rejected for a shared hold", () => {
   const b = held();
   const mode = "exclusive" as const;
   b.acquire("s", "two", { resources: ["x", "y"].map((name) => ({ kind: "lock", name, mode })) });
@@ -54,8 +57,8 @@ it("who holds several locks names one, and who shares a lock writes nothing", ()
   expect([noteOf(b, "x"), noteOf(b, "y")]).toEqual([undefined, "here"]);
 });
 
-describe("a note counts as a claim", () => {
-  it("of the cluster, and a full cluster still changes the notes that it has", () => {
+describe("a note", () => {
+  it("counts toward the cluster's claim limit, but can still be changed once the limit is reached", () => {
     const b = held();
     for (const name of ["x", "y"]) b.acquire("s", name, { lock: name });
     expect(b.note("s", "c", "fits").kind).toBe("noted");
@@ -66,9 +69,9 @@ describe("a note counts as a claim", () => {
     expect(b.note("s", "x", "one more").kind).toBe("noted");
   });
 
-  it("of the token that wrote it last", () => {
+  it("counts toward the claim limit of the token that last wrote it", () => {
     const b = new Bench();
-    b.raise();
+    b.raiseVersion();
     for (const [id, token] of [
       ["s", "few"],
       ["t", "other"],
@@ -87,8 +90,8 @@ describe("a note counts as a claim", () => {
   });
 });
 
-describe("a job that runs once", () => {
-  /** Runs the job under a new hold, and returns whether it was due. */
+describe("a run-once job", () => {
+  /** Runs the job under a new hold unless it is already done. Returns whether it ran. */
   function job(b: Bench, key: string, work = (_claim: string): boolean => true): boolean {
     const id = `c${b.state.revision}`;
     b.acquire("s", id, { lock: "job" });
@@ -99,7 +102,7 @@ describe("a job that runs once", () => {
     return isDue;
   }
 
-  it("is done while its key is among the last 400, whatever progress failed jobs leave", () => {
+  it("counts as done while its key is among the last 400, regardless of progress notes from failed jobs", () => {
     const b = held();
     b.checksEach = false;
     for (let day = 0; day < 400; day++) {
@@ -125,7 +128,7 @@ describe("a job that runs once", () => {
     expect([job(b, "tuesday"), job(b, "monday")]).toEqual([true, false]);
   });
 
-  it("keeps the keys when it clears its progress, and an empty note outside of a job forgets them", () => {
+  it("keeps its recorded keys unless the note is cleared outside a job", () => {
     const b = held();
     job(b, "monday");
     job(b, "tuesday", (id) => b.note("s", id, "").kind !== "noted");
@@ -137,7 +140,7 @@ describe("a job that runs once", () => {
     expect(b.state.notes.size).toBe(0);
   });
 
-  it("is recorded although the limits were reached while it ran, and leaves nothing if it fails", () => {
+  it("is recorded even if limits are reached mid-run, and leaves no note on failure", () => {
     const b = held();
     job(b, "fails", () => false);
     expect([b.state.notes.size, b.state.noteBytes]).toEqual([0, 0]);
@@ -150,7 +153,7 @@ describe("a job that runs once", () => {
   });
 });
 
-it("a write that names the note it replaces changes no other one, and is idempotent", () => {
+it("a note write with `replaces` is an idempotent compare-and-set", () => {
   const b = held();
   const writes = [
     ["1", ""],
@@ -165,13 +168,13 @@ it("a write that names the note it replaces changes no other one, and is idempot
   expect(noteOf(b)).toBe("2");
 });
 
-describe("the memory budget of notes", () => {
+describe("the memory budget for notes", () => {
   const bytesMax = 4_000;
   const long = "x".repeat(1_500);
 
   function tokens(): Bench {
     const b = new Bench();
-    b.raise();
+    b.raiseVersion();
     for (const id of ["one", "two", "three"]) {
       b.open(id, { realm: b.token(id) });
       for (const lock of [`${id}/a`, `${id}/b`]) b.acquire(id, lock, { lock });
@@ -179,7 +182,7 @@ describe("the memory budget of notes", () => {
     return b;
   }
 
-  it("gives one token half, and all together the whole", () => {
+  it("limits each token to half of the budget, and all tokens combined to the whole budget", () => {
     const b = tokens();
     const write = (id: string, lock: string) => b.note(id, `${id}/${lock}`, long, { bytesMax });
 
@@ -189,7 +192,7 @@ describe("the memory budget of notes", () => {
     expect(write("three", "a")).toEqual({ kind: "quota", limit: "noteBytes", max: 4_000 });
   });
 
-  it("never rejects a shorter note or a removal", () => {
+  it("never prevents a note from being shortened or removed", () => {
     const b = tokens();
     b.note("one", "one/a", long);
 
@@ -199,7 +202,7 @@ describe("the memory budget of notes", () => {
   });
 });
 
-it("an operator's removal spares a note that was written since it was selected", () => {
+it("an operator's note removal skips a note that was rewritten after it was selected", () => {
   const b = held();
   b.note("s", "c", "new");
   const { wallMs = 0 } = b.state.notes.get("a") ?? {};
@@ -211,28 +214,28 @@ it("an operator's removal spares a note that was written since it was selected",
   expect(b.state.notes.size).toBe(0);
 });
 
-it("the note of a lock with whitespace in its name moves to the name that the next holder gets", () => {
+it("an upgrade moves the note of a lock name with whitespace to the trimmed name", () => {
   const b = new Bench();
   b.open("s");
   b.acquire("s", "c", { lock: "job " });
   b.do({ kind: "raise-version", version: 8 });
   b.note("s", "c", "before");
 
-  b.raise();
+  b.raiseVersion();
   const moved = noteOf(b, "job");
   b.note("s", "c", "after");
 
   expect([moved, noteOf(b, "job"), b.state.notes.size]).toEqual(["before", "after", 1]);
 });
 
-it("of those who wait with one `latest`, the highest number stays, whoever asked last", () => {
+it("among waiters with the same `latest` key, the highest number wins, regardless of arrival order", () => {
   const b = held();
   const wait = { waitMs: 9_000, latest: "web" };
   b.acquire("s", "two", { ...wait, latestNumber: 2 });
   b.acquire("s", "one", { ...wait, latestNumber: 1 });
-  expect([b.how("two"), b.how("one")]).toEqual(["waiting", "ended: superseded"]);
+  expect([b.stateOf("two"), b.stateOf("one")]).toEqual(["waiting", "ended: superseded"]);
   b.acquire("s", "three", { ...wait, latestNumber: 3 });
-  expect([b.how("two"), b.how("three")]).toEqual(["ended: superseded", "waiting"]);
+  expect([b.stateOf("two"), b.stateOf("three")]).toEqual(["ended: superseded", "waiting"]);
   b.acquire("s", "again", { ...wait, latestNumber: 3 });
-  expect([b.how("three"), b.how("again")]).toEqual(["ended: superseded", "waiting"]);
+  expect([b.stateOf("three"), b.stateOf("again")]).toEqual(["ended: superseded", "waiting"]);
 });

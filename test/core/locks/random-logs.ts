@@ -1,10 +1,11 @@
 /**
- * Random logs of the lock machine, with a small work budget, low limits, and many deadlines at the same time. They are drawn from seeds and
- * from the state alone, so a log is the same for as long as the machine comes to the same states.
+ * Generates random lock machine logs with a small sweep budget, low limits and many coinciding deadlines. A
+ * log depends only on its seed and the machine's state. A seed therefore produces the same log until the
+ * machine's behavior changes.
  */
 import { createHasher, hashHex } from "../../../src/base/hash.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
-import type { KeyFate, ResourceRequest } from "../../../src/core/locks/commands.ts";
+import type { KeyChange, ResourceRequest } from "../../../src/core/locks/commands.ts";
 import { type Claim, isKey, realmOf } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import {
@@ -27,7 +28,7 @@ const entriesMax = 120;
 const named = [`as.${"0".repeat(40)}`, `as.${"1".repeat(40)}`];
 const names = ["a", "b", "c", "p", "q"];
 
-/** Plays the log of a seed. Returns a hash over the states after all of its entries. */
+/** Replays the log for the given seed. Returns one hash that covers the state after every entry. */
 export function playRandomLog(seed: number, version: number): string {
   const log = new RandomLog(createPrng(seed, `log of version ${version}`), version);
   const hasher = createHasher();
@@ -44,7 +45,7 @@ class RandomLog {
   readonly #version: number;
   readonly #sessions: readonly string[];
   readonly #claims: string[] = [];
-  /** How often time passes. If it does so seldom, more is due at once. */
+  /** The probability that a step advances time. Lower values make more deadlines expire together. */
   readonly #pace: number;
   readonly #ttlMs: number | undefined;
 
@@ -81,7 +82,7 @@ class RandomLog {
     if (random.chance(this.#pace)) bench.time += random.pick([0, 100, 500, 1_000, 2_000, 3_000, 6_000]);
     const isQuiet = bench.state.sessions.size < 3 && random.chance(0.5);
     if (isQuiet) bench.do(this.#open(random.pick(this.#sessions)));
-    else if (random.chance(0.04)) bench.term();
+    else if (random.chance(0.04)) bench.startTerm();
     else bench.do(this.#command());
   }
 
@@ -92,10 +93,10 @@ class RandomLog {
     const what = between(0, 99);
     if (what < 40) return this.#acquire();
     if (version >= notesVersion && chance(0.15)) return this.#writeNote();
-    if (what < 50) return { kind: "release", ...this.#ofClaim() };
-    if (what < 54) return { kind: "shrink", ...this.#ofClaim(), permits: between(1, 2) };
+    if (what < 50) return { kind: "release", ...this.#pickClaim() };
+    if (what < 54) return { kind: "shrink", ...this.#pickClaim(), permits: between(1, 2) };
     if (what < 59) {
-      const { claimId } = this.#ofClaim();
+      const { claimId } = this.#pickClaim();
       return {
         kind: "cancel",
         claimId,
@@ -111,7 +112,7 @@ class RandomLog {
       return { kind, sessionRef: refOf(this.#session()), note: "" };
     }
     if (what < 86 && version >= revokeVersion) {
-      const { claimId } = this.#ofClaim();
+      const { claimId } = this.#pickClaim();
       return { kind: "revoke", claimId, inMs: pick([0, 200, 1_000]), note: "", isGone: chance(0.3) };
     }
     if (what < 89) return { kind: "set-semaphore", name: pick(["p", "q", "a"]), capacity: between(0, 4) };
@@ -123,14 +124,16 @@ class RandomLog {
     return { kind: "advance-time" };
   }
 
-  /** Most often by a claim that holds its lock alone. */
+  /** Builds a note command, usually from a claim that holds its lock exclusively. */
   #writeNote(): Proposal {
     const { pick, chance } = this.#random;
     const { claims, revision } = this.bench.state;
     const holds = this.#claims.filter((id) => claims.get(id)?.resources[0]?.mode === "exclusive");
     const claimId = holds.length > 0 && chance(0.8) ? pick(holds) : undefined;
     const of =
-      claimId === undefined ? this.#ofClaim() : { claimId, sessionId: claims.get(claimId)?.session.id ?? "" };
+      claimId === undefined
+        ? this.#pickClaim()
+        : { claimId, sessionId: claims.get(claimId)?.session.id ?? "" };
     const text = pick(["", "x", "a longer note"]);
     const seen = pick([undefined, revision, revision - 3]);
     const name = pick([undefined, undefined, ...names]);
@@ -147,15 +150,15 @@ class RandomLog {
     return { kind: "write-note", ...fields, seen, replaces: pick([undefined, undefined, "x"]) };
   }
 
-  /** Most often a live one. */
+  /** Picks a session, usually a live one. */
   #session(): string {
     const { pick, chance } = this.#random;
     const live = this.#sessions.filter((id) => this.bench.state.sessions.has(id));
     return live.length > 0 && chance(0.9) ? pick(live) : pick(this.#sessions);
   }
 
-  /** One of the newest claims, most often with its own session. */
-  #ofClaim(): { readonly claimId: string; readonly sessionId: string } {
+  /** Picks one of the newest claims, usually paired with the session that owns it. */
+  #pickClaim(): { readonly claimId: string; readonly sessionId: string } {
     const { pick, chance } = this.#random;
     const claimId = this.#claims.length === 0 ? "none" : pick(this.#claims.slice(-10));
     const own = this.bench.state.claims.get(claimId)?.session.id;
@@ -190,17 +193,17 @@ class RandomLog {
     const sessionId = this.#session();
     const isNew = chance(0.9);
     const fresh = `${chance(0.4) ? refOf(sessionId) : "c"}_${this.#claims.length + 1}`;
-    const claimId = isNew ? fresh : this.#ofClaim().claimId;
-    const beside = version >= severalVersion && chance(0.25) ? this.#ofClaim().claimId : undefined;
+    const claimId = isNew ? fresh : this.#pickClaim().claimId;
+    const beside = version >= severalVersion && chance(0.25) ? this.#pickClaim().claimId : undefined;
     this.#claims.push(claimId);
     const count = version >= severalVersion && chance(0.4) ? between(1, 3) : 1;
     const isNumbered = version >= slotsVersion && chance(0.3);
-    const asked = new Set(Array.from({ length: count }, () => pick(names)));
+    const requested = new Set(Array.from({ length: count }, () => pick(names)));
     return {
       kind: "acquire",
       sessionId,
       claimId,
-      resources: [...asked].map((name) => this.#request(name, isNumbered)),
+      resources: [...requested].map((name) => this.#request(name, isNumbered)),
       waitMs: pick([0, 500, 1_000, 3_000, 10_000, 20_000]),
       lockDelayMs: pick([undefined, undefined, 0, 300]),
       maxHoldMs: pick([undefined, undefined, 300, 1_000, 1_900]),
@@ -239,10 +242,10 @@ class RandomLog {
   #changeKeys(): Proposal {
     const { pick, between } = this.#random;
     const chosen = new Set(Array.from({ length: between(1, 3) }, () => pick(["a", "b", "c"])));
-    return { kind: "change-keys", keys: [...chosen].map((name) => this.#fateOf(name)) };
+    return { kind: "change-keys", keys: [...chosen].map((name) => this.#keyChangeOf(name)) };
   }
 
-  #fateOf(name: string): KeyFate {
+  #keyChangeOf(name: string): KeyChange {
     const { pick } = this.#random;
     const lock = this.bench.state.resources.get(name);
     const holder: Claim | undefined = lock?.holders.first();

@@ -1,15 +1,15 @@
-/** Reading changes nothing in memory: a packed hold is still packed, whoever has asked for it. */
+/** Reads must not change the in-memory representation: a packed hold stays packed after any lookup. */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { routes } from "../../../src/api/routes.ts";
 import { tableOf } from "../../../src/core/locks/packed/state.ts";
 import type { LockState } from "../../../src/core/locks/records.ts";
 import { handlers } from "../../../src/server/frontend/handlers/routes/table.ts";
 import type { Proposal } from "../../../src/server/node/contract.ts";
-import { appFor, type Member, startMember, until } from "../../server/frontend/http/harness.ts";
+import { appFor, type MemberFixture, startMember, until } from "../../server/frontend/http/harness.ts";
 
 const holds = 20;
 const claimId = "c3";
-let member: Member;
+let member: MemberFixture;
 let app: ReturnType<typeof appFor>["app"];
 
 function packed(): number {
@@ -23,7 +23,7 @@ function propose(proposal: Proposal): Promise<void> {
 }
 
 beforeAll(async () => {
-  // A hold that is unpacked stays so for some entries: long enough to be seen.
+  // An unpacked hold stays unpacked for 30 entries, long enough for the tests to notice.
   member = startMember({}, { idleEntries: 30 });
   await until(() => member.node.status().isServing);
   ({ app } = appFor(member.node));
@@ -55,7 +55,7 @@ beforeAll(async () => {
 afterAll(() => member.stop());
 
 const paths = Object.entries(routes).flatMap(([id, { method, path }]) => {
-  // A backup waits for a snapshot, which this member never makes.
+  // A backup waits for a snapshot, which this member never takes.
   if (method !== "GET" || !(id in handlers) || id === "get-backup" || id === "connect") return [];
   const own = path.startsWith("/v1/sessions") ? "s" : claimId;
   return [path.replace("{name}", "l3").replace("{id}", own)];
@@ -70,7 +70,7 @@ it.each(paths)("GET %s leaves all holds packed", async (url) => {
   }
 });
 
-it("a batch, a check of a sequencer and the end of a request leave all holds packed", async () => {
+it("a batch get, a sequencer check and request cleanup leave all holds packed", async () => {
   const found = await app.inject({ method: "GET", url: `/v1/claims/${claimId}` });
   const { sequencer } = found.json<{ resources: [{ sequencer: string }] }>().resources[0];
 
@@ -84,9 +84,9 @@ it("a batch, a check of a sequencer and the end of a request leave all holds pac
     url: "/v1/batch",
     payload: { operations: [{ op: "get", claimId }] },
   });
-  member.node.attend("s", claimId)();
+  member.node.trackRequest("s", claimId)();
   member.node.watchSession("s", () => undefined)();
-  member.node.noteAnswered(claimId);
+  member.node.noteResponded(claimId);
   member.node.abandon(claimId);
 
   expect([checked.statusCode, batch.statusCode]).toEqual([200, 200]);

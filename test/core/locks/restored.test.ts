@@ -1,13 +1,13 @@
-/** The state of a backup as a new cluster begins with it. */
+/** The initial state of a cluster that is restored from a backup. */
 import { expect, it } from "vitest";
-import { apply, isFounded } from "../../../src/core/locks/machine.ts";
+import { apply, hasBootstrapped } from "../../../src/core/locks/machine.ts";
 import { checkLockState } from "../../../src/core/locks/packed/invariants.ts";
 import { defaultSettings } from "../../../src/core/locks/settings.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { fenceLeap, prepareRestore } from "../../../src/core/locks/snapshot/restored.ts";
 import { Bench, firstSettings } from "./bench.ts";
 
-/** A holder, one that waits behind it, permits of a semaphore, and a session that ended. */
+/** Creates a state with a holder, a waiter behind it, held permits and a closed session. */
 function backedUp(): Bench {
   const bench = new Bench();
   for (const id of ["b", "a", "gone"]) bench.open(id);
@@ -18,7 +18,7 @@ function backedUp(): Bench {
   return bench;
 }
 
-it("nobody of the old cluster holds or waits, and what there is beside them stays", () => {
+it("a restore ends all sessions, holds and waiting claims, but keeps settings and semaphores", () => {
   const { state } = backedUp();
   prepareRestore(state);
 
@@ -30,17 +30,17 @@ it("nobody of the old cluster holds or waits, and what there is beside them stay
   expect(state.resources.get("gpu")).toMatchObject({ capacity: 3 });
 });
 
-it("a lock that was held comes free when its holder must have noticed, with a fence above all of the old ones", () => {
+it("after a restore, a previously held lock is granted only once the old lease has expired, with a higher fencing token", () => {
   const bench = backedUp();
   const before = bench.state.fence;
   prepareRestore(bench.state);
-  bench.term();
+  bench.startTerm();
   bench.open("c");
   const early = bench.acquire("c", "c-1", { lock: "orders" });
   bench.acquire("c", "c-2", { lock: "orders", waitMs: 60_000 });
   for (let i = 0; i < 6; i++) {
-    bench.pass(4_000);
-    bench.keep("c");
+    bench.advance(4_000);
+    bench.keepAlive("c");
   }
 
   expect(early).toMatchObject({ kind: "claim", claim: { state: "ended" } });
@@ -48,7 +48,7 @@ it("a lock that was held comes free when its holder must have noticed, with a fe
   expect(bench.state.claims.get("c-2")?.grant?.fence).toBeGreaterThan(before + fenceLeap);
 });
 
-it("all who begin with one backup come to one state", () => {
+it("all members that restore one backup reach the same state", () => {
   const [one, two] = [backedUp().state, backedUp().state];
   prepareRestore(one);
   prepareRestore(two);
@@ -57,17 +57,17 @@ it("all who begin with one backup come to one state", () => {
   expect(one.revision).toBe(backedUp().state.revision + 2);
 });
 
-it("two restores of one backup never give the same fence (SEMANTICS §6)", () => {
+it("two restores of one backup never issue the same fencing token (Guarantees §6)", () => {
   const restoredAt = (seconds: number): Bench["state"] => {
     const { state } = backedUp();
     prepareRestore(state);
-    expect(isFounded(state, `of ${seconds}`)).toBe(false);
+    expect(hasBootstrapped(state, `of ${seconds}`)).toBe(false);
     const { revision, now: time, wallMs } = state;
     const firstFence = seconds * 2 ** 20;
     const settings = { ...defaultSettings, lockDelayMs: 1 };
     const command = { kind: "found", clusterId: `of ${seconds}`, firstFence, settings, wallMs } as const;
     apply(state, { index: revision + 1, time, command });
-    expect(isFounded(state, `of ${seconds}`)).toBe(true);
+    expect(hasBootstrapped(state, `of ${seconds}`)).toBe(true);
     return state;
   };
 
@@ -79,6 +79,6 @@ it("two restores of one backup never give the same fence (SEMANTICS §6)", () =>
   expect(second.settings).toEqual(firstSettings);
 });
 
-it("of a cluster that was never founded there is nothing to begin with", () => {
-  expect(() => prepareRestore(new Bench({}, false).state)).toThrow("founded");
+it("a restore rejects the state of a cluster that was never bootstrapped", () => {
+  expect(() => prepareRestore(new Bench({}, false).state)).toThrow("bootstrapped");
 });

@@ -1,16 +1,19 @@
-/** What a message promises must be on its sender's disk before it leaves (Raft §3.8, invariant 9). */
+/**
+ * A message may be sent only after the state it reports is durable on the sender's disk (Raft §3.8, invariant
+ * 9).
+ */
 import type { HardState, LogIndex, MemberId, Message } from "../../../src/core/raft/types.ts";
 
-/** What a member has on its disk. */
-export interface Written {
+/** The state on a member's disk. */
+export interface DurableRaftState {
   readonly hardState: HardState;
   readonly lastIndex: LogIndex;
 }
 
-/** Why this message must not leave yet. Undefined if it may. */
-export function whyTooEarly(
+/** Returns the reason why the message must not be sent yet, or undefined if it may be sent. */
+export function durabilityViolationOf(
   sender: MemberId,
-  { hardState: { currentTerm, votedFor }, lastIndex }: Written,
+  { hardState: { currentTerm, votedFor }, lastIndex }: DurableRaftState,
   to: MemberId,
   message: Message,
 ): string | undefined {

@@ -1,8 +1,11 @@
-/** Requests to a cluster whose nodes restart. As the protocol requires, a request with an unknown result is resent with the same ids. */
+/**
+ * Sends requests to a cluster whose nodes are restarting. As the protocol requires, a request with an unknown
+ * outcome is retried with the same IDs.
+ */
 import { connect } from "node:net";
 import { type Cluster, eventually } from "../../e2e/cluster.ts";
 
-/** The fields that the upgrade test reads, of whichever response has them. */
+/** The union of the response fields that the upgrade test reads. */
 export interface Body {
   readonly code?: string;
   readonly state?: string;
@@ -23,17 +26,20 @@ export interface Granted {
 
 export class Api {
   readonly #cluster: Cluster;
-  #turn = 0;
+  #nextNode = 0;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 
-  /** `request` is a method and a path. Throws unless the response has one of the `expected` statuses or error codes. */
+  /**
+   * `request` is a method and a path. Throws unless the response has one of the `expected` statuses or error
+   * codes.
+   */
   async send(request: string, body?: object, expected: readonly (number | string)[] = [200]): Promise<Body> {
     const [method = "", path = ""] = request.split(" ");
     const content = body && { headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
-    const { status, result } = await this.#untilDecided(request, async (url) => {
+    const { status, result } = await this.#retryUntilDecided(request, async (url) => {
       const response = await fetch(url + path, { method, ...content });
       const result = (await response.json()) as Body;
       return response.status === 503 ? undefined : { status: response.status, result };
@@ -43,10 +49,10 @@ export class Api {
   }
 
   /** Sends an idempotent Redis command, and returns the last line of its reply. */
-  redis(...words: readonly string[]): Promise<string> {
-    return this.#untilDecided(words.join(" "), async (url) => {
+  redis(...args: readonly string[]): Promise<string> {
+    return this.#retryUntilDecided(args.join(" "), async (url) => {
       const socket = connect(Number(new URL(url).port), "127.0.0.1").setEncoding("utf8");
-      socket.write(`*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`);
+      socket.write(`*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join("")}`);
       let reply = "";
       for await (const text of socket) {
         reply += text;
@@ -57,14 +63,14 @@ export class Api {
     });
   }
 
-  #untilDecided<T>(request: string, attempt: (url: string) => Promise<T | undefined>): Promise<T> {
+  #retryUntilDecided<T>(request: string, attempt: (url: string) => Promise<T | undefined>): Promise<T> {
     const { urls } = this.#cluster;
     let failure: unknown = "the cluster is unavailable";
     const next = (): Promise<T | undefined> =>
-      attempt(urls[this.#turn++ % urls.length] ?? "").catch((error: unknown) => {
+      attempt(urls[this.#nextNode++ % urls.length] ?? "").catch((error: unknown) => {
         failure = error;
         return undefined;
       });
-    return eventually(next, () => `${request} has no result: ${failure}`);
+    return eventually(next, () => `${request} got no definite response: ${failure}`);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * What the clients of the upgrade test believe they hold. A hold counts from the response that grants it until just before its release is
- * sent, and nothing in the test expires, so two conflicting holds in here mean that the cluster granted both.
+ * Tracks the holds of the upgrade test's clients. A hold enters the ledger when its grant response arrives.
+ * It leaves just before its release request is sent. Two conflicting holds in the ledger prove that the
+ * cluster granted both, because nothing in the test expires.
  */
 import { expect } from "vitest";
 import { present } from "../../../src/base/assert.ts";
@@ -14,10 +15,12 @@ export class Ledger {
   /** The last acknowledged note of each lock. */
   readonly notes = new Map<string, string>();
   readonly #holds = new Map<string, readonly Granted[]>();
-  /** By lock: the highest fencing token of any hold, and of an exclusive one. */
+  /**
+   * For each lock, the highest fencing token of any hold and the highest fencing token of any exclusive hold.
+   */
   readonly #fences = new Map<string, { readonly any: number; readonly exclusive: number }>();
 
-  /** `floor` was `highestFence` when the claim was first sent. */
+  /** `floor` is the value that `highestFence` had when the acquire was first sent. */
   grant(claimId: string, claim: Body, floor: number): void {
     const fence = present(claim.fence, "the fencing token");
     const resources = present(claim.resources, "the resources");
@@ -30,12 +33,15 @@ export class Ledger {
     this.highestFence = Math.max(this.highestFence, fence);
   }
 
-  /** Call this before the request is sent. Which slots remain is unknown until the response. */
+  /**
+   * Call this before sending the shrink request. Until the response arrives, the client does not know which
+   * slots it still holds.
+   */
   shrink(claimId: string, semaphore: string, permits: number): void {
     this.#holds.set(claimId, [{ semaphore, permits }]);
   }
 
-  /** Call this before the request is sent. */
+  /** Must be called before the release request is sent. */
   release(claimId: string): void {
     this.#holds.delete(claimId);
   }

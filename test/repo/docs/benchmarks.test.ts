@@ -1,4 +1,7 @@
-/** docs/BENCHMARKS.md, the sizes in docs/OPERATIONS.md and the figures of the README say what the committed result files say, and nothing else. */
+/**
+ * Checks that docs/reference/benchmarks.md, the sizing table in docs/operations/sizing.md and the figures in the README match
+ * the committed result files.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -9,16 +12,22 @@ import { headlinesOf } from "../../tools/bench/summary.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
-it("the pages and their picture are what `npm run bench -- --docs` makes of test/tools/bench/results", () => {
+it("the benchmark pages and chart match what `npm run bench -- --docs` generates from the results", () => {
   const files = benchmarkFiles(root);
 
-  expect([...files.keys()]).toEqual(["docs/BENCHMARKS.md", "docs/OPERATIONS.md", "docs/bench/latest.svg"]);
+  expect([...files.keys()]).toEqual([
+    "docs/reference/benchmarks.md",
+    "docs/operations/sizing.md",
+    "docs/pictures/latest.svg",
+  ]);
   for (const [file, text] of files) expect(readFileSync(join(root, file), "utf8"), file).toBe(text);
 });
 
-it("the table of sizes has a row for each kind of load", () => {
+it("the sizing table in docs/operations/sizing.md has a row for each kind of load", () => {
   const [, table = ""] =
-    /<!-- size -->\n([^]*)<!-- \/size -->/.exec(readFileSync(join(root, "docs/OPERATIONS.md"), "utf8")) ?? [];
+    /<!-- size -->\n([^]*)<!-- \/size -->/.exec(
+      readFileSync(join(root, "docs/operations/sizing.md"), "utf8"),
+    ) ?? [];
 
   expect(table.match(/`--only W\d/g)).toEqual([
     "`--only W1",
@@ -30,7 +39,7 @@ it("the table of sizes has a row for each kind of load", () => {
   ]);
 });
 
-it("the README has the headline figures of test/tools/bench/results/latest.json", () => {
+it("the README quotes the headline figures from test/tools/bench/results/latest.json", () => {
   const result = JSON.parse(
     readFileSync(join(root, "test/tools/bench/results/latest.json"), "utf8"),
   ) as BenchResult;

@@ -1,24 +1,26 @@
 /**
- * Comments, test titles and transcripts cite rules and faults by number. Each number stands where it is explained: sections, rules and
- * invariants in docs/SEMANTICS.md, fault codes in test/FAULTS.md, sections of papers in docs/PAPERS.md, the rules of the checkers in
- * test/tools/check and test/tools/sim/recorder.ts.
+ * Comments, test titles and transcripts cite rules and faults by number. Checks that each number is defined:
+ * sections, rules and invariants in docs/concepts/guarantees.md, fault codes in test/FAULTS.md, paper
+ * sections in docs/internals/raft-and-chubby.md, and checker rules in test/tools/check and
+ * test/tools/sim/recorder.ts.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, it } from "vitest";
+import { manualPages } from "../../support/manual.ts";
 import { root } from "../../support/root.ts";
 import { checkers } from "../../tools/check/all.ts";
 
-const semantics = readFileSync(join(root, "docs/SEMANTICS.md"), "utf8");
+const guarantees = readFileSync(join(root, "docs/concepts/guarantees.md"), "utf8");
 const faultsPage = readFileSync(join(root, "test/FAULTS.md"), "utf8");
 const recorder = readFileSync(join(root, "test/tools/sim/recorder.ts"), "utf8");
-const papers = readFileSync(join(root, "docs/PAPERS.md"), "utf8");
+const papers = readFileSync(join(root, "docs/internals/raft-and-chubby.md"), "utf8");
 
 const followed = allIn(papers, /§([\d.]*\d)/g);
-const headings = allIn(semantics, /^#+ (?:\d+\. )?(.+)$/gm);
-const sections = allIn(semantics, /^## (\d+)\. /gm);
-const rules = allIn(semantics.split(/^## /m)[1] ?? "", /^(\d+)\. /gm);
-const invariants = allIn(semantics, /^\| (I\d+) \|/gm);
+const headings = allIn(guarantees, /^#+ (?:\d+\. )?(.+)$/gm);
+const sections = allIn(guarantees, /^## (\d+)\. /gm);
+const rules = allIn(guarantees.split(/^## /m)[1] ?? "", /^(\d+)\. /gm);
+const invariants = allIn(guarantees, /^\| (I\d+) \|/gm);
 const faults = allIn(faultsPage, /^\| ([A-Z]\d+) \|/gm);
 const checkerRules = new Set([
   ...checkers.flatMap(({ rules: own }) => own),
@@ -30,11 +32,12 @@ function allIn(page: string, pattern: RegExp): ReadonlySet<string> {
 }
 
 /**
- * In this order: a source; a heading of SEMANTICS; `§3`, `§3–5`; `rule 2`, `rules 4, 7 and 9`; `I8`, `E1`, `L9-never-early`. A letter with a
- * number behind `%` is a part of a URL.
+ * Matches, in order: the name of a cited document; a Guarantees heading; `§3`, `§3–5`; `rule 2`,
+ * `rules 4, 7 and 9`; `I8`, `E1`, `L9-never-early`. A letter and number after `%` is a URL escape, not a
+ * citation.
  */
 const pattern =
-  /\b(SEMANTICS|Raft|RaftPaper|Chubby|RFC \d+)\b(?:,? "([^"]+)")?|§([\d.]*\d)(?:–(\d+))?|\b[Rr]ules? (\d+(?:(?:, | and |–)\d+)*)|(?<![\w%-])([EILSMRDPT]\d{1,2})(-[a-z-]+)?\b/g;
+  /\b(Guarantees|Raft|RaftPaper|Chubby|RFC \d+)\b(?:,? "([^"]+)")?|§([\d.]*\d)(?:–(\d+))?|\b[Rr]ules? (\d+(?:(?:, | and |–)\d+)*)|(?<![\w%-])([EILSMRDPT]\d{1,2})(-[a-z-]+)?\b/g;
 
 interface Citation {
   readonly line: number;
@@ -42,24 +45,27 @@ interface Citation {
   readonly isFound: boolean;
 }
 
-/** A citation without a source has that of the one before it in the same comment, or in the same line of code. */
+/**
+ * A citation without a document name inherits the document of the previous citation in the same comment or
+ * line of code.
+ */
 function citationsIn(path: string, text: string): readonly Citation[] {
-  const usual = /\/raft\//.test(path) ? "Raft" : undefined;
-  let source = usual;
+  const defaultSource = /\/raft\//.test(path) ? "Raft" : undefined;
+  let source = defaultSource;
   return text.split("\n").flatMap((content, index) => {
-    if (!/^\s*(\*|\/\/|#)/.test(content)) source = usual;
+    if (!/^\s*(\*|\/\/|#)/.test(content)) source = defaultSource;
     return [...content.matchAll(pattern)].flatMap(
       ([cited, named, heading, section, sectionTo, rule, code, name]): readonly Citation[] => {
         const found = (isFound: boolean): readonly Citation[] => [{ line: index + 1, text: cited, isFound }];
         if (named !== undefined) source = named;
-        if (heading !== undefined) return named === "SEMANTICS" ? found(headings.has(heading)) : [];
+        if (heading !== undefined) return named === "Guarantees" ? found(headings.has(heading)) : [];
         if (section !== undefined) {
           if (source === undefined) return found(false);
           if (source === "Raft" || source === "Chubby") return found(isFollowed(section));
-          if (source !== "SEMANTICS") return [];
+          if (source !== "Guarantees") return [];
           return found(sections.has(section) && sections.has(sectionTo ?? section));
         }
-        // The papers have rules too.
+        // The Raft papers have their own numbered rules.
         if (rule !== undefined && source === "Raft") return [];
         if (rule !== undefined) return found(rule.split(/\D+/).every((number) => rules.has(number)));
         if (code === undefined) return [];
@@ -70,7 +76,10 @@ function citationsIn(path: string, text: string): readonly Citation[] {
   });
 }
 
-/** The pages name this section of a paper, a part of it, or the chapter that it is in. */
+/**
+ * Returns true if docs/internals/raft-and-chubby.md mentions this section, one of its subsections, or its
+ * parent chapter.
+ */
 function isFollowed(section: string): boolean {
   return [...followed].some(
     (one) => `${one}.`.startsWith(`${section}.`) || `${section}.`.startsWith(`${one}.`),
@@ -92,7 +101,7 @@ function allFiles(folder: string): readonly string[] {
   );
 }
 
-/** As GitHub makes them of headings. */
+/** Returns the anchors that GitHub generates from the page's headings. */
 function anchorsOf(page: string): ReadonlySet<string> {
   const headings = [...readFileSync(join(root, page), "utf8").matchAll(/^#+ (.+)$/gm)];
   return new Set(
@@ -105,7 +114,7 @@ function anchorsOf(page: string): ReadonlySet<string> {
   );
 }
 
-it("every section, rule, invariant and fault code that is cited stands on its page", () => {
+it("every cited section, rule, invariant and fault code is defined in the docs", () => {
   let count = 0;
   const unresolved = citing.flatMap((path) => {
     const citations = citationsIn(path, readFileSync(join(root, path), "utf8"));
@@ -118,25 +127,25 @@ it("every section, rule, invariant and fault code that is cited stands on its pa
 });
 
 it.each([
-  ["a section", "/** SEMANTICS §99. */", "§99"],
-  ["the end of a range", "// SEMANTICS §3–99", "§3–99"],
+  ["an unknown section", "/** Guarantees §99. */", "§99"],
+  ["a range with an unknown end", "// Guarantees §3–99", "§3–99"],
   ["a section without a source", "// It waits (§3).", "§3"],
-  ["a section of a paper", "// Elections (Raft §3.4, §3.99).", "§3.99"],
-  ["a heading", '// SEMANTICS, "Faith"', 'SEMANTICS, "Faith"'],
-  ["one of two rules", "// SEMANTICS rules 4 and 99", "rules 4 and 99"],
-  ["an invariant", 'assert(isFree, "a lock is free (I99)");', "I99"],
-  ["a fault code", 'it("the vote survives (E99)", () => {', "E99"],
-  ["a rule of a checker", 'killedBy: ["L9-never-at-all"]', "L9-never-at-all"],
-])("%s that does not exist is found", (_, text, cited) => {
+  ["an unknown paper section", "// Elections (Raft §3.4, §3.99).", "§3.99"],
+  ["an unknown heading", '// Guarantees, "Faith"', 'Guarantees, "Faith"'],
+  ["an unknown rule in a list", "// Guarantees rules 4 and 99", "rules 4 and 99"],
+  ["an unknown invariant", 'assert(isFree, "a lock is free (I99)");', "I99"],
+  ["an unknown fault code", 'it("the vote survives (E99)", () => {', "E99"],
+  ["an unknown checker rule", 'killedBy: ["L9-never-at-all"]', "L9-never-at-all"],
+])("the citation check flags %s", (_, text, cited) => {
   const unresolved = citationsIn("src/core/locks/example.ts", text).filter(({ isFound }) => !isFound);
 
   expect(unresolved).toEqual([{ line: 1, text: cited, isFound: false }]);
 });
 
-const pages = ["README.md", ...allFiles("docs").filter((path) => path.endsWith(".md"))];
+const pages = [...manualPages, "CHANGELOG.md", ".github/SECURITY.md"];
 
-it("every file of the project that the pages name exists", () => {
-  const missing = pages.flatMap((page) =>
+it("every repository path mentioned in the docs exists", () => {
+  const missing = manualPages.flatMap((page) =>
     [...readFileSync(join(root, page), "utf8").matchAll(/`((?:src|test|docs|bin)\/[\w./-]+)`/g)]
       .filter(([, path = ""]) => !existsSync(join(root, path)))
       .map(([, path]) => `${page}: ${path}`),
@@ -145,7 +154,7 @@ it("every file of the project that the pages name exists", () => {
   expect(missing).toEqual([]);
 });
 
-it("every link between the pages leads to a page, and to a heading of it", () => {
+it("every link in the docs resolves to an existing page and heading", () => {
   const broken = pages.flatMap((page) =>
     [...readFileSync(join(root, page), "utf8").matchAll(/\]\(([\w./-]*)(?:#([\w-]+))?\)/g)]
       .filter(([, path = "", anchor]) => {
@@ -157,4 +166,26 @@ it("every link between the pages leads to a page, and to a heading of it", () =>
   );
 
   expect(broken).toEqual([]);
+});
+
+it("every docs link in a message, comment or deployment file resolves to a page and heading", () => {
+  const files = [...allFiles("src"), ...allFiles("docs"), "cluster.example.yaml"].filter((path) =>
+    /\.(ts|mjs|py|go|yaml|json|service)$/.test(path),
+  );
+  const links = files.flatMap((file) =>
+    Array.from(readFileSync(join(root, file), "utf8").matchAll(/(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)),
+  );
+  const broken = links.filter(
+    ([, page = "", anchor]) => !existsSync(join(root, page)) || (anchor && !anchorsOf(page).has(anchor)),
+  );
+
+  expect(links.length).toBeGreaterThan(50);
+  expect(broken.map(([link]) => link)).toEqual([]);
+});
+
+it("the index links to every page", () => {
+  const index = readFileSync(join(root, "docs/README.md"), "utf8");
+  const pagesBelow = manualPages.filter((page) => /^docs\/\w+\/[\w-]+\.md$/.test(page));
+
+  expect(pagesBelow.filter((page) => !index.includes(`(${page.slice("docs/".length)})`))).toEqual([]);
 });

@@ -1,16 +1,14 @@
-/** What a reader of the pages stumbles over, and no other test sees. */
-import { readdirSync, readFileSync } from "node:fs";
+/** Checks for documentation defects that no other test covers. */
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
+import { manualPages } from "../../support/manual.ts";
 import { root } from "../../support/root.ts";
 
 const read = (name: string): string => readFileSync(join(root, name), "utf8");
-const pages = readdirSync(join(root, "docs")).flatMap((name) =>
-  name.endsWith(".md") ? [`docs/${name}`] : [],
-);
 
-it.each(["README.md", "CHANGELOG.md", ...pages])(
-  "every table of %s has a heading, so none is cut in two",
+it.each(["CHANGELOG.md", ...manualPages])(
+  "every table in %s has a header row (no table is split by a blank line)",
   (page) => {
     const text = read(page).replace(/^```[^]*?^```/gm, "");
     const tables = text.split("\n\n").filter((block) => block.startsWith("|"));
@@ -19,7 +17,7 @@ it.each(["README.md", "CHANGELOG.md", ...pages])(
   },
 );
 
-it("the changelog names the release that `--version` says", () => {
+it("the changelog has a section for the current package version", () => {
   const { version } = JSON.parse(read("package.json")) as { readonly version: string };
   expect(read("CHANGELOG.md")).toContain(`\n## ${version}`);
 });

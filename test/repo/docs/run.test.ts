@@ -1,4 +1,4 @@
-/** The table of events in docs/RUN.md has those that `holdfast run` reports, and no others. */
+/** Checks that the event table in docs/reference/run.md lists exactly the events that `holdfast run` emits. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
@@ -10,20 +10,20 @@ const sources = [
   ...readdirSync(join(root, folder)).map((name) => join(folder, name)),
   "src/cli/commands/run.ts",
 ].map(read);
-const [, table = ""] = read("docs/RUN.md").split("## Events of `--json`\n");
+const [, table = ""] = read("docs/reference/run.md").split("## Events of `--json`\n");
 const events = [...table.matchAll(/^\| (`[^|]+) \|/gm)].flatMap(([, cell = ""]) =>
   [...cell.matchAll(/`([a-z-]+)`/g)].map(([, name]) => name),
 );
 
-it("docs/RUN.md has every event that is reported", () => {
+it("docs/reference/run.md lists every event that `holdfast run` emits", () => {
   const reported = sources.flatMap((text) =>
-    [...text.matchAll(/\.(?:tell|warn|note)\(\s*"([a-z-]+)"/g)].map(([, name]) => name),
+    [...text.matchAll(/\.(?:info|warn|hint|note)\(\s*"([a-z-]+)"/g)].map(([, name]) => name),
   );
 
   expect(reported.length).toBeGreaterThan(15);
   expect(events).toEqual(expect.arrayContaining(reported));
 });
 
-it.each(events)("%s is reported", (event) => {
+it.each(events)("the documented event %s is emitted by `holdfast run`", (event) => {
   expect(sources.join("\n")).toContain(`"${event}"`);
 });

@@ -2,11 +2,11 @@ import { connect, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { createPrng } from "../../../src/base/prng.ts";
 import { encodeFrame, framePayloadBytesMax } from "../../../src/core/codec/frame.ts";
-import { founderDigest, type MemberAddress } from "../../../src/server/transport/founding.ts";
+import { bootstrapDigest, type MemberAddress } from "../../../src/server/transport/bootstrap-decision.ts";
 import { encodeHello } from "../../../src/server/transport/hello.ts";
 import {
+  bootstrappedIdentity,
   closeAll,
-  foundedIdentity,
   freeAddresses,
   heartbeat,
   helloOf,
@@ -28,8 +28,8 @@ const attackers: Socket[] = [];
 beforeEach(async () => {
   members = await freeAddresses(three);
   const timing = { handshakeTimeoutMs: 400, aliveWithinMs: 300 };
-  n1 = await startMember(foundedIdentity("n1", three), members, { timing });
-  n2 = await startMember(foundedIdentity("n2", three), members, { timing });
+  n1 = await startMember(bootstrappedIdentity("n1", three), members, { timing });
+  n2 = await startMember(bootstrappedIdentity("n2", three), members, { timing });
   await until(() => isConnected(n1, "n2") && isConnected(n2, "n1"));
 });
 
@@ -38,7 +38,7 @@ afterEach(async () => {
   await closeAll();
 });
 
-/** The connection between the members still works, and it is the one from before. */
+/** Checks that the original connection between the members still works. */
 async function expectServing(): Promise<void> {
   rounds += 1;
   n2.transport.send(n1.id, heartbeat(rounds));
@@ -81,53 +81,53 @@ const header = (length: number, crc = 0): Uint8Array => {
 };
 const frame = (kind: number, body: Uint8Array): Uint8Array => encodeFrame([Uint8Array.of(kind), body]);
 
-/** A HELLO as n3 would say it: the attacker knows the cluster. */
+/** A valid HELLO from n3, as sent by an attacker who knows the cluster. */
 const helloOfN3 = (): Uint8Array => {
-  const digest = founderDigest({ clusterName: "test", clusterKey: undefined, members });
-  return frame(1, encodeHello(helloOf(foundedIdentity("n3", three), { digest })));
+  const digest = bootstrapDigest({ clusterName: "test", clusterKey: undefined, members });
+  return frame(1, encodeHello(helloOf(bootstrappedIdentity("n3", three), { digest })));
 };
 
-describe("the peer port closes the connection, says why, and serves on, after", () => {
+describe("invalid input on the peer port", () => {
   it.each<[string, () => Uint8Array]>([
     ["an HTTP request", () => Buffer.from("GET / HTTP/1.1\r\nHost: x\r\n\r\n")],
     ["zeros", () => new Uint8Array(64)],
     ["an oversized length", () => header(0xffffffff)],
-    ["one byte above the strangers' cap", () => header(16 * 1024 + 1)],
+    ["a frame one byte over the pre-handshake size limit", () => header(16 * 1024 + 1)],
     ["a wrong CRC", () => Uint8Array.from([...header(1, 1), 7])],
     ["an unknown frame type", () => frame(99, Uint8Array.of(1))],
-    ["a HELLO that is none", () => frame(1, Uint8Array.of(0x90))],
+    ["a malformed HELLO", () => frame(1, Uint8Array.of(0x90))],
     ["a Raft message before HELLO", () => frame(6, Uint8Array.of(0x92, 10, 1))],
     ["a ping before HELLO", () => frame(3, new Uint8Array(12))],
-  ])("%s", async (_name, bytes) => {
+  ])("is logged and closes only its own connection: %s", async (_name, bytes) => {
     const attacker = await attack(bytes());
 
     await until(() => attacker.isClosed);
 
     expect(attacker.got).toEqual([]);
-    expect(n1.notices.some((text) => text.startsWith("closed the connection with 127.0.0.1"))).toBe(true);
+    expect(n1.notices.some((text) => text.startsWith("closed the connection to 127.0.0.1"))).toBe(true);
     await expectServing();
   });
 
   it.each<[string, () => Uint8Array]>([
     ["a second HELLO", helloOfN3],
-    ["a Raft message that is none", () => frame(6, Uint8Array.of(0x92, 10, 0xc0))],
+    ["a malformed Raft message", () => frame(6, Uint8Array.of(0x92, 10, 0xc0))],
     ["a ping of the wrong size", () => frame(3, new Uint8Array(5))],
-    ["a ping with a step that is none", () => frame(3, new Uint8Array(12).fill(255))],
+    ["a ping with an invalid step", () => frame(3, new Uint8Array(12).fill(255))],
     ["a pong of the wrong size", () => frame(4, new Uint8Array(0))],
-    ["a refusal that is none", () => frame(2, new Uint8Array(3))],
-    ["a frame above the members' cap", () => header(framePayloadBytesMax + 1)],
-  ])("a good HELLO and then %s", async (_name, bytes) => {
+    ["a malformed rejection", () => frame(2, new Uint8Array(3))],
+    ["a frame over the size limit for members", () => header(framePayloadBytesMax + 1)],
+  ])("is logged and closes only its own connection after a valid HELLO: %s", async (_name, bytes) => {
     const attacker = await attack(helloOfN3());
     await until(() => attacker.got.length > 0);
 
     attacker.socket.write(bytes());
     await until(() => attacker.isClosed);
 
-    expect(n1.notices.some((text) => text.includes("closed the connection with n3"))).toBe(true);
+    expect(n1.notices.some((text) => text.includes("closed the connection to n3"))).toBe(true);
     await expectServing();
   });
 
-  it("three thousand random bytes, fifty times", async () => {
+  it("does not stop the port when 50 connections each send 3,000 random bytes", async () => {
     const prng = createPrng(7);
     const garbage = Array.from({ length: 50 }, () => Uint8Array.from({ length: 3000 }, () => prng.uint32()));
 
@@ -138,8 +138,8 @@ describe("the peer port closes the connection, says why, and serves on, after", 
   });
 });
 
-describe("the peer port serves on beside", () => {
-  it("a frame that is never finished and a HELLO that never comes: both are closed", async () => {
+describe("the peer port", () => {
+  it("times out incomplete HELLOs and keeps serving members", async () => {
     const truncated = await attack(helloOfN3().subarray(0, 40));
     const silent = await attack();
     const slow = await attack();
@@ -155,7 +155,7 @@ describe("the peer port serves on beside", () => {
     await expectServing();
   });
 
-  it("a connection whose other side has ended and does not close", async () => {
+  it("keeps serving members despite a half-closed connection", async () => {
     const attacker = await attack(helloOfN3());
     await until(() => attacker.got.length > 0);
 
@@ -165,21 +165,21 @@ describe("the peer port serves on beside", () => {
     await expectServing();
   });
 
-  it("200 connections that say nothing: a member that comes late gets in, in the end all are closed", async () => {
+  it("times out 200 silent connections without blocking a new member", async () => {
     const crowd: Attacker[] = [];
     for (let i = 0; i < 200; i++) crowd.push(await attack());
 
-    const n3 = await startMember(foundedIdentity("n3", three), members);
+    const n3 = await startMember(bootstrappedIdentity("n3", three), members);
     await until(() => isConnected(n3, "n1") && isConnected(n1, "n3"));
 
     await expectServing();
     await until(() => crowd.every(({ isClosed }) => isClosed));
   });
 
-  it("a crowd that says nothing: however long it may wait, only the newest 64 are kept", async () => {
+  it("keeps only the newest 64 silent connections during a flood", async () => {
     await n1.transport.close();
     n2.lost.length = 0;
-    n1 = await startMember(foundedIdentity("n1", three), members, {
+    n1 = await startMember(bootstrappedIdentity("n1", three), members, {
       bootId: "second",
       timing: { handshakeTimeoutMs: 1_000_000 },
     });
@@ -193,7 +193,7 @@ describe("the peer port serves on beside", () => {
     await expectServing();
   });
 
-  it("members that are refused over and over: the same words are said once", async () => {
+  it("logs a repeatedly rejected node only once", async () => {
     const wrong = (): Uint8Array => {
       return frame(
         1,
@@ -207,11 +207,11 @@ describe("the peer port serves on beside", () => {
       expect(Buffer.concat(attacker.got).includes("reinitialised")).toBe(true);
     }
 
-    expect(n1.notices.filter((text) => text.startsWith("refused n3"))).toHaveLength(1);
+    expect(n1.notices.filter((text) => text.startsWith("rejected n3"))).toHaveLength(1);
     await expectServing();
   });
 
-  it("one that floods it with pings and never reads", async () => {
+  it("keeps serving members while a peer floods it with pings and never reads", async () => {
     const attacker = await attack(helloOfN3());
     await until(() => attacker.got.length > 0);
     attacker.socket.pause();

@@ -1,20 +1,21 @@
 /**
- * Members over TLS: each proves by its certificate who it is. Certificates are made here, so none ever ends.
+ * Tests mutual TLS between members, each identified by its certificate. The certificates are generated at run
+ * time, so there are no fixtures that could expire.
  */
 import { once } from "node:events";
 import { connect as connectPlain, type Socket } from "node:net";
 import { type ConnectionOptions, connect } from "node:tls";
 import { afterEach, describe, expect, it } from "vitest";
 import { issue, issueMember, memberUri, memberUses } from "../../../src/server/certs/issue.ts";
-import type { MemberAddress } from "../../../src/server/transport/founding.ts";
+import type { MemberAddress } from "../../../src/server/transport/bootstrap-decision.ts";
 import { encodeHello } from "../../../src/server/transport/hello.ts";
 import { Link } from "../../../src/server/transport/link.ts";
 import { defaultLimits, type TcpTransportOptions } from "../../../src/server/transport/options.ts";
-import { decodeRefusal } from "../../../src/server/transport/refusal.ts";
-import { authority, dayMs, Files, filesOf, issued, stranger, tenDays } from "../../support/certificates.ts";
+import { decodeRejection } from "../../../src/server/transport/rejection.ts";
+import { authority, dayMs, Files, filesOf, foreignCa, issued, tenDays } from "../../support/certificates.ts";
 import {
+  bootstrappedIdentity,
   closeAll,
-  foundedIdentity,
   freeAddresses,
   helloOf,
   startMember,
@@ -36,14 +37,18 @@ function start(
   }: { files?: Files; isPlain?: boolean } & Partial<TcpTransportOptions> = {},
 ): Promise<TestMember> {
   const tls = { certificates: files, isPlainAllowed: () => isPlain };
-  return startMember(foundedIdentity(id, names), addresses, { tls, ...more });
+  return startMember(bootstrappedIdentity(id, names), addresses, { tls, ...more });
 }
 
 const isConnected = ({ transport }: TestMember): boolean =>
   transport.peers().some(({ connected }) => connected);
 
-/** What a caller with this certificate is told. */
-async function refusalFor(address: MemberAddress, options: ConnectionOptions, name = "n2"): Promise<string> {
+/** Returns the rejection that a client with this certificate receives. */
+async function rejectionFor(
+  address: MemberAddress,
+  options: ConnectionOptions,
+  name = "n2",
+): Promise<string> {
   const { host, port } = address;
   const socket = connect({
     host,
@@ -54,22 +59,22 @@ async function refusalFor(address: MemberAddress, options: ConnectionOptions, na
   });
   socket.on("error", () => undefined);
   await once(socket, "secureConnect");
-  return heard(socket, name);
+  return firstReply(socket, name);
 }
 
-function heard(socket: Socket, name: string): Promise<string> {
+function firstReply(socket: Socket, name: string): Promise<string> {
   return new Promise((resolve) => {
     const link = new Link(socket, defaultLimits, {
       frame: (kind, body) =>
-        resolve(kind === "refused" ? `${decodeRefusal(body).code}: ${decodeRefusal(body).text}` : kind),
+        resolve(kind === "refused" ? `${decodeRejection(body).code}: ${decodeRejection(body).text}` : kind),
       closed: () => resolve("closed"),
     });
-    link.send("hello", encodeHello(helloOf(foundedIdentity(name, names))));
+    link.send("hello", encodeHello(helloOf(bootstrappedIdentity(name, names))));
   });
 }
 
-describe("members that speak TLS", () => {
-  it("connect when each shows its own certificate, and say when it ends", async () => {
+describe("members using TLS", () => {
+  it("connect with their own certificates and report each peer's certificate expiry", async () => {
     const addresses = await freeAddresses(names);
     const [n1, n2] = [await start("n1", addresses), await start("n2", addresses)];
     await until(() => isConnected(n1) && isConnected(n2));
@@ -82,15 +87,15 @@ describe("members that speak TLS", () => {
     expect(seen?.certificateExpiresAt?.getTime()).toBeGreaterThan(Date.now() + 9 * dayMs);
   });
 
-  it("take up new certificates while they run, of another authority too", async () => {
+  it("pick up new certificates at run time, even from another CA", async () => {
     const addresses = await freeAddresses(names);
     const files = { n1: new Files(issued("n1")), n2: new Files(issued("n2")) };
     const n1 = await start("n1", addresses, { files: files.n1 });
     const n2 = await start("n2", addresses, { files: files.n2 });
     await until(() => isConnected(n1) && isConnected(n2));
 
-    files.n1.replace(filesOf(issued("n1", stranger), stranger.certificate));
-    files.n2.replace(filesOf(issued("n2", stranger), stranger.certificate));
+    files.n1.replace(filesOf(issued("n1", foreignCa), foreignCa.certificate));
+    files.n2.replace(filesOf(issued("n2", foreignCa), foreignCa.certificate));
     await n2.transport.close();
     const again = await start("n2", addresses, { files: files.n2 });
 
@@ -98,28 +103,28 @@ describe("members that speak TLS", () => {
   });
 });
 
-describe("a member that speaks TLS refuses, with the reason", () => {
+describe("a member that requires TLS", () => {
   const wrong = {
-    "a caller without a certificate": [{}, /^certificate: it shows no certificate/],
-    "a certificate of another authority": [
-      issued("n2", stranger),
-      /^certificate: .*not in the ca\.crt of the node that refuses it\. .*may have an old ca\.crt: copy its folder/,
+    "a client without a certificate": [{}, /^certificate: it presented no certificate/],
+    "a certificate from another CA": [
+      issued("n2", foreignCa),
+      /^certificate: .*not in the rejecting node's ca\.crt\. .*may have an outdated ca\.crt: update its certificate directory/,
     ],
-    "one that has ended": [
+    "an expired certificate": [
       issued("n2", authority, {
         from: new Date(Date.now() - 9 * dayMs),
         to: new Date(Date.now() - dayMs),
       }),
-      /^certificate: its certificate ended on/,
+      /^certificate: its certificate expired on/,
     ],
-    "one that does not count yet": [
+    "a certificate that is not yet valid": [
       issued("n2", authority, {
         from: new Date(Date.now() + dayMs),
         to: new Date(Date.now() + 9 * dayMs),
       }),
-      /^certificate: its certificate counts only from/,
+      /^certificate: its certificate is not valid until/,
     ],
-    "one for servers only": [
+    "a certificate for server authentication only": [
       issue(
         authority,
         {
@@ -130,13 +135,13 @@ describe("a member that speaks TLS refuses, with the reason", () => {
         },
         tenDays,
       ),
-      /^certificate: .*not made for members/,
+      /^certificate: .*not a member certificate/,
     ],
-    "one of a client, which names no member": [
+    "a client certificate that names no member": [
       issue(authority, { name: "web", uris: [], hosts: ["web.example"], uses: memberUses }, tenDays),
-      /^certificate: its certificate names no member/,
+      /^certificate: its certificate does not identify exactly one cluster member/,
     ],
-    "one with two names": [
+    "a certificate that names two members": [
       issue(
         authority,
         {
@@ -147,38 +152,42 @@ describe("a member that speaks TLS refuses, with the reason", () => {
         },
         tenDays,
       ),
-      /^certificate: its certificate names no member of a cluster, or several/,
+      /^certificate: its certificate does not identify exactly one cluster member/,
     ],
-    "one of another cluster": [
+    "a certificate from another cluster": [
       issueMember(authority, { clusterName: "other", id: "n2", hosts: [] }, tenDays),
-      /^certificate: its certificate is of the cluster other/,
+      /^certificate: its certificate belongs to cluster other/,
     ],
-    "n2 that calls itself n3": [issued("n2"), /^certificate: n3 shows the certificate of n2/, "n3"],
+    "a peer that claims to be n3 with n2's certificate": [
+      issued("n2"),
+      /^certificate: n3 presented the certificate of n2/,
+      "n3",
+    ],
   } as const;
 
-  it.each(Object.entries(wrong))("%s", async (_what, [shown, expected, name]) => {
+  it.each(Object.entries(wrong))("rejects %s", async (_what, [shown, expected, name]) => {
     const [address] = await freeAddresses(["n1"]);
     const member = await start("n1", [address as MemberAddress]);
     const options = "certificate" in shown ? { cert: shown.certificate, key: shown.key } : {};
 
-    expect(await refusalFor(address as MemberAddress, options, name)).toMatch(expected);
-    expect(member.notices.join("\n")).toMatch(/refused/);
+    expect(await rejectionFor(address as MemberAddress, options, name)).toMatch(expected);
+    expect(member.notices.join("\n")).toMatch(/rejected/);
     expect(member.refusals).toEqual([]);
   });
 
-  it("a member that speaks no TLS, which goes on and says why", async () => {
+  it("rejects a plaintext member, which logs the reason and keeps running", async () => {
     const addresses = await freeAddresses(names);
     const n1 = await start("n1", addresses);
-    const n2 = await startMember(foundedIdentity("n2", names), addresses);
+    const n2 = await startMember(bootstrappedIdentity("n2", names), addresses);
     await until(() => n2.notices.some((text) => text.includes("tls-required")));
 
     expect(n2.notices.join("\n")).toMatch(
-      /n1 speaks only TLS with other members.*n1 needs plain: true and anonymous: admin/,
+      /n1 requires TLS from other members.*n1 needs plain: true and anonymous: admin/,
     );
     expect([n1.refusals, n2.refusals]).toEqual([[], []]);
   });
 
-  it("TLS 1.2", async () => {
+  it("rejects TLS 1.2", async () => {
     const [address] = await freeAddresses(["n1"]);
     const { notices } = await start("n1", [address as MemberAddress]);
     const { host, port } = address as MemberAddress;
@@ -187,10 +196,10 @@ describe("a member that speaks TLS refuses, with the reason", () => {
     const [error] = (await once(socket, "error")) as [Error];
 
     expect(error.message).toMatch(/protocol version/);
-    await until(() => notices.some((text) => text.includes("no TLS handshake")));
+    await until(() => notices.some((text) => /TLS handshake with .* failed/.test(text)));
   });
 
-  it("a caller that says nothing", async () => {
+  it("rejects a connection that never starts the handshake", async () => {
     const [address] = await freeAddresses(["n1"]);
     await start("n1", [address as MemberAddress], { timing: { aliveWithinMs: 50, handshakeTimeoutMs: 100 } });
     const socket = connectPlain((address as MemberAddress).port, "127.0.0.1");
@@ -199,12 +208,12 @@ describe("a member that speaks TLS refuses, with the reason", () => {
   });
 });
 
-describe("a cluster that changes over", () => {
-  it("connects without TLS first, and with it as soon as both sides speak it", async () => {
+describe("a cluster migrating to TLS", () => {
+  it("connects in plaintext first, and with TLS as soon as both sides support it", async () => {
     const addresses = await freeAddresses(names);
     const quick = { timing: { tickMs: 20 } };
     const n1 = await start("n1", addresses, { isPlain: true, ...quick });
-    const old = await startMember(foundedIdentity("n2", names), addresses, quick);
+    const old = await startMember(bootstrappedIdentity("n2", names), addresses, quick);
     await until(() => isConnected(n1) && isConnected(old));
     const before = n1.transport.peers().find(({ name }) => name === "n2");
     await old.transport.close();

@@ -1,29 +1,33 @@
-/**
- * What a run came to, in figures. Pure.
- */
+/** Pure functions that compute the statistics of a chaos run. */
 import type { History } from "../check/history.ts";
 
 export interface Figures {
   readonly operations: number;
   readonly unknown: number;
-  /** Answered until the first fault, warming up included: never fewer than the clients had counted by then. */
+  /**
+   * Number of operations completed before the first fault, including the warm-up. Never less than the
+   * clients' own count at that point.
+   */
   readonly operationsBefore: number;
   readonly perSecondBefore: number;
-  /** In the windows of faults that leave a majority, which clients can reach. */
+  /** Throughput during faults that leave a quorum reachable by clients. */
   readonly perSecondDuring: number;
   readonly safeSeconds: number;
-  /** Between two answers to anybody, from the first fault to the last healing, milliseconds. */
+  /**
+   * The longest gap between two consecutive responses across all clients. Covers the period from the start of
+   * the first fault until the last fault healed.
+   */
   readonly longestOutageMs: number;
   readonly recoveryMs: number | undefined;
   readonly grants: number;
-  /** How many of the installed faults hit who led. */
+  /** The number of injected faults that hit the leader. */
   readonly leaderHits: number;
   readonly uses: number;
   readonly refusedUses: number;
   readonly seconds: number;
 }
 
-export interface Window {
+export interface FaultWindow {
   readonly from: number;
   readonly to: number;
   readonly isQuorumSafe: boolean;
@@ -33,28 +37,29 @@ export function figuresOf(
   { operations, beliefs, uses }: Pick<History, "operations" | "beliefs" | "uses">,
   known: {
     readonly leaderHits: number;
-    readonly quiet: Window;
-    readonly windows: readonly Window[];
+    readonly quiet: FaultWindow;
+    readonly windows: readonly FaultWindow[];
     readonly recoveryMs: number | undefined;
     readonly tookMs: number;
   },
 ): Figures {
   const { leaderHits, quiet, windows, recoveryMs, tookMs } = known;
-  const answers = operations.flatMap(({ answeredAt }) => answeredAt ?? []).sort((a, b) => a - b);
-  const within = ({ from, to }: Window) => answers.filter((at) => at >= from && at < to).length;
-  const lengthOf = (of: readonly Window[]) => of.reduce((sum, { from, to }) => sum + to - from, 0) / 1_000;
+  const responseTimes = operations.flatMap(({ respondedAt }) => respondedAt ?? []).sort((a, b) => a - b);
+  const within = ({ from, to }: FaultWindow) => responseTimes.filter((at) => at >= from && at < to).length;
+  const lengthOf = (of: readonly FaultWindow[]) =>
+    of.reduce((sum, { from, to }) => sum + to - from, 0) / 1_000;
   const safe = windows.filter(({ isQuorumSafe }) => isQuorumSafe);
-  const answeredSafe = safe.reduce((sum, window) => sum + within(window), 0);
+  const completedWithQuorum = safe.reduce((sum, window) => sum + within(window), 0);
   const first = windows[0]?.from ?? quiet.from;
   const last = windows.at(-1)?.to ?? quiet.to;
-  const during = answers.filter((at) => at >= first && at <= last);
+  const during = responseTimes.filter((at) => at >= first && at <= last);
   const gaps = [...during, last].map((at, i) => at - (during[i - 1] ?? first));
   return {
     operations: operations.length,
-    unknown: operations.length - answers.length,
-    operationsBefore: answers.filter((at) => at < quiet.to).length,
+    unknown: operations.length - responseTimes.length,
+    operationsBefore: responseTimes.filter((at) => at < quiet.to).length,
     perSecondBefore: within(quiet) / lengthOf([quiet]),
-    perSecondDuring: answeredSafe / Math.max(0.001, lengthOf(safe)),
+    perSecondDuring: completedWithQuorum / Math.max(0.001, lengthOf(safe)),
     safeSeconds: lengthOf(safe),
     longestOutageMs: Math.round(gaps.reduce((most, gap) => Math.max(most, gap), 0)),
     recoveryMs: recoveryMs === undefined ? undefined : Math.round(recoveryMs),

@@ -1,6 +1,6 @@
 /**
- * Programs in other languages, with the clients of `docs/`, which work under the same locks while nodes die. Each speaks in lines of JSON, as
- * `drivers/driver.py` says.
+ * Runs applications that use the Python and Go clients. The applications contend for the same locks while
+ * nodes fail. Each communicates with the controller in JSON lines, as described in `drivers/driver.py`.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
@@ -8,47 +8,47 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
-import { goEnvironment, makeGoProject, whyNoGo } from "../../clients/go/go.ts";
+import { createGoProject, goEnvironment, goSkipReason } from "../../clients/go/go.ts";
 import { hasPython } from "../../clients/python/python-program.ts";
 import { root } from "../../support/root.ts";
-import type { Belief } from "../check/history.ts";
-import type { Grip, Resource } from "../check/resource.ts";
+import type { LeaseInterval } from "../check/history.ts";
+import type { FencedAccess, Resource } from "../check/resource.ts";
 import type { WorkloadReport, WorkloadSpec } from "./messages.ts";
 
-type Held = Omit<Grip, "client">;
+type Held = Omit<FencedAccess, "client">;
 
 interface Line {
-  /** `read` is null for a read. */
+  /** `read` is null for a read, and the previously read value for a write. */
   readonly use?: Held & { readonly read: number | null };
-  readonly held?: Held & Pick<Belief, "from" | "to">;
+  readonly held?: Held & Pick<LeaseInterval, "from" | "to">;
 }
 
 const drivers = join(root, "test/tools/chaos/drivers");
 
 export class Languages {
-  readonly #beliefs: Belief[] = [];
+  readonly #holds: LeaseInterval[] = [];
   readonly #complaints: string[] = [];
   readonly #resource: Resource;
-  readonly #place = mkdtempSync(join(tmpdir(), "holdfast-languages-"));
+  readonly #directory = mkdtempSync(join(tmpdir(), "holdfast-languages-"));
   readonly #running = new Map<ChildProcess, Promise<void>>();
 
   constructor(resource: Resource) {
     this.#resource = resource;
   }
 
-  /** `progress` is told which language is missing here. */
+  /** Reports unavailable languages through `progress`. */
   async start(
     spec: Pick<WorkloadSpec, "urls" | "ttlMs" | "commonLocks">,
     progress: (line: string) => void,
   ): Promise<void> {
     if (hasPython) this.#run("python", ["python3", join(drivers, "driver.py")], spec);
-    else progress("without the client for Python: there is no `python3` on the PATH");
-    if (whyNoGo !== undefined) return progress(`without the client for Go: ${whyNoGo}`);
-    makeGoProject(this.#place);
-    copyFileSync(join(drivers, "driver.go"), join(this.#place, "main.go"));
+    else progress("skipping the Python client: `python3` is not on the PATH");
+    if (goSkipReason !== undefined) return progress(`skipping the Go client: ${goSkipReason}`);
+    createGoProject(this.#directory);
+    copyFileSync(join(drivers, "driver.go"), join(this.#directory, "main.go"));
     const env = { ...process.env, ...goEnvironment };
-    await promisify(execFile)("go", ["build", "-o", "driver", "."], { cwd: this.#place, env });
-    this.#run("go", [join(this.#place, "driver")], spec);
+    await promisify(execFile)("go", ["build", "-o", "driver", "."], { cwd: this.#directory, env });
+    this.#run("go", [join(this.#directory, "driver")], spec);
   }
 
   #run(
@@ -66,16 +66,16 @@ export class Languages {
           PYTHONFAULTHANDLER: "1",
         },
       });
-      let said = "";
-      child.stderr.setEncoding("utf8").on("data", (text: string) => (said += text));
+      let stderr = "";
+      child.stderr.setEncoding("utf8").on("data", (text: string) => (stderr += text));
       child.stdin.on("error", () => undefined);
       createInterface({ input: child.stdout }).on("line", (line) => {
-        const answer = this.#hear(client, JSON.parse(line) as Line);
-        if (answer !== undefined) child.stdin.write(`${JSON.stringify(answer)}\n`);
+        const response = this.#handleLine(client, JSON.parse(line) as Line);
+        if (response !== undefined) child.stdin.write(`${JSON.stringify(response)}\n`);
       });
       const ended = new Promise<void>((resolve) => {
         child.on("close", (code, signal) => {
-          if (code !== 0) this.#complaints.push(`${client} ended with ${code ?? signal}: ${said}`);
+          if (code !== 0) this.#complaints.push(`${client} exited with ${code ?? signal}: ${stderr}`);
           resolve();
         });
       });
@@ -83,30 +83,33 @@ export class Languages {
     }
   }
 
-  #hear(client: string, { use, held }: Line): object | undefined {
+  #handleLine(client: string, { use, held }: Line): object | undefined {
     if (use !== undefined)
       return { value: this.#resource.use({ ...use, client }, use.read ?? undefined) ?? null };
     if (held === undefined) return undefined;
     const { name, mode, fence, from, to } = held;
     const claimId = `${client} ${fence}`;
     const asked = { name, mode, permits: 1 };
-    this.#beliefs.push({ client, sessionId: client, claimId, asked, fence, from, to });
+    this.#holds.push({ client, sessionId: client, claimId, asked, fence, from, to });
     return undefined;
   }
 
-  /** Their requests are in no history. */
+  /** Contains only the holds, because these clients' requests are not recorded. */
   get report(): WorkloadReport {
-    return { operations: [], beliefs: this.#beliefs, abandoned: [], complaints: this.#complaints };
+    return { operations: [], beliefs: this.#holds, abandoned: [], complaints: this.#complaints };
   }
 
-  /** Lets all finish what they had begun. Whoever does not in time is ended by force, which is a complaint. */
+  /**
+   * Lets all processes finish their current work. A process that takes longer than `limitMs` is aborted and
+   * reported as a failure.
+   */
   async end(limitMs = 0): Promise<void> {
     for (const child of this.#running.keys()) child.stdin?.end();
-    const late = setTimeout(() => {
+    const timeout = setTimeout(() => {
       for (const child of this.#running.keys()) child.kill("SIGABRT");
     }, limitMs);
     await Promise.all(this.#running.values());
-    clearTimeout(late);
-    rmSync(this.#place, { recursive: true, force: true });
+    clearTimeout(timeout);
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 }

@@ -1,7 +1,7 @@
 /**
- * `npm run chaos`: reads the arguments, runs clusters under faults, and says what came of it. Progress goes to standard
- * error, the figures to standard output; the last line is `N passed, N failed, N skipped`. What a failure leaves behind
- * is kept in test/.artifacts/chaos.
+ * The entry point of `npm run chaos`: parses the arguments, runs clusters under faults, and reports the
+ * results. Progress goes to stderr and statistics to stdout, ending with `N passed, N failed, N skipped`.
+ * Artifacts from failed runs are saved in test/.artifacts/chaos.
  */
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
@@ -10,11 +10,14 @@ import { decodeHistory, encodeHistory, formatFindings } from "../check/format.ts
 import { probeDisks } from "./disks.ts";
 import { missingFor } from "./faults.ts";
 import { type ChaosOptions, help, parseOptions, UsageError } from "./options.ts";
-import { countsOf, type FaultCounts, momentsText, resultText, timelineText } from "./report.ts";
-import { type Left, type RunResult, runCluster } from "./run.ts";
+import { countsOf, type FaultCounts, formatEvents, formatRunResult, formatTimeline } from "./report.ts";
+import { type RunArtifacts, type RunResult, runCluster } from "./run.ts";
 import { shareOfKinds } from "./schedule.ts";
 
-/** Resolves to the exit code: 0 all kept, 1 something is broken, 64 wrong arguments. A signal ends it with 130. */
+/**
+ * Resolves to the exit code: 0 if all checks passed, 1 if any failed, 64 for invalid arguments. On a signal,
+ * the process exits with 130.
+ */
 export async function main(args: readonly string[], root: string): Promise<number> {
   let options: ChaosOptions;
   try {
@@ -26,13 +29,13 @@ export async function main(args: readonly string[], root: string): Promise<numbe
   }
   if (options.isHelp) process.stdout.write(help);
   if (options.isHelp) return 0;
-  if (options.judge !== undefined) return judgeFile(resolve(root, options.judge));
+  if (options.judge !== undefined) return checkFile(resolve(root, options.judge));
   const session = new ChaosSession(options, root);
   return session.run();
 }
 
-/** Judges a history that was kept, and says how long each checker took. */
-function judgeFile(path: string): number {
+/** Checks a saved history and prints how long each checker took. */
+function checkFile(path: string): number {
   const history = decodeHistory(readFileSync(path, "utf8"));
   process.stdout.write(`${history.operations.length} operations\n`);
   let failed = 0;
@@ -40,7 +43,7 @@ function judgeFile(path: string): number {
   for (const { name, findings } of checkEach(history)) {
     const ms = (performance.now() - began).toFixed(0);
     began = performance.now();
-    process.stdout.write(`${name}: ${findings.length === 0 ? "kept" : "BROKEN"}, ${ms} ms\n`);
+    process.stdout.write(`${name}: ${findings.length === 0 ? "ok" : "FAILED"}, ${ms} ms\n`);
     if (findings.length === 0) continue;
     failed++;
     process.stdout.write(`${formatFindings(history, findings)}\n`);
@@ -49,7 +52,7 @@ function judgeFile(path: string): number {
   return failed === 0 ? 0 : 1;
 }
 
-interface Written {
+interface RunSummary {
   readonly seed: number;
   readonly nodes: number;
   readonly figures: RunResult["figures"];
@@ -59,14 +62,16 @@ interface Written {
   readonly kept: string | undefined;
 }
 
-/** More faults than this that came to nothing: then the run did not do what it says. */
-const vainShareMax = 0.15;
+/**
+ * The run fails if more than this fraction of its faults are indeterminate. Such a run has tested too little.
+ */
+const indeterminateShareMax = 0.15;
 
 class ChaosSession {
   readonly #options: ChaosOptions;
   readonly #root: string;
   readonly #open = new Set<() => Promise<void>>();
-  readonly #written: Written[] = [];
+  readonly #summaries: RunSummary[] = [];
   #isStopping = false;
 
   constructor(options: ChaosOptions, root: string) {
@@ -84,7 +89,7 @@ class ChaosSession {
         if (minutes === undefined || performance.now() >= until) break;
       }
     } catch (error) {
-      // What was ended on purpose has nothing to complain of.
+      // Errors caused by a deliberate shutdown are not reported.
       if (!this.#isStopping)
         process.stderr.write(`chaos: ${error instanceof Error ? error.stack : String(error)}\n`);
       await this.#endAll();
@@ -102,8 +107,8 @@ class ChaosSession {
       if (this.#isStopping) return;
       const share = Math.floor(faults / nodes.length) + (part < faults % nodes.length ? 1 : 0);
       if (share === 0) continue;
-      // What an older run of this seed has left is of no use beside this one's.
-      rmSync(this.#placeOf({ seed, nodes: count }), { recursive: true, force: true });
+      // Remove the artifacts of an earlier run with this seed, so that they are not mixed with this run's.
+      rmSync(this.#directoryOf({ seed, nodes: count }), { recursive: true, force: true });
       const result = await runCluster({
         seed,
         nodes: count,
@@ -119,46 +124,52 @@ class ChaosSession {
         },
         onHistory: (history) =>
           this.#write({ seed, nodes: count }, { "history.jsonl": encodeHistory(history) }),
-        onCollapse: (left) => {
+        onCollapse: (artifacts) => {
           if (!this.#isStopping)
-            this.#keepFiles(left, { "timeline.txt": momentsText(left.timeline.moments) });
+            this.#keepFiles(artifacts, { "timeline.txt": formatEvents(artifacts.timeline.events) });
         },
       });
       const isBroken = result.checks.some((check) => !check.isKept);
       const kept =
-        isBroken || isKept ? this.#keepFiles(result, { "timeline.txt": timelineText(result) }) : undefined;
-      if (kept === undefined) rmSync(this.#placeOf(result), { recursive: true, force: true });
+        isBroken || isKept ? this.#keepFiles(result, { "timeline.txt": formatTimeline(result) }) : undefined;
+      if (kept === undefined) rmSync(this.#directoryOf(result), { recursive: true, force: true });
       await result.dispose();
       const { figures, checks, findings } = result;
-      const written = { seed, nodes: count, figures, checks, findings, faults: countsOf(result.done), kept };
-      this.#written.push(written);
-      process.stdout.write(resultText(written));
+      const summary = { seed, nodes: count, figures, checks, findings, faults: countsOf(result.done), kept };
+      this.#summaries.push(summary);
+      process.stdout.write(formatRunResult(summary));
     }
   }
 
-  #placeOf({ seed, nodes }: Pick<Left, "seed" | "nodes">): string {
+  #directoryOf({ seed, nodes }: Pick<RunArtifacts, "seed" | "nodes">): string {
     return join(this.#root, "test/.artifacts/chaos", `seed-${seed}-${nodes}-nodes`);
   }
 
-  #write(run: Pick<Left, "seed" | "nodes">, files: Readonly<Record<string, string>>): void {
-    const place = this.#placeOf(run);
-    mkdirSync(place, { recursive: true });
-    for (const [name, text] of Object.entries(files)) writeFileSync(join(place, name), text);
+  #write(run: Pick<RunArtifacts, "seed" | "nodes">, files: Readonly<Record<string, string>>): void {
+    const directory = this.#directoryOf(run);
+    mkdirSync(directory, { recursive: true });
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
   }
 
-  /** Beside the history, when it came so far. Returns where they are. */
-  #keepFiles(left: Left, files: Readonly<Record<string, string>>): string {
-    const place = this.#placeOf(left);
-    this.#write(left, files);
-    for (const log of left.logs) if (existsSync(log)) copyFileSync(log, join(place, basename(log)));
-    process.stderr.write(`chaos: what is left to look at is in ${place}\n`);
-    return place;
+  /**
+   * Saves the files and logs in the same directory as the history, if a history was written. Returns that
+   * directory.
+   */
+  #keepFiles(artifacts: RunArtifacts, files: Readonly<Record<string, string>>): string {
+    const directory = this.#directoryOf(artifacts);
+    this.#write(artifacts, files);
+    for (const log of artifacts.logs) if (existsSync(log)) copyFileSync(log, join(directory, basename(log)));
+    process.stderr.write(`chaos: artifacts saved in ${directory}\n`);
+    return directory;
   }
 
-  /** Each kind once in each round, unless this machine cannot do it or there were fewer faults than kinds. */
+  /**
+   * Prints the summary. Every kind of fault that this machine supports must have been injected. A run with
+   * fewer faults than there are kinds is exempt.
+   */
   #close(): number {
     const abilities = probeDisks();
-    const checks = this.#written.flatMap((one) => one.checks);
+    const checks = this.#summaries.flatMap((one) => one.checks);
     let passed = checks.filter(({ isKept }) => isKept).length;
     let failed = checks.length - passed;
     let skipped = 0;
@@ -166,7 +177,7 @@ class ChaosSession {
     const { kinds } = this.#options;
     for (const kind of kinds) {
       const missing = missingFor(kind, abilities);
-      const times = this.#written.reduce((sum, { faults }) => sum + faults[kind].installed, 0);
+      const times = this.#summaries.reduce((sum, { faults }) => sum + faults[kind].installed, 0);
       if (missing !== undefined) {
         skipped++;
         process.stdout.write(`skipped: ${kind}: ${missing}\n`);
@@ -176,21 +187,21 @@ class ChaosSession {
         lacking.push(kind);
       }
     }
-    const tried = this.#written.flatMap(({ faults }) => Object.values(faults));
+    const tried = this.#summaries.flatMap(({ faults }) => Object.values(faults));
     const installed = tried.reduce((sum, one) => sum + one.installed, 0);
-    const vain = tried.reduce((sum, one) => sum + one.indeterminate, 0);
-    const isMeant = vain <= vainShareMax * (installed + vain);
-    if (isMeant) passed++;
+    const indeterminate = tried.reduce((sum, one) => sum + one.indeterminate, 0);
+    const isConclusive = indeterminate <= indeterminateShareMax * (installed + indeterminate);
+    if (isConclusive) passed++;
     else failed++;
     process.stdout.write(
-      `${installed} faults installed, ${vain} came to nothing${isMeant ? "" : ": too many"}\n`,
+      `${installed} faults injected, ${indeterminate} indeterminate${isConclusive ? "" : " (too many)"}\n`,
     );
-    if (lacking.length > 0) process.stdout.write(`never installed: ${lacking.join(", ")}\n`);
+    if (lacking.length > 0) process.stdout.write(`never injected: ${lacking.join(", ")}\n`);
     const { json } = this.#options;
     if (json !== undefined) {
       const path = resolve(this.#root, json);
       mkdirSync(dirname(path), { recursive: true });
-      const runs = this.#written.map((one) => ({ ...one, kept: undefined }));
+      const runs = this.#summaries.map((one) => ({ ...one, kept: undefined }));
       writeFileSync(path, `${JSON.stringify({ runs, passed, failed, skipped }, undefined, 2)}\n`);
     }
     process.stdout.write(`${passed} passed, ${failed} failed, ${skipped} skipped\n`);
@@ -202,7 +213,7 @@ class ChaosSession {
       process.on(signal, () => {
         if (this.#isStopping) return;
         this.#isStopping = true;
-        process.stderr.write(`chaos: ${signal}: ending what was started\n`);
+        process.stderr.write(`chaos: ${signal}: cleaning up\n`);
         void this.#endAll().finally(() => process.exit(130));
       });
     }

@@ -1,28 +1,28 @@
 /**
- * One TCP proxy in front of one address, so that links can be broken without root: bytes of either direction are
- * passed on, delayed, slowed, kept back or swallowed. It never changes or reorders bytes, and a stream that lost some
- * is never continued: such a connection is reset as soon as the direction is open again, as TCP would have it.
- * Where it differs from a broken wire: while a direction is shut a new connection is accepted by this host and then
- * hears nothing, instead of hearing nothing at all.
+ * A TCP proxy that injects link faults without root privileges. In either direction, data can be forwarded,
+ * delayed, throttled, held or dropped. The proxy never alters or reorders data. A stream that has lost data
+ * is never resumed. As with TCP, its connection is reset as soon as the link heals. Unlike in a real
+ * partition, new connections over a cut link are still accepted, but they receive nothing.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 
 export interface Flow {
   /**
-   * `all` passes. `hold`: nothing arrives until the flow passes again, then all of it (a short cut, with TCP sending
-   * again). `swallow`: nothing arrives, ever (a long cut, or a box in between that forgot the connection).
+   * `all`: data is forwarded. `hold`: data is buffered until the link heals (a short outage, bridged by TCP
+   * retransmission). `swallow`: data is dropped (a long outage, or a middlebox that lost the connection's
+   * state).
    */
   readonly passes: "all" | "hold" | "swallow";
-  /** Added to each piece, milliseconds. */
+  /** Latency added to each chunk. */
   readonly delayMs: number;
   readonly bytesPerSecond: number;
 }
 
 export const openFlow: Flow = { passes: "all", delayMs: 0, bytesPerSecond: Number.POSITIVE_INFINITY };
 
-/** One direction of one link. Faults overlap: the worst of all that were asked for counts. */
+/** One direction of one link. Faults may overlap, in which case the most severe effect applies. */
 export class Valve {
-  readonly #asked = new Set<Partial<Flow>>();
+  readonly #faults = new Set<Partial<Flow>>();
   readonly #pipes = new Set<() => void>();
   #flow: Flow = openFlow;
 
@@ -30,24 +30,24 @@ export class Valve {
     return this.#flow;
   }
 
-  /** Returns what undoes it; may be called twice. */
-  ask(fault: Partial<Flow>): () => void {
-    const asked = { ...fault };
-    this.#asked.add(asked);
+  /** Applies a fault. Returns an idempotent function that undoes it. */
+  apply(fault: Partial<Flow>): () => void {
+    const applied = { ...fault };
+    this.#faults.add(applied);
     this.#change();
     return () => {
-      if (this.#asked.delete(asked)) this.#change();
+      if (this.#faults.delete(applied)) this.#change();
     };
   }
 
-  /** `changed` is called after each change, until the function that this returns was called. */
+  /** Calls `changed` after every change. Returns a function that unsubscribes. */
   watch(changed: () => void): () => void {
     this.#pipes.add(changed);
     return () => void this.#pipes.delete(changed);
   }
 
   #change(): void {
-    const all = [...this.#asked];
+    const all = [...this.#faults];
     const worst = (passes: Flow["passes"]) => all.some((one) => one.passes === passes);
     this.#flow = {
       passes: worst("swallow") ? "swallow" : worst("hold") ? "hold" : "all",
@@ -62,18 +62,21 @@ export class Valve {
 
 export interface ProxyOptions {
   readonly target: { readonly host: string; readonly port: number };
-  /** From who connects to the target. */
+  /** The direction from the client to the target. */
   readonly up: Valve;
-  /** Back. */
+  /** The direction from the target to the client. */
   readonly down: Valve;
 }
 
 export interface Proxy {
-  /** `host:port` where it listens, for its whole life. */
+  /** The `host:port` on which the proxy listens. Never changes. */
   readonly address: string;
-  /** Connections that stand, both ends. */
+  /** The number of open connections. */
   readonly connections: number;
-  /** False: nobody listens at the target, so connections are refused here too, unless the way there is shut. */
+  /**
+   * While the target is down, the proxy also refuses connections. The exception is when the link to the
+   * target is cut.
+   */
   setTargetUp(isUp: boolean): void;
   /** Resets every connection. */
   reset(): void;
@@ -97,10 +100,11 @@ class TcpProxy implements Proxy {
 
   constructor(options: ProxyOptions) {
     this.#options = options;
-    // Half-open, because the end of one direction must not overtake what the other still has to carry.
+    // Allow half-open sockets, so that a FIN in one direction does not cut off data still queued in the
+    // other.
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
     this.#server.on("error", () => {});
-    this.#unwatch = options.up.watch(() => this.#listenOrNot());
+    this.#unwatch = options.up.watch(() => this.#updateListening());
   }
 
   get address(): string {
@@ -125,13 +129,13 @@ class TcpProxy implements Proxy {
 
   setTargetUp(isUp: boolean): void {
     this.#isTargetUp = isUp;
-    this.#listenOrNot();
+    this.#updateListening();
   }
 
-  #listenOrNot(): void {
-    const shall = !this.#isClosed && (this.#isTargetUp || this.#options.up.flow.passes !== "all");
-    if (shall && !this.#server.listening) this.#server.listen(this.#port, "127.0.0.1");
-    if (!shall && this.#server.listening) this.#server.close();
+  #updateListening(): void {
+    const shouldListen = !this.#isClosed && (this.#isTargetUp || this.#options.up.flow.passes !== "all");
+    if (shouldListen && !this.#server.listening) this.#server.listen(this.#port, "127.0.0.1");
+    if (!shouldListen && this.#server.listening) this.#server.close();
   }
 
   #accept(socket: Socket): void {
@@ -152,7 +156,7 @@ class TcpProxy implements Proxy {
   }
 }
 
-/** A connection: the accepted socket, the dialled one, and a pipe each way. */
+/** One proxied connection: the accepted socket, the dialed socket, and a pipe in each direction. */
 class Pair {
   readonly #near: Socket;
   readonly #options: ProxyOptions;
@@ -182,7 +186,7 @@ class Pair {
     if (this.isOver) return;
     const { up, down } = this.#options;
     if (this.#far === undefined && up.flow.passes === "all") this.#dial();
-    // An end that could not be told of while its direction was shut is told now.
+    // If one side closed while the link was cut, propagate the close now.
     if (this.#isBroken && up.flow.passes === "all" && down.flow.passes === "all") return this.reset();
     for (const pipe of this.#pipes) pipe.changed();
   }
@@ -195,18 +199,19 @@ class Pair {
     far.once("connect", () => {
       if (this.isOver) return;
       const { up, down } = this.#options;
-      const cannotGoOn = () => this.reset();
-      this.#pipes = [new Pipe(this.#near, far, up, cannotGoOn), new Pipe(far, this.#near, down, cannotGoOn)];
+      const onDataLoss = () => this.reset();
+      this.#pipes = [new Pipe(this.#near, far, up, onDataLoss), new Pipe(far, this.#near, down, onDataLoss)];
     });
   }
 
-  /** One end is gone. The other hears of it if anything from there reaches it. */
+  /** Called when one side closes. The other side is notified, unless the link toward that side is cut. */
   #lost(side: Socket): void {
     if (this.isOver) return;
     const { up, down } = this.#options;
-    const way = side === this.#near ? up : down;
-    const isTold = way.flow.passes === "all" && !this.#pipes.some((pipe) => pipe.isFrom(side) && pipe.isBusy);
-    if (isTold || this.#far === undefined) return this.reset();
+    const valve = side === this.#near ? up : down;
+    const canPropagate =
+      valve.flow.passes === "all" && !this.#pipes.some((pipe) => pipe.isFrom(side) && pipe.isBusy);
+    if (canPropagate || this.#far === undefined) return this.reset();
     this.#isBroken = true;
     const pipe = this.#pipes.find((one) => one.isFrom(side));
     pipe?.whenEmpty(() => this.reset());
@@ -219,8 +224,9 @@ class Pair {
     for (const pipe of this.#pipes) pipe.stop();
     for (const socket of [this.#near, this.#far]) {
       if (socket === undefined || socket.destroyed) continue;
-      // One that is still connecting has nothing to reset. One whose end is on its way refuses it (EINVAL), and Node
-      // would then never close it and turn for ever when the process ends.
+      // Do not reset a socket that is still connecting or has a pending FIN. A connecting socket has nothing
+      // to reset. With a pending FIN, the reset fails with EINVAL. Node then never closes the socket and
+      // spins forever at process exit.
       if (socket.connecting || (socket.writableEnded && !socket.writableFinished)) socket.destroy();
       else socket.resetAndDestroy();
     }
@@ -229,7 +235,7 @@ class Pair {
 }
 
 interface Piece {
-  /** Undefined: the end of the stream. */
+  /** Undefined marks the end of the stream. */
   readonly chunk: Buffer | undefined;
   readonly dueAt: number;
 }
@@ -241,23 +247,23 @@ class Pipe {
   readonly #source: Socket;
   readonly #sink: Socket;
   readonly #valve: Valve;
-  readonly #cannotGoOn: () => void;
+  readonly #onDataLoss: () => void;
   readonly #queue: Piece[] = [];
   #queuedBytes = 0;
-  /** When the throttled wire is free again. */
+  /** The earliest time at which the throttled link can send again. */
   #freeAt = 0;
   #hasHole = false;
   #timer: NodeJS.Timeout | undefined;
   #isStopped = false;
   #onEmpty: (() => void) | undefined;
 
-  constructor(source: Socket, sink: Socket, valve: Valve, cannotGoOn: () => void) {
+  constructor(source: Socket, sink: Socket, valve: Valve, onDataLoss: () => void) {
     this.#source = source;
     this.#sink = sink;
     this.#valve = valve;
-    this.#cannotGoOn = cannotGoOn;
-    source.on("data", (chunk) => this.#take(chunk));
-    source.on("end", () => this.#take(undefined));
+    this.#onDataLoss = onDataLoss;
+    source.on("data", (chunk) => this.#enqueue(chunk));
+    source.on("end", () => this.#enqueue(undefined));
     sink.on("drain", () => this.#resume());
     source.resume();
   }
@@ -270,13 +276,13 @@ class Pipe {
     return this.#queue.length > 0;
   }
 
-  /** Once, when everything that was queued has gone out. */
+  /** Calls `empty` once, when the queue has drained. */
   whenEmpty(empty: () => void): void {
     this.#onEmpty = empty;
     this.#pump();
   }
 
-  #take(chunk: Buffer | undefined): void {
+  #enqueue(chunk: Buffer | undefined): void {
     if (this.#isStopped) return;
     const { passes, delayMs, bytesPerSecond } = this.#valve.flow;
     if (passes === "swallow") {
@@ -286,7 +292,7 @@ class Pipe {
     const now = performance.now();
     const bytes = chunk?.length ?? 0;
     this.#freeAt = Math.max(this.#freeAt, now) + (bytes / bytesPerSecond) * 1_000;
-    // The order stays, also when a delay was just lifted.
+    // Preserve order, even if a delay was just removed.
     const dueAt = Math.max(this.#freeAt + delayMs, this.#queue.at(-1)?.dueAt ?? 0);
     this.#queue.push({ chunk, dueAt });
     this.#queuedBytes += bytes;
@@ -334,7 +340,7 @@ class Pipe {
       this.#hasHole = true;
     }
     if (passes !== "all") return;
-    if (this.#hasHole) this.#cannotGoOn();
+    if (this.#hasHole) this.#onDataLoss();
     else this.#pump();
   }
 

@@ -1,12 +1,10 @@
-/**
- * What came of a run, as text: the closing figures, and the timeline of a failure. Pure.
- */
+/** Pure functions that format the results of a run: the final statistics, and the timeline of a failure. */
 import { formatFindings } from "../check/format.ts";
 import type { Operation } from "../check/history.ts";
 import type { Figures } from "./figures.ts";
-import { type Check, type Done, injectionText, type RunResult } from "./run.ts";
+import { type ChaosCheck, type CompletedFault, formatInjection, type RunResult } from "./run.ts";
 import { type FaultKind, faultKinds } from "./schedule.ts";
-import type { Moment } from "./timeline.ts";
+import type { TimelineEvent } from "./timeline.ts";
 
 export interface FaultCount {
   installed: number;
@@ -16,7 +14,7 @@ export interface FaultCount {
 
 export type FaultCounts = Readonly<Record<FaultKind, Readonly<FaultCount>>>;
 
-export function countsOf(done: readonly Done[]): FaultCounts {
+export function countsOf(done: readonly CompletedFault[]): FaultCounts {
   const counts = Object.fromEntries(
     faultKinds.map((kind) => [kind, { installed: 0, skipped: 0, indeterminate: 0 }]),
   ) as Record<FaultKind, FaultCount>;
@@ -24,11 +22,11 @@ export function countsOf(done: readonly Done[]): FaultCounts {
   return counts;
 }
 
-export function resultText(result: {
+export function formatRunResult(result: {
   readonly seed: number;
   readonly nodes: number;
   readonly figures: Figures;
-  readonly checks: readonly Check[];
+  readonly checks: readonly ChaosCheck[];
   readonly faults: FaultCounts;
   readonly kept: string | undefined;
 }): string {
@@ -49,15 +47,15 @@ export function resultText(result: {
   const share = ((unknown / Math.max(1, operations)) * 100).toFixed(2);
   return [
     `seed ${seed}, ${nodes} nodes, ${seconds} s`,
-    `  faults: ${sum("installed")} installed, ${sum("skipped")} skipped, ${sum("indeterminate")} indeterminate; ` +
+    `  faults: ${sum("installed")} injected, ${sum("skipped")} skipped, ${sum("indeterminate")} indeterminate; ` +
       `${figures.leaderHits} hit the leader`,
     `  ${byKind.join(", ")}`,
-    `  ${operations} operations, ${share} % unknown; ${perSecondBefore.toFixed(0)} op/s before the faults, ` +
-      `${perSecondDuring.toFixed(0)} op/s in ${figures.safeSeconds.toFixed(0)} s with a majority under them`,
-    `  longest time without an answer ${figures.longestOutageMs} ms; a leader ${figures.recoveryMs ?? "–"} ms after the last`,
-    `  ${grants} grants believed in, ${uses} uses of the resource, ${refusedUses} refused`,
-    ...checks.filter(({ isKept }) => !isKept).map(({ name, detail }) => `  BROKEN: ${name}: ${detail}`),
-    ...(kept === undefined ? [] : [`  kept in ${kept}`]),
+    `  ${operations} operations, ${share}% unknown; ${perSecondBefore.toFixed(0)} op/s before the faults, ` +
+      `${perSecondDuring.toFixed(0)} op/s during ${figures.safeSeconds.toFixed(0)} s of faults that left a quorum`,
+    `  longest outage ${figures.longestOutageMs} ms; leader available ${figures.recoveryMs ?? "–"} ms after the last fault`,
+    `  ${grants} grants observed, ${uses} uses of the resource, ${refusedUses} rejected`,
+    ...checks.filter(({ isKept }) => !isKept).map(({ name, detail }) => `  FAILED: ${name}: ${detail}`),
+    ...(kept === undefined ? [] : [`  artifacts saved in ${kept}`]),
     "",
   ].join("\n");
 }
@@ -66,31 +64,33 @@ function sumOf({ installed, skipped, indeterminate }: FaultCount): number {
   return installed + skipped + indeterminate;
 }
 
-/** Everything in the order of time, from the first moment on, in seconds. */
-export function timelineText({ timeline, history, done, checks, findings }: RunResult): string {
-  const operations = history.operations.flatMap(momentsOf);
-  const beliefs = history.beliefs.flatMap(({ client, claimId, fence, asked, from, to }): Moment[] => [
-    { at: from, who: client, text: `believes in ${claimId} (${asked.mode} ${asked.name}, fence ${fence})` },
-    { at: to, who: client, text: `believes no more in ${claimId}` },
+/** Formats the checks and the faults, followed by a chronological list of all events. */
+export function formatTimeline({ timeline, history, done, checks, findings }: RunResult): string {
+  const operations = history.operations.flatMap(eventsOf);
+  const holds = history.beliefs.flatMap(({ client, claimId, fence, asked, from, to }): TimelineEvent[] => [
+    { at: from, who: client, text: `holds ${claimId} (${asked.mode} ${asked.name}, fence ${fence})` },
+    { at: to, who: client, text: `no longer holds ${claimId}` },
   ]);
   const uses = history.uses.map(
-    ({ client, name, mode, fence, at, accepted, read, wrote }): Moment => ({
+    ({ client, name, mode, fence, at, accepted, read, wrote }): TimelineEvent => ({
       at,
       who: "resource",
-      text: `${accepted ? "took" : "REFUSED"} ${mode} ${name} of ${client}, fence ${fence}, ${read} to ${wrote}`,
+      text: `${accepted ? "accepted" : "REJECTED"} ${mode} ${name} from ${client}, fence ${fence}, ${read} to ${wrote}`,
     }),
   );
   return [
-    ...checks.map(({ name, isKept, detail }) => `${isKept ? "kept" : "BROKEN"}: ${name}: ${detail}`),
+    ...checks.map(({ name, isKept, detail }) => `${isKept ? "ok" : "FAILED"}: ${name}: ${detail}`),
     formatFindings(history, findings),
-    ...done.map(({ fault, injection }) => `fault ${fault.index} ${fault.kind}: ${injectionText(injection)}`),
+    ...done.map(
+      ({ fault, injection }) => `fault ${fault.index} ${fault.kind}: ${formatInjection(injection)}`,
+    ),
     "",
-    momentsText([...timeline.moments, ...operations, ...beliefs, ...uses]),
+    formatEvents([...timeline.events, ...operations, ...holds, ...uses]),
   ].join("\n");
 }
 
-/** In the order of time, in seconds from the first on. */
-export function momentsText(moments: readonly Moment[]): string {
+/** Formats the events in chronological order, with times in seconds since the first event. */
+export function formatEvents(moments: readonly TimelineEvent[]): string {
   const sorted = moments.toSorted((a, b) => a.at - b.at);
   const start = sorted[0]?.at ?? 0;
   const lines = sorted.map(({ at, who, text }) => {
@@ -100,12 +100,16 @@ export function momentsText(moments: readonly Moment[]): string {
   return lines.join("");
 }
 
-function momentsOf(operation: Operation): readonly Moment[] {
-  const { id, client, sentAt, answeredAt, revision, answer, ...rest } = operation;
-  const sent: Moment = { at: sentAt, who: client, text: `#${id} ${JSON.stringify(rest)}` };
-  if (answeredAt === undefined) return [{ ...sent, text: `${sent.text} (never answered)` }];
+function eventsOf(operation: Operation): readonly TimelineEvent[] {
+  const { id, client, sentAt, respondedAt, revision, response, ...rest } = operation;
+  const sent: TimelineEvent = { at: sentAt, who: client, text: `#${id} ${JSON.stringify(rest)}` };
+  if (respondedAt === undefined) return [{ ...sent, text: `${sent.text} (no response)` }];
   return [
     sent,
-    { at: answeredAt, who: client, text: `#${id} answered at ${revision}: ${JSON.stringify(answer)}` },
+    {
+      at: respondedAt,
+      who: client,
+      text: `#${id} response at revision ${revision}: ${JSON.stringify(response)}`,
+    },
   ];
 }

@@ -1,6 +1,7 @@
 /**
- * One cluster from its founding to the verdict: quiet traffic, faults by the schedule, healing, last reads and writes.
- * What was found goes into the result; nothing is printed but progress. Heals and ends everything however it ends.
+ * Runs a complete test on one cluster: bootstrap, fault-free traffic, the scheduled faults, healing, final
+ * reads and writes, and the checks. Prints only progress, and returns the findings in the result. Always
+ * heals the faults and cleans up, no matter how the run ends.
  */
 import { createPrng } from "../../../src/base/prng.ts";
 import type { ApiRequest } from "../../../src/clients/typescript/attempt.ts";
@@ -9,15 +10,15 @@ import { checkHistory } from "../check/all.ts";
 import { fencedRule } from "../check/fenced.ts";
 import type { Finding, Healthy, History } from "../check/history.ts";
 import { nowMs, pause } from "./clock.ts";
-import type { DiskAbilities } from "./disks.ts";
-import { carryOut, type FaultContext, type Injection } from "./faults.ts";
-import { type Figures, figuresOf, type Window } from "./figures.ts";
+import type { DiskCapabilities } from "./disks.ts";
+import { type FaultContext, type Injection, injectFault } from "./faults.ts";
+import { type FaultWindow, type Figures, figuresOf } from "./figures.ts";
 import { Languages } from "./languages.ts";
-import { exitText, Members, timing, ttlMs } from "./members.ts";
+import { formatExit, Members, timing, ttlMs } from "./members.ts";
 import type { WorkloadSpec } from "./messages.ts";
 import { createSchedule, type FaultKind, type PlannedFault, type Strike } from "./schedule.ts";
 import { Timeline } from "./timeline.ts";
-import { ChaosWatchers, faultIn, type Heard } from "./watchers.ts";
+import { ChaosWatchers, findDiscrepancy, type WatcherLog } from "./watchers.ts";
 import { controlHistory, fencedName, historyOf, unfencedName, Workers } from "./workers.ts";
 
 export interface RunOptions {
@@ -26,20 +27,20 @@ export interface RunOptions {
   readonly faults: number;
   readonly mustHave: readonly FaultKind[];
   readonly kinds: readonly FaultKind[];
-  readonly abilities: DiskAbilities;
+  readonly abilities: DiskCapabilities;
   readonly progress: (line: string) => void;
-  /** True once a signal came: no more faults. */
+  /** Returns true once a signal has been received. No more faults should be injected after that. */
   readonly isStopping: () => boolean;
-  /** Told how to end all at once, and again when that is no longer needed. */
+  /** Registers a function that tears the run down. Returns a function that unregisters it. */
   readonly onOpen: (end: () => Promise<void>) => () => void;
-  /** Called before it is judged: a judge that hangs or throws must not take it along. */
+  /** Called before the history is checked, so that the history is saved even if a checker hangs or throws. */
   readonly onHistory: (history: History) => void;
-  /** Called before a rejection, while the files are still there. */
-  readonly onCollapse: (left: Left) => void;
+  /** Called before the run's promise rejects, while the run's files still exist. */
+  readonly onCollapse: (artifacts: RunArtifacts) => void;
 }
 
-/** What there is to look at, however far it came. */
-export interface Left {
+/** The artifacts that are available for debugging, no matter how far the run got. */
+export interface RunArtifacts {
   readonly seed: number;
   readonly nodes: number;
   readonly timeline: Timeline;
@@ -47,49 +48,49 @@ export interface Left {
   readonly logs: readonly string[];
 }
 
-export interface Done {
+export interface CompletedFault {
   readonly fault: PlannedFault;
   readonly injection: Injection;
 }
 
-export interface Check {
+export interface ChaosCheck {
   readonly name: string;
   readonly isKept: boolean;
-  /** The figure, or what broke it. */
+  /** The measured value, or the cause of the failure. */
   readonly detail: string;
 }
 
-export interface RunResult extends Left {
-  readonly done: readonly Done[];
+export interface RunResult extends RunArtifacts {
+  readonly done: readonly CompletedFault[];
   readonly figures: Figures;
-  readonly checks: readonly Check[];
+  readonly checks: readonly ChaosCheck[];
   readonly findings: readonly Finding[];
   readonly history: History;
-  /** Removes the logs too. */
+  /** Tears down the cluster, including its logs. */
   readonly dispose: () => Promise<void>;
 }
 
 const floors = { operationsBefore: 800, perSecondDuring: 20, unknownShareMax: 0.2 };
-/** Less of such windows says nothing. */
+/** The minimum total duration of quorum-safe faults for a meaningful throughput measurement. */
 const safeSecondsMin = 8;
 const waitMsMax = 2_500;
-/** Twice the longest election timeout, and what a loaded machine needs for starting processes. */
+/** Twice the longest election timeout, plus time for a loaded machine to start processes. */
 const recoveryLimitMs = 2 * 2 * timing.electionTimeoutMs + 3_000;
 const readyLimitMs = 15_000;
 const warmUpMs = 1_500;
-/** On a machine that is busy with other things it lasts until there was enough traffic. */
+/** On a busy machine, the fault-free window is extended until enough operations have completed. */
 const quietWindowMs = 4_000;
 const quietWindowMsMax = 6 * quietWindowMs;
-/** An abandoned session may outlive its last renewal by almost three ttls (SEMANTICS §1 rules 5 and 6). */
+/** An abandoned session may outlive its last renewal by almost three TTLs (Guarantees §1 rules 5 and 6). */
 const aftermathMs = 3 * ttlMs + 4_000;
 
-/** Rejects when it could not be played to its end. */
+/** Rejects if the run could not be completed. */
 export async function runCluster(options: RunOptions): Promise<RunResult> {
   const run = new Run(options);
   try {
     return await run.play();
   } catch (error) {
-    options.onCollapse(run.left());
+    options.onCollapse(run.artifacts());
     await run.end();
     throw error;
   }
@@ -98,13 +99,13 @@ export async function runCluster(options: RunOptions): Promise<RunResult> {
 class Run {
   readonly #options: RunOptions;
   readonly #timeline = new Timeline(nowMs);
-  readonly #complaints: string[] = [];
-  readonly #done: Done[] = [];
-  readonly #windows: Window[] = [];
+  readonly #violations: string[] = [];
+  readonly #done: CompletedFault[] = [];
+  readonly #windows: FaultWindow[] = [];
   readonly #healthy: Healthy[] = [];
-  readonly #checks: Check[] = [];
+  readonly #checks: ChaosCheck[] = [];
   readonly #began = nowMs();
-  #aftermathWindow: Window | undefined;
+  #aftermathWindow: FaultWindow | undefined;
   #members: Members | undefined;
   #workers: Workers | undefined;
   #languages: Languages | undefined;
@@ -115,13 +116,13 @@ class Run {
     this.#closed = options.onOpen(() => this.end());
   }
 
-  left(): Left {
+  artifacts(): RunArtifacts {
     const { seed, nodes } = this.#options;
     const logs = this.#members?.all.map(({ node }) => node.logPath) ?? [];
     return { seed, nodes, timeline: this.#timeline, logs };
   }
 
-  /** Everything that was started; may be called again. */
+  /** Stops everything that the run started. Idempotent. */
   async end(): Promise<void> {
     this.#closed();
     await this.#workers?.end();
@@ -143,7 +144,7 @@ class Run {
     this.#workers = workers;
     const languages = new Languages(workers.resource);
     this.#languages = languages;
-    await languages.start(spec, (text) => this.#say(text));
+    await languages.start(spec, (text) => this.#report(text));
     await workers.begin();
     const watchers = new ChaosWatchers(members.urls);
     const control = this.#control(workers);
@@ -159,21 +160,21 @@ class Run {
     const limit = waitMsMax + recoveryLimitMs;
     const [drainedMs] = await Promise.all([workers.drain(limit), languages.end(limit)]);
     this.#check(
-      "pending operations are answered",
+      "pending operations complete",
       drainedMs !== undefined,
       drainedMs === undefined ? `not within ${limit} ms` : `after ${Math.round(drainedMs)} ms`,
     );
-    await this.#lastWords(members);
-    await this.#watched(watchers);
+    await this.#checkEveryMember(members);
+    await this.#checkWatchers(watchers);
     return this.#verdict({ members, workers, languages, spec, quiet, recoveryMs });
   }
 
   #check(name: string, isKept: boolean, detail: string): void {
     this.#checks.push({ name, isKept, detail });
-    this.#timeline.add("chaos", `${isKept ? "kept" : "BROKEN"}: ${name}: ${detail}`);
+    this.#timeline.add("chaos", `${isKept ? "ok" : "FAILED"}: ${name}: ${detail}`);
   }
 
-  #say(text: string): void {
+  #report(text: string): void {
     this.#timeline.add("chaos", text);
     this.#options.progress(
       `${this.#options.nodes} nodes, ${((nowMs() - this.#began) / 1_000).toFixed(0)} s: ${text}`,
@@ -182,7 +183,10 @@ class Run {
 
   // ---- before the faults
 
-  /** With the guard off a stale write must get through, and the judge must see it; with the guard on it must not. */
+  /**
+   * Control experiment. Without fencing, a stale write must succeed and the checkers must detect that write.
+   * With fencing, the write must be rejected.
+   */
   async #control(workers: Workers): Promise<void> {
     const [open, guarded] = await Promise.all([
       workers.pauseClient(unfencedName),
@@ -190,19 +194,23 @@ class Run {
     ]);
     const seen = checkHistory(controlHistory(workers.uses)).filter(({ rule }) => rule === fencedRule);
     this.#check(
-      "control: without fences a stale write gets through and is found",
+      "control: without fencing, a stale write succeeds and is detected",
       open.staleAccepted === true && seen.length > 0,
-      `${open.reason}; ${seen[0]?.detail ?? "nothing was found"}`,
+      `${open.reason}; ${seen[0]?.detail ?? "not detected"}`,
     );
-    this.#check("control: with fences it is refused", guarded.staleAccepted === false, guarded.reason);
-    this.#say(`control: unguarded, ${open.reason}; guarded, ${guarded.reason}`);
+    this.#check(
+      "control: with fencing, a stale write is rejected",
+      guarded.staleAccepted === false,
+      guarded.reason,
+    );
+    this.#report(`control: unguarded, ${open.reason}; guarded, ${guarded.reason}`);
   }
 
-  async #quietWindow(workers: Workers): Promise<Window> {
+  async #quietWindow(workers: Workers): Promise<FaultWindow> {
     await pause(warmUpMs);
     const from = nowMs();
     do await pause(quietWindowMs);
-    while (workers.answered < floors.operationsBefore && nowMs() - from < quietWindowMsMax);
+    while (workers.completed < floors.operationsBefore && nowMs() - from < quietWindowMsMax);
     const window = { from, to: nowMs(), isQuorumSafe: true };
     this.#healthy.push({ from: window.from, to: window.to });
     return window;
@@ -218,19 +226,19 @@ class Run {
       members,
       abilities: this.#options.abilities,
       taken: new Set(),
-      complain: (text) => this.#complain(text),
-      pauseClient: () => workers.pauseAsFault((text) => this.#complain(text)),
+      reportViolation: (text) => this.#reportViolation(text),
+      pauseClient: () => workers.pauseAsFault((text) => this.#reportViolation(text)),
       isStopping: this.#options.isStopping,
     };
     const from = nowMs();
-    const before = workers.answered;
+    const before = workers.completed;
     await Promise.all(
       faults.map(async (fault, i) => {
         await pause(i * Math.round((fault.draws[7] ?? 0) * 400));
         this.#timeline.add("chaos", `fault ${fault.index} ${fault.kind} begins`);
-        const injection = await carryOut(fault, context);
+        const injection = await injectFault(fault, context);
         this.#done.push({ fault, injection });
-        this.#timeline.add("chaos", `fault ${fault.index} ${fault.kind} ${injectionText(injection)}`);
+        this.#timeline.add("chaos", `fault ${fault.index} ${fault.kind} ${formatInjection(injection)}`);
       }),
     );
     const isQuorumSafe = faults.every((fault) => fault.isQuorumSafe);
@@ -238,28 +246,28 @@ class Run {
     this.#windows.push({ from, to: healedAt, isQuorumSafe });
     const lacking = await members.unready(readyLimitMs);
     for (const member of lacking) {
-      this.#complain(
+      this.#reportViolation(
         `${member.id} is not ready ${readyLimitMs} ms after ${faults.map(({ kind }) => kind).join(" and ")}`,
       );
-      if (!member.isUp) member.outBecause = "it ended";
+      if (!member.isUp) member.outBecause = "it exited";
     }
     const seconds = (nowMs() - from) / 1_000;
     const text = this.#done
       .slice(-faults.length)
-      .map(({ fault, injection }) => `${fault.kind}: ${injectionText(injection)}`);
-    const rate = Math.round((workers.answered - before) / seconds);
+      .map(({ fault, injection }) => `${fault.kind}: ${formatInjection(injection)}`);
+    const rate = Math.round((workers.completed - before) / seconds);
     const back = Math.round(nowMs() - healedAt);
-    this.#say(
-      `${text.join("; ")}${isQuorumSafe ? "" : " [no majority]"}; ${rate} op/s, all back after ${back} ms`,
+    this.#report(
+      `${text.join("; ")}${isQuorumSafe ? "" : " [no quorum]"}; ${rate} op/s, all members ready after ${back} ms`,
     );
   }
 
-  #complain(text: string): void {
-    this.#complaints.push(text);
-    this.#say(`BROKEN: ${text}`);
+  #reportViolation(text: string): void {
+    this.#violations.push(text);
+    this.#report(`FAILED: ${text}`);
   }
 
-  // ---- after them
+  // ---- after the faults
 
   async #recover(members: Members): Promise<number | undefined> {
     const since = nowMs();
@@ -268,14 +276,17 @@ class Run {
       () => undefined,
     );
     this.#check(
-      "a leader after healing",
+      "a leader is elected after healing",
       recovered !== undefined,
       recovered === undefined ? `none within ${recoveryLimitMs} ms` : `after ${Math.round(recovered)} ms`,
     );
     return recovered;
   }
 
-  /** Long enough for whoever was abandoned to be gone for certain: only then can the judge say who is not. */
+  /**
+   * Waits until all abandoned sessions should have expired. The checkers can then flag any session that is
+   * still alive.
+   */
   async #aftermath(): Promise<void> {
     if (this.#options.isStopping()) return;
     const from = nowMs();
@@ -284,35 +295,35 @@ class Run {
     this.#healthy.push({ from, to: this.#aftermathWindow.to });
   }
 
-  /** Through every member: a write is decided and read. */
-  async #lastWords(members: Members): Promise<void> {
+  /** Commits a write and reads it back through every member. */
+  async #checkEveryMember(members: Members): Promise<void> {
     const failures: string[] = [];
-    for (const [i, { id, node }] of members.left.entries()) {
+    for (const [i, { id, node }] of members.remaining.entries()) {
       const sessionId = `last-words-of-${id}-${i}`.padEnd(20, "x");
       const requests = createRequests({ endpoints: [node.url], timeoutMs: 5_000 });
-      const ask = (request: ApiRequest): Promise<number | undefined> =>
+      const send = (request: ApiRequest): Promise<number | undefined> =>
         requests.request(request).then(
           ({ status }) => status,
           () => undefined,
         );
-      const opened = await ask({ method: "POST", path: "/v1/sessions", body: { sessionId, ttlMs } });
-      const seen = await ask({ method: "GET", path: `/v1/sessions/${sessionId}` });
+      const opened = await send({ method: "POST", path: "/v1/sessions", body: { sessionId, ttlMs } });
+      const seen = await send({ method: "GET", path: `/v1/sessions/${sessionId}` });
       if (seen !== 200)
-        failures.push(`${id}: ${opened ?? "no answer"} to a write, ${seen ?? "no answer"} to a read`);
+        failures.push(`${id}: ${opened ?? "no response"} to a write, ${seen ?? "no response"} to a read`);
     }
     this.#check(
-      "a write and a read through every member",
+      "a write and a read succeed through every member",
       failures.length === 0,
-      failures.join("; ") || "all answered",
+      failures.join("; ") || "all succeeded",
     );
   }
 
-  async #watched(watchers: ChaosWatchers): Promise<void> {
-    const heard = await watchers.end().catch((error: Error) => error.message);
-    const fault = typeof heard === "string" ? heard : faultIn(heard as [Heard, Heard]);
-    const count = typeof heard === "string" ? 0 : Math.min(...heard.map(({ changes }) => changes.length));
+  async #checkWatchers(watchers: ChaosWatchers): Promise<void> {
+    const logs = await watchers.end().catch((error: Error) => error.message);
+    const fault = typeof logs === "string" ? logs : findDiscrepancy(logs as [WatcherLog, WatcherLog]);
+    const count = typeof logs === "string" ? 0 : Math.min(...logs.map(({ changes }) => changes.length));
     this.#check(
-      "watchers hear every change once and in order",
+      "watchers receive every change exactly once and in order",
       fault === undefined && count > 0,
       fault ?? `${count} changes`,
     );
@@ -323,7 +334,7 @@ class Run {
     readonly workers: Workers;
     readonly languages: Languages;
     readonly spec: Omit<WorkloadSpec, "clients">;
-    readonly quiet: Window;
+    readonly quiet: FaultWindow;
     readonly recoveryMs: number | undefined;
   }): Promise<RunResult> {
     const { members, workers, languages, spec, quiet, recoveryMs } = input;
@@ -332,7 +343,7 @@ class Run {
     await members.stop();
     const history = historyOf({ reports, uses: workers.uses, healthy: this.#healthy, spec });
     this.#options.onHistory(history);
-    this.#say(`judging ${history.operations.length} operations`);
+    this.#report(`checking ${history.operations.length} operations`);
     const findings = checkHistory(history);
     const leaderHits = this.#done.filter(
       ({ injection }) => injection.kind === "installed" && injection.hitLeader === true,
@@ -344,22 +355,26 @@ class Run {
       recoveryMs,
       tookMs: nowMs() - this.#began,
     });
-    this.#gates(figures);
-    this.#afterHealing(history);
-    this.#check("no promise is broken", findings.length === 0, firstOf(findings));
+    this.#checkThresholds(figures);
+    this.#checkAfterHealing(history);
+    this.#check("no guarantee is violated", findings.length === 0, firstOf(findings));
     this.#check(
-      "faults come to what they should",
-      this.#complaints.length === 0,
-      this.#complaints.join("; ") || "all",
+      "faults have their expected effects",
+      this.#violations.length === 0,
+      this.#violations.join("; ") || "all",
     );
-    const said = reports.flatMap(({ complaints }) => complaints);
-    for (const text of said) this.#timeline.add("clients", text);
-    this.#check("answers are those of the API", said.length === 0, said.slice(0, 5).join("; ") || "all");
+    const clientViolations = reports.flatMap(({ complaints }) => complaints);
+    for (const text of clientViolations) this.#timeline.add("clients", text);
+    this.#check(
+      "responses conform to the API",
+      clientViolations.length === 0,
+      clientViolations.slice(0, 5).join("; ") || "all",
+    );
     const { unexpected } = members;
-    const exits = unexpected.map(({ id, exit }) => `${id}: ${exitText(exit)}`);
-    this.#check("members end only as they should", exits.length === 0, exits.join("; ") || "all");
+    const exits = unexpected.map(({ id, exit }) => `${id}: ${formatExit(exit)}`);
+    this.#check("no member exits unexpectedly", exits.length === 0, exits.join("; ") || "all");
     return {
-      ...this.left(),
+      ...this.artifacts(),
       done: this.#done,
       figures,
       checks: this.#checks,
@@ -369,17 +384,17 @@ class Run {
     };
   }
 
-  /** What is asked of a cluster that is well is answered: nobody has to give up any more. */
-  #afterHealing({ operations, abandoned }: History): void {
+  /** Checks that every request sent to the healed cluster gets a response. */
+  #checkAfterHealing({ operations, abandoned }: History): void {
     const window = this.#aftermathWindow;
     if (window === undefined) return;
-    // A keepalive is called off when its session is closed.
-    const asked = operations.filter(
+    // Keep-alives are excluded, because they are aborted when their session closes.
+    const sent = operations.filter(
       ({ kind, sentAt }) => kind !== "keepalive" && sentAt >= window.from && sentAt < window.to,
     );
     const released = new Set(
       operations.flatMap((one) =>
-        one.kind === "release" && one.answeredAt !== undefined ? one.claimId : [],
+        one.kind === "release" && one.respondedAt !== undefined ? one.claimId : [],
       ),
     );
     const ends = new Map(abandoned.map(({ sessionId, at }) => [sessionId, at]));
@@ -388,42 +403,43 @@ class Run {
         ? { client: one.client, from: one.sentAt, to: ends.get(one.sessionId) ?? 0 }
         : [],
     );
-    // A program that is killed hears no answer, and one that gives an acquire up hears that of the release.
-    const open = asked.filter(
+    // Skip killed applications, which receive no responses. Also skip aborted acquires, because the response
+    // to the corresponding release determines their outcome.
+    const open = sent.filter(
       (one) =>
-        one.answeredAt === undefined &&
+        one.respondedAt === undefined &&
         !(one.kind === "acquire" && released.has(one.claimId)) &&
         !killed.some(
           ({ client, from, to }) => one.client === client && one.sentAt >= from && one.sentAt <= to,
         ),
     );
-    const which = open.map(({ id, kind, client }) => `#${id} ${kind} of ${client}`).slice(0, 5);
+    const examples = open.map(({ id, kind, client }) => `#${id} ${kind} from ${client}`).slice(0, 5);
     this.#check(
-      "everything asked after the healing is answered",
-      open.length === 0 && asked.length > 0,
-      `${asked.length - open.length} of ${asked.length}${which.length > 0 ? `; not ${which.join(", ")}` : ""}`,
+      "every request after healing gets a response",
+      open.length === 0 && sent.length > 0,
+      `${sent.length - open.length} of ${sent.length}${examples.length > 0 ? `; missing ${examples.join(", ")}` : ""}`,
     );
   }
 
-  #gates({ operationsBefore, perSecondDuring, safeSeconds, operations, unknown }: Figures): void {
+  #checkThresholds({ operationsBefore, perSecondDuring, safeSeconds, operations, unknown }: Figures): void {
     this.#check(
       `at least ${floors.operationsBefore} operations before the faults`,
       operationsBefore >= floors.operationsBefore,
       String(operationsBefore),
     );
-    // A single election is a good part of a second or two.
+    // Skip this check if the total time is short, because a single election would dominate the result.
     if (safeSeconds >= safeSecondsMin) {
       this.#check(
-        `at least ${floors.perSecondDuring} while a majority is there`,
+        `at least ${floors.perSecondDuring} op/s while a quorum is available`,
         perSecondDuring >= floors.perSecondDuring,
         `${perSecondDuring.toFixed(0)} over ${safeSeconds.toFixed(0)} s`,
       );
     }
     const share = operations === 0 ? 1 : unknown / operations;
     this.#check(
-      `at most ${floors.unknownShareMax * 100} % of outcomes unknown`,
+      `at most ${floors.unknownShareMax * 100}% of outcomes unknown`,
       share <= floors.unknownShareMax,
-      `${(share * 100).toFixed(2)} %`,
+      `${(share * 100).toFixed(2)}%`,
     );
   }
 }
@@ -446,7 +462,7 @@ function workloadOf(seed: number, urls: readonly string[]): Omit<WorkloadSpec, "
   };
 }
 
-export function injectionText(injection: Injection): string {
+export function formatInjection(injection: Injection): string {
   switch (injection.kind) {
     case "installed":
       return injection.detail;
@@ -458,7 +474,7 @@ export function injectionText(injection: Injection): string {
 }
 
 function firstOf(findings: readonly Finding[]): string {
-  if (findings.length === 0) return "no finding";
+  if (findings.length === 0) return "no violations";
   return `${findings.length}: ${findings
     .slice(0, 5)
     .map(({ rule, detail }) => `${rule} ${detail}`)

@@ -1,7 +1,13 @@
-/** All checkers of this folder, and what their rules are called. */
-import { apart } from "./apart.ts";
+/** The list of history checkers and the names of their rules. */
+
 import { beliefRule, checkBelief } from "./belief.ts";
-import { checkExactlyOnce, oneEndRule, oneFenceRule, sameClaimRule, unheardRule } from "./exactly-once.ts";
+import {
+  canceledHoldRule,
+  checkExactlyOnce,
+  oneEndRule,
+  oneFenceRule,
+  sameClaimRule,
+} from "./exactly-once.ts";
 import { checkExpiry, earlyRule, lateRule } from "./expiry.ts";
 import { checkFenced, fencedRule, lostUpdateRule } from "./fenced.ts";
 import { checkFifo, fifoRule } from "./fifo.ts";
@@ -10,6 +16,7 @@ import { budgetRule, checkLinearizability, linearizabilityRule } from "./lineari
 import { checkNotes, noteRule } from "./notes.ts";
 import { checkOnce, numberRule, rerunRule, skipRule } from "./once.ts";
 import { checkPermits, overReleaseRule, permitsRule } from "./permits.ts";
+import { splitMultiLockClaims } from "./split-claims.ts";
 import { causeRule, checkTruth, codeRule, delayRule, goneRule, lostRule } from "./truth.ts";
 import { checkUnattended, unattendedRule } from "./unattended.ts";
 import {
@@ -18,15 +25,15 @@ import {
   deadSessionRule,
   exclusionRule,
   fenceRule,
-  lookRule,
   orderRule,
-  refusalRule,
+  readRule,
+  rejectionRule,
 } from "./witness.ts";
 
 export interface NamedChecker {
   readonly name: string;
   readonly check: Checker;
-  /** Every finding has one of these. */
+  /** The names of the rules that this checker can report as violated. */
   readonly rules: readonly string[];
 }
 
@@ -34,7 +41,7 @@ export const checkers: readonly NamedChecker[] = [
   {
     name: "witness",
     check: checkWitness,
-    rules: [orderRule, exclusionRule, fenceRule, deadSessionRule, lookRule, refusalRule, claimRule],
+    rules: [orderRule, exclusionRule, fenceRule, deadSessionRule, readRule, rejectionRule, claimRule],
   },
   { name: "linearizability", check: checkLinearizability, rules: [linearizabilityRule, budgetRule] },
   { name: "belief", check: checkBelief, rules: [beliefRule] },
@@ -46,22 +53,22 @@ export const checkers: readonly NamedChecker[] = [
   {
     name: "exactly-once",
     check: checkExactlyOnce,
-    rules: [sameClaimRule, oneEndRule, oneFenceRule, unheardRule],
+    rules: [sameClaimRule, oneEndRule, oneFenceRule, canceledHoldRule],
   },
   { name: "expiry", check: checkExpiry, rules: [earlyRule, lateRule] },
   { name: "unattended", check: checkUnattended, rules: [unattendedRule] },
   { name: "truth", check: checkTruth, rules: [goneRule, causeRule, lostRule, codeRule, delayRule] },
 ];
 
-/** One checker after the other, as the results are taken. */
+/** Runs the checkers lazily, one per iteration. */
 export function* checkEach(
   history: History,
 ): Generator<{ readonly name: string; readonly findings: readonly Finding[] }> {
-  const judged = apart(history);
-  for (const { name, check } of checkers) yield { name, findings: check(judged) };
+  const splitHistory = splitMultiLockClaims(history);
+  for (const { name, check } of checkers) yield { name, findings: check(splitHistory) };
 }
 
-/** Whatever the history breaks, by the checkers in their order. */
+/** Returns all rule violations in the history, in checker order. */
 export function checkHistory(history: History): readonly Finding[] {
   return [...checkEach(history)].flatMap(({ findings }) => findings);
 }

@@ -1,100 +1,113 @@
 /**
- * One claim id is one claim (SEMANTICS §3, I9, I4): all answers that name it agree on the fence, on the end and its
- * reason, what has ended never comes back, and what was shown as held is not given back unasked. A fence stands for one
- * claim. Never looks at other claims of the name.
+ * Checks that a claim ID identifies exactly one claim (Guarantees §3, I9, I4). All responses about a claim
+ * agree on its fencing token, end revision and end reason. An ended claim never becomes live again. A claim
+ * reported as held is never cancelled. Each fencing token belongs to one claim. Conflicts between claims are
+ * not checked here.
  */
-import { wholeId } from "./apart.ts";
-import { type ClaimFacts, factsOf, isDecided, type Sighting } from "./facts.ts";
+
 import type { Checker, Finding } from "./history.ts";
+import { type ClaimHistory, type ClaimObservation, historyIndexOf, isDecided } from "./history-index.ts";
+import { originalClaimId } from "./split-claims.ts";
 
 export const sameClaimRule = "I9-same-claim";
 export const oneEndRule = "I4-one-end";
 export const oneFenceRule = "I3-one-fence";
-export const unheardRule = "L12-given-back-unheard";
+export const canceledHoldRule = "L12-given-back-unheard";
 
 export const checkExactlyOnce: Checker = (history) => {
-  const facts = factsOf(history);
-  const findings = [...facts.claims.values()].flatMap((claim) => [
+  const index = historyIndexOf(history);
+  const findings = [...index.claims.values()].flatMap((claim) => [
     ...disagreements(claim),
-    ...returns(claim),
-    ...strangers(claim),
+    ...stateRegressions(claim),
+    ...reusedIds(claim),
   ]);
-  return [...findings, ...sharedFences([...facts.claims.values()])];
+  return [...findings, ...sharedFences([...index.claims.values()])];
 };
 
-/** What must be the same in all answers that say it at all. */
-function disagreements(claim: ClaimFacts): readonly Finding[] {
-  const { sightings } = claim;
-  const ended = sightings.filter(({ as }) => as === "ended");
-  const told = ended.filter(({ reason }) => reason !== undefined);
+/** Checks the fields that must be identical in every response that includes them. */
+function disagreements(claim: ClaimHistory): readonly Finding[] {
+  const { observations } = claim;
+  const ended = observations.filter(({ as }) => as === "ended");
+  const withReason = ended.filter(({ reason }) => reason !== undefined);
   const isLock = claim.asked?.mode !== "permits";
-  const grants = sightings.filter(({ as }) => isLock && as === "held");
+  const grants = observations.filter(({ as }) => isLock && as === "held");
   return [
-    ...differing(claim, sameClaimRule, "fences", sightings, ({ fence }) => fence),
+    ...differing(claim, sameClaimRule, "fences", observations, ({ fence }) => fence),
     ...differing(claim, sameClaimRule, "grants", grants, ({ claimRevision }) => claimRevision),
-    ...differing(claim, oneEndRule, "reasons", told, ({ reason }) => reason),
+    ...differing(claim, oneEndRule, "reasons", withReason, ({ reason }) => reason),
     ...differing(claim, oneEndRule, "ends", ended, ({ claimRevision }) => claimRevision),
-    ...heldAndNever(claim, ended),
-    ...givenBack(claim, ended),
+    ...heldButRejected(claim, ended),
+    ...canceledAfterReported(claim, ended),
   ];
 }
 
 function differing(
-  claim: ClaimFacts,
+  claim: ClaimHistory,
   rule: string,
   what: string,
-  sightings: readonly Sighting[],
-  of: (sighting: Sighting) => string | number | undefined,
+  observations: readonly ClaimObservation[],
+  of: (observation: ClaimObservation) => string | number | undefined,
 ): readonly Finding[] {
-  const [first, ...rest] = sightings.filter((sighting) => of(sighting) !== undefined);
-  const other = rest.find((sighting) => first !== undefined && of(sighting) !== of(first));
+  const [first, ...rest] = observations.filter((observation) => of(observation) !== undefined);
+  const other = rest.find((observation) => first !== undefined && of(observation) !== of(first));
   if (first === undefined || other === undefined) return [];
-  return [finding(claim, rule, `has two ${what}, ${of(first)} and ${of(other)}`, [first, other])];
+  return [finding(claim, rule, `has conflicting ${what}: ${of(first)} and ${of(other)}`, [first, other])];
 }
 
-/** Refused, timed out: then it was never held. */
-function heldAndNever(claim: ClaimFacts, ended: readonly Sighting[]): readonly Finding[] {
+/** A claim that was rejected or timed out must never have been held. */
+function heldButRejected(claim: ClaimHistory, ended: readonly ClaimObservation[]): readonly Finding[] {
   const never = ended.find(({ reason }) => reason === "refused" || reason === "wait-timeout");
-  const held = claim.sightings.find(({ wasHeld }) => wasHeld);
+  const held = claim.observations.find(({ wasHeld }) => wasHeld);
   if (never === undefined || held === undefined) return [];
-  return [finding(claim, sameClaimRule, `ended as ${never.reason} and was held`, [never, held])];
+  return [
+    finding(claim, sameClaimRule, `ended as ${never.reason} but was also reported as held`, [never, held]),
+  ];
 }
 
 /**
- * A hold is given back for its client's silence only while no answer has told of it, to whoever asked for it or looked.
- * That it stood in somebody's way is no harm: it did.
+ * The server may cancel an unresponsive client's hold only if the hold was never reported. A report is an
+ * acquire or read response that shows the claim as held. Listing the claim as a blocker in another claim's
+ * rejection does not count.
  */
-function givenBack(claim: ClaimFacts, ended: readonly Sighting[]): readonly Finding[] {
+function canceledAfterReported(claim: ClaimHistory, ended: readonly ClaimObservation[]): readonly Finding[] {
   const cancelled = ended.find(({ reason }) => reason === "cancelled");
-  const held = claim.sightings.find(
-    ({ as, operation }) => as === "held" && operation.answer?.kind !== "refused",
+  const held = claim.observations.find(
+    ({ as, operation }) => as === "held" && operation.response?.kind !== "refused",
   );
   if (cancelled === undefined || held === undefined) return [];
-  return [finding(claim, unheardRule, "was shown as held, and was cancelled", [held, cancelled])];
+  return [finding(claim, canceledHoldRule, "was reported as held and then cancelled", [held, cancelled])];
 }
 
-/** Waiting, held, ended: an answer to what was sent later, or a read of a later entry, never shows an earlier stage. */
-function returns(claim: ClaimFacts): readonly Finding[] {
+/**
+ * Claims move from waiting to held to ended. A later request, or a read at a later revision, must never show
+ * an earlier state.
+ */
+function stateRegressions(claim: ClaimHistory): readonly Finding[] {
   const stage = { waiting: 0, held: 1, ended: 2 };
-  for (const before of claim.sightings) {
-    const { answeredAt = Infinity } = before.operation;
-    const after = claim.sightings.find(
+  for (const before of claim.observations) {
+    const { respondedAt = Infinity } = before.operation;
+    const after = claim.observations.find(
       ({ as, operation, exactRevision }) =>
         stage[as] < stage[before.as] &&
-        (operation.sentAt > answeredAt ||
+        (operation.sentAt > respondedAt ||
           (before.exactRevision !== undefined && (exactRevision ?? -1) >= before.exactRevision)),
     );
     if (after === undefined) continue;
-    return [finding(claim, oneEndRule, `was ${before.as} and is ${after.as} later`, [before, after])];
+    return [
+      finding(claim, oneEndRule, `was ${before.as} but later reported as ${after.as}`, [before, after]),
+    ];
   }
   return [];
 }
 
-/** Another session, another thing, another owner under the same id: at most one of them can have the claim. */
-function strangers(claim: ClaimFacts): readonly Finding[] {
+/**
+ * If several acquires use the same claim ID with a different session, resource or owner, at most one may
+ * succeed.
+ */
+function reusedIds(claim: ClaimHistory): readonly Finding[] {
   const shown = claim.acquires.filter(
     (operation) =>
-      isDecided(operation) && (operation.answer?.kind === "held" || operation.answer?.kind === "waiting"),
+      isDecided(operation) && (operation.response?.kind === "held" || operation.response?.kind === "waiting"),
   );
   const [first, ...rest] = shown;
   const other = rest.find(
@@ -107,35 +120,40 @@ function strangers(claim: ClaimFacts): readonly Finding[] {
         asked.permits !== first.asked.permits),
   );
   if (first === undefined || other === undefined) return [];
-  const detail = `${claim.claimId} was given for two different requests`;
+  const detail = `${claim.claimId} was accepted for two different requests`;
   return [{ rule: sameClaimRule, detail, operations: [first.id, other.id] }];
 }
 
-function sharedFences(claims: readonly ClaimFacts[]): readonly Finding[] {
+function sharedFences(claims: readonly ClaimHistory[]): readonly Finding[] {
   const findings: Finding[] = [];
-  const owners = new Map<number, ClaimFacts>();
+  const owners = new Map<number, ClaimHistory>();
   for (const claim of claims) {
     const { fence } = claim;
     if (fence === undefined) continue;
     const other = owners.get(fence);
-    // The things of one claim share its fence.
-    if (other !== undefined && wholeId(other.claimId) === wholeId(claim.claimId)) continue;
+    // All resources of a multi-lock claim share one fencing token.
+    if (other !== undefined && originalClaimId(other.claimId) === originalClaimId(claim.claimId)) continue;
     if (other === undefined) {
       owners.set(fence, claim);
       continue;
     }
-    const both = [other, claim].flatMap(({ sightings }) =>
-      sightings.filter((one) => one.fence === fence).slice(0, 1),
+    const both = [other, claim].flatMap(({ observations }) =>
+      observations.filter((one) => one.fence === fence).slice(0, 1),
     );
-    findings.push(finding(claim, oneFenceRule, `has the fence ${fence} of ${other.claimId}`, both));
+    findings.push(finding(claim, oneFenceRule, `shares fencing token ${fence} with ${other.claimId}`, both));
   }
   return findings;
 }
 
-function finding(claim: ClaimFacts, rule: string, what: string, sightings: readonly Sighting[]): Finding {
+function finding(
+  claim: ClaimHistory,
+  rule: string,
+  what: string,
+  observations: readonly ClaimObservation[],
+): Finding {
   return {
     rule,
     detail: `${claim.claimId} (${claim.asked?.name ?? "nothing"}) ${what}`,
-    operations: sightings.map(({ operation }) => operation.id),
+    operations: observations.map(({ operation }) => operation.id),
   };
 }

@@ -1,72 +1,75 @@
 /**
- * Sessions expire neither early nor late (SEMANTICS §1 rules 2, 5 and 6, §2). Early: an end by expiry is told before the
- * last acknowledged renewal can have run out on any clock. Late: a session that nobody renews is shown as holding,
- * waiting or in the way although the cluster was well for longer than any grace lasts. Concludes nothing of sessions
- * that somebody may still renew, nor of times in which the cluster was not well throughout.
+ * Checks that sessions expire neither early nor late (Guarantees §1 rules 2, 5 and 6, §2). An early expiry is
+ * one reported while the last acknowledged lease is still valid on every clock. A late expiry leaves an
+ * abandoned session visible as a holder, waiter or blocker. Lateness counts only after the cluster has been
+ * continuously healthy for longer than any grace period. The lateness check skips sessions that may still be
+ * renewed.
  */
-import { type ClaimFacts, earliestExpiry, factsOf, type SessionFacts } from "./facts.ts";
+
 import type { Acquire, Checker, Finding, History, Operation } from "./history.ts";
+import { type ClaimHistory, earliestExpiry, historyIndexOf, type SessionHistory } from "./history-index.ts";
 
 export const earlyRule = "L9-never-early";
 export const lateRule = "L10-never-late";
 
 export const checkExpiry: Checker = (history) => {
-  const { sessions } = factsOf(history);
+  const { sessions } = historyIndexOf(history);
   return [
-    ...[...sessions.values()].flatMap((session) => toldEarly(history, session)),
+    ...[...sessions.values()].flatMap((session) => sessionEndedEarly(history, session)),
     ...claimsEndedEarly(history),
     ...shownLate(history),
   ];
 };
 
 /**
- * How long a session may outlive its last renewal in a well cluster, in milliseconds: its ttl, the grace that fail-overs
- * may add (one more ttl), the quarter of it that a change of leader may forget, and half of it for the election that
- * ends the bad time (a ttl is at least four election timeouts), on a clock that is slow by `drift`; and two seconds for
- * requests under way, batches and a busy machine.
+ * Returns how long a session may outlive its last renewal in a healthy cluster, in milliseconds. The bound
+ * starts with one TTL, plus one TTL of failover grace. A leader change may lose another quarter TTL. The
+ * election that ends the outage adds half a TTL, because a TTL is at least four election timeouts. The sum is
+ * scaled for a clock that runs slow by `drift`. Two more seconds allow for in-flight requests, batching and a
+ * busy machine.
  */
 export function latestExpiryMs(ttlMs: number, drift: number): number {
   return (2.75 * ttlMs) / (1 - drift) + 2_000;
 }
 
-function toldEarly({ drift }: History, session: SessionFacts): readonly Finding[] {
+function sessionEndedEarly({ drift }: History, session: SessionHistory): readonly Finding[] {
   const earliest = earliestExpiry(session, drift);
   return session.ends
-    .filter(({ reason, answeredAt }) => reason === "expired" && answeredAt < earliest)
-    .map(({ operation, answeredAt }) => early(session, earliest, { operation, answeredAt }));
+    .filter(({ reason, respondedAt }) => reason === "expired" && respondedAt < earliest)
+    .map(({ operation, respondedAt }) => earlyFinding(session, earliest, { operation, respondedAt }));
 }
 
-/** Others may hear of it from a claim first. */
+/** A claim's end reason may be the earliest evidence that its session expired. */
 function claimsEndedEarly(history: History): readonly Finding[] {
   const { drift } = history;
-  const { claims, sessions } = factsOf(history);
-  return [...claims.values()].flatMap(({ sessionId, sightings }) => {
+  const { claims, sessions } = historyIndexOf(history);
+  return [...claims.values()].flatMap(({ sessionId, observations }) => {
     const session = sessionId === undefined ? undefined : sessions.get(sessionId);
     if (session === undefined) return [];
     const earliest = earliestExpiry(session, drift);
-    return sightings.flatMap(({ reason, operation }): readonly Finding[] => {
-      const { answeredAt = Infinity } = operation;
-      if (reason !== "session-expired" || answeredAt >= earliest) return [];
-      return [early(session, earliest, { operation, answeredAt })];
+    return observations.flatMap(({ reason, operation }): readonly Finding[] => {
+      const { respondedAt = Infinity } = operation;
+      if (reason !== "session-expired" || respondedAt >= earliest) return [];
+      return [earlyFinding(session, earliest, { operation, respondedAt })];
     });
   });
 }
 
-function early(
-  { sessionId, renewals }: SessionFacts,
+function earlyFinding(
+  { sessionId, renewals }: SessionHistory,
   earliest: number,
-  { operation, answeredAt }: { readonly operation: Operation; readonly answeredAt: number },
+  { operation, respondedAt }: { readonly operation: Operation; readonly respondedAt: number },
 ): Finding {
   const last = renewals.toSorted((a, b) => b.sentAt - a.sentAt)[0];
   return {
     rule: earlyRule,
-    detail: `${sessionId} is told expired at ${answeredAt}, its lease runs until ${earliest} at least`,
+    detail: `${sessionId} was reported expired at ${respondedAt}, but its lease lasts until at least ${earliest}`,
     operations: [...(last === undefined ? [] : [last.operation.id]), operation.id],
   };
 }
 
 function shownLate(history: History): readonly Finding[] {
-  const { sessions, claims } = factsOf(history);
+  const { sessions, claims } = historyIndexOf(history);
   const bounds = new Map<string, number>();
   for (const { sessionId, at } of history.abandoned) {
     const session = sessions.get(sessionId);
@@ -79,19 +82,22 @@ function shownLate(history: History): readonly Finding[] {
     claimsShownLive(history, operation).flatMap((claimId) => {
       const claim = claims.get(claimId);
       const bound = bounds.get(claim?.sessionId ?? "") ?? Infinity;
-      return claim !== undefined && operation.sentAt > bound ? [late(claim, bound, operation)] : [];
+      return claim !== undefined && operation.sentAt > bound ? [lateFinding(claim, bound, operation)] : [];
     }),
   );
 }
 
-/** When an abandoned session must be over: in the first well time that lasts long enough. */
+/**
+ * Returns the time by which an abandoned session must have expired. Uses the first healthy period that lasts
+ * long enough to force the expiry.
+ */
 function latestEnd(
   { healthy, drift }: History,
-  { renewals, opens }: SessionFacts,
+  { renewals, opens }: SessionHistory,
   abandonedAt: number,
 ): number {
   const ttls = [...renewals.map(({ ttlMs }) => ttlMs), ...opens.map(({ ttlMs }) => ttlMs)];
-  // Nobody knows to what an unanswered request was raised.
+  // Without a response, the TTL is unknown: the server may have raised it.
   if (renewals.length === 0) return Infinity;
   const bound = latestExpiryMs(Math.max(...ttls), drift);
   const ends = healthy.flatMap(({ from, to }) => {
@@ -101,33 +107,38 @@ function latestEnd(
   return Math.min(...ends);
 }
 
-/** Claims that an answer shows as held, waiting or in the way. */
+/** Returns the claims that a response lists as held, waiting or blocking. */
 function claimsShownLive(history: History, operation: Operation): readonly string[] {
-  const { answer } = operation;
-  if (answer === undefined) return [];
-  switch (answer.kind) {
+  const { response } = operation;
+  if (response === undefined) return [];
+  switch (response.kind) {
     case "shown":
-      return [...answer.holders.map(({ claimId }) => claimId), ...answer.queue];
+      return [...response.holders.map(({ claimId }) => claimId), ...response.queue];
     case "refused":
-      // A refusal is said again as it was said first.
-      return operation.kind === "acquire" && answer.code === "locked" && isFirstAsk(history, operation)
-        ? answer.blockedBy
+      // A retried acquire replays the original rejection, so only the first rejection reflects the current
+      // state.
+      return operation.kind === "acquire" && response.code === "locked" && isFirstAcquire(history, operation)
+        ? response.blockedBy
         : [];
     case "held":
     case "waiting":
       return operation.kind === "look-claim" ? [operation.claimId] : [];
     case "checked":
-      return operation.kind === "check" && answer.status === "current" ? [operation.claimId] : [];
+      return operation.kind === "check" && response.status === "current" ? [operation.claimId] : [];
     default:
       return [];
   }
 }
 
-function isFirstAsk(history: History, { claimId, id }: Acquire): boolean {
-  return factsOf(history).claims.get(claimId)?.acquires[0]?.id === id;
+function isFirstAcquire(history: History, { claimId, id }: Acquire): boolean {
+  return historyIndexOf(history).claims.get(claimId)?.acquires[0]?.id === id;
 }
 
-function late({ claimId, sessionId }: ClaimFacts, bound: number, { id, sentAt }: Operation): Finding {
-  const detail = `${claimId} of ${sessionId} is shown to who asked at ${sentAt}; its session was over by ${bound}`;
+function lateFinding(
+  { claimId, sessionId }: ClaimHistory,
+  bound: number,
+  { id, sentAt }: Operation,
+): Finding {
+  const detail = `${claimId} of ${sessionId} is live in a response to a request sent at ${sentAt}, but its session must have expired by ${bound}`;
   return { rule: lateRule, detail, operations: [id] };
 }

@@ -1,26 +1,27 @@
 /**
- * Valid histories from a seed: a lock machine whose clock may run slow, and clients that lose answers, repeat, hang up, pause and crash.
- * There is no cluster, and nothing is shared with the checkers.
+ * Generates valid histories from a seed by simulating a lock service and its clients. The service's clock may
+ * run slow. The clients lose responses, retry, disconnect, pause and crash. The generator uses no cluster and
+ * shares no code with the checkers.
  */
-import type { Acquire, Asked, Belief, History, Mode, Operation, Use } from "./history.ts";
-import { type Answer, type Bug, lockDelayMs, Service, ttlMs } from "./service.ts";
+import type { Acquire, ClaimTarget, History, LeaseInterval, Mode, Operation, Use } from "./history.ts";
+import { type Bug, lockDelayMs, type OperationResponse, Service, ttlMs } from "./service.ts";
 
-export interface Recipe {
+export interface HistoryRecipe {
   readonly seed: number;
   readonly clients: number;
-  /** Operations after which nobody begins another one. */
+  /** Clients start no new work after this many operations. */
   readonly operations: number;
-  /** Everybody wants the same lock; else there are locks and semaphores. */
+  /** If true, all clients contend for one lock. Otherwise they use several locks and semaphores. */
   readonly isOneLock?: boolean;
-  /** The service has this bug; the history is invalid when the bug showed. */
+  /** A bug to seed into the service. The history is invalid if the bug is triggered. */
   readonly bug?: Bug;
 }
 
-export function generateHistory(recipe: Recipe): History {
+export function generateHistory(recipe: HistoryRecipe): History {
   return new World(recipe).run();
 }
 
-/** Small and fast, good enough for tests (mulberry32). */
+/** Returns a mulberry32 generator: small, fast and good enough for tests. */
 export function createRandom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
@@ -33,25 +34,28 @@ export function createRandom(seed: number): () => number {
 
 const drift = 0.1;
 
-/** Omit, for each member of a union. */
+/** `Omit`, distributed over a union. */
 type Without<T, K extends string> = T extends unknown ? Omit<T, K> : never;
-type Wish = Without<Operation, "id" | "client" | "sentAt" | "answeredAt" | "revision" | "answer">;
+type OperationInput = Without<
+  Operation,
+  "id" | "client" | "sentAt" | "respondedAt" | "revision" | "response"
+>;
 
 interface Request {
   operation: Operation;
   isOver: boolean;
-  readonly done: (answer: Answer | undefined) => void;
+  readonly done: (response: OperationResponse | undefined) => void;
 }
 
 interface Holding {
   readonly claimId: string;
-  readonly asked: Asked;
+  readonly asked: ClaimTarget;
   readonly fence: number;
   readonly from: number;
   readonly until: number;
 }
 
-/** One session as its client sees it. */
+/** The client's view of a session. */
 interface Session {
   readonly id: string;
   ref: string | undefined;
@@ -61,7 +65,7 @@ interface Session {
   readonly holdings: Map<string, Holding>;
 }
 
-interface Timed {
+interface Timer {
   readonly at: number;
   readonly order: number;
   readonly run: () => void;
@@ -69,14 +73,14 @@ interface Timed {
 
 class World {
   readonly #random: () => number;
-  readonly #recipe: Recipe;
+  readonly #recipe: HistoryRecipe;
   readonly #capacities: ReadonlyMap<string, number> = new Map([
     ["pool/a", 2],
     ["pool/b", 3],
   ]);
   readonly #service: Service;
   readonly #operations = new Map<number, Operation>();
-  readonly #beliefs: Belief[] = [];
+  readonly #leaseIntervals: LeaseInterval[] = [];
   readonly #uses: Use[] = [];
   readonly #abandoned: { readonly sessionId: string; readonly at: number }[] = [];
   readonly #marks = new Map<string, { exclusive: number; shared: number; value: number }>();
@@ -86,29 +90,29 @@ class World {
   readonly #sequencers: { readonly claimId: string; readonly name: string; readonly fence: number }[] = [];
   readonly #rate: number;
   readonly #outage: { readonly from: number; readonly to: number } | undefined;
-  readonly #lossShare: number;
-  readonly #timers: Timed[] = [];
+  readonly #lossRate: number;
+  readonly #timers: Timer[] = [];
   #now = 0;
   #order = 0;
   #lastId = 0;
   #sessions = 0;
   #lastClaim = 0;
 
-  constructor(recipe: Recipe) {
+  constructor(recipe: HistoryRecipe) {
     this.#recipe = recipe;
     this.#random = createRandom(recipe.seed);
     this.#service = new Service(this.#capacities, recipe.bug);
     this.#rate = 0.94 + 0.06 * this.#random();
-    this.#lossShare = 0.25 * this.#random();
+    this.#lossRate = 0.25 * this.#random();
     const from = 1_000 + this.#int(20_000);
     this.#outage = this.#chance(0.3) ? { from, to: from + this.#int(9_000) } : undefined;
   }
 
   run(): History {
     for (let i = 0; i < this.#recipe.clients; i++)
-      this.#later(this.#int(500), () => this.#begin(`client-${i}`));
-    this.#later(300, () => this.#tick());
-    this.#later(this.#int(700), () => this.#observe());
+      this.#schedule(this.#int(500), () => this.#begin(`client-${i}`));
+    this.#schedule(300, () => this.#tick());
+    this.#schedule(this.#int(700), () => this.#observe());
     const end = 400_000;
     for (let next = this.#timers.pop(); next !== undefined && next.at < end; next = this.#timers.pop()) {
       this.#now = next.at;
@@ -119,7 +123,7 @@ class World {
     const { from = until, to = until } = this.#outage ?? {};
     return {
       operations: [...this.#operations.values()],
-      beliefs: this.#beliefs,
+      beliefs: this.#leaseIntervals,
       uses: this.#uses,
       abandoned: this.#abandoned,
       unattended: [],
@@ -146,17 +150,20 @@ class World {
     return this.#lastId >= this.#recipe.operations;
   }
 
-  /** Latest first, so that the next is at the end. */
-  #later(delay: number, run: () => void): void {
-    const timed = { at: this.#now + delay, order: ++this.#order, run };
+  /**
+   * Schedules `run`. Timers are sorted by descending due time, so the next timer to fire is at the end of the
+   * array.
+   */
+  #schedule(delay: number, run: () => void): void {
+    const timer = { at: this.#now + delay, order: ++this.#order, run };
     let low = 0;
     let high = this.#timers.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((this.#timers[middle]?.at ?? 0) > timed.at) low = middle + 1;
+      if ((this.#timers[middle]?.at ?? 0) > timer.at) low = middle + 1;
       else high = middle;
     }
-    this.#timers.splice(low, 0, timed);
+    this.#timers.splice(low, 0, timer);
   }
 
   get #isDown(): boolean {
@@ -169,26 +176,30 @@ class World {
     return Math.floor((this.#now - lost) * this.#rate);
   }
 
-  /** Time is logged while anybody depends on it. */
+  /** Advances cluster time periodically for as long as anything depends on that time. */
   #tick(): void {
     if (!this.#isDown) {
-      this.#service.pass(this.#clusterTime);
-      this.#tellChanges();
+      this.#service.advanceTime(this.#clusterTime);
+      this.#notifyWaiters();
     }
-    if (!this.#isClosing || !this.#service.isIdle) this.#later(200 + this.#int(800), () => this.#tick());
+    if (!this.#isClosing || !this.#service.isIdle) this.#schedule(200 + this.#int(800), () => this.#tick());
   }
 
-  // ---- requests ----
+  // ---- requests -------------------------------------------------------------------------------------------
 
-  #send(client: string, wish: Wish, done: (answer: Answer | undefined) => void = () => undefined): Request {
-    const asked = {
+  #send(
+    client: string,
+    input: OperationInput,
+    done: (response: OperationResponse | undefined) => void = () => undefined,
+  ): Request {
+    const common = {
       id: ++this.#lastId,
       client,
       sentAt: this.#now,
-      answeredAt: undefined,
+      respondedAt: undefined,
       revision: undefined,
     };
-    const operation = { ...wish, ...asked, answer: undefined } as Operation;
+    const operation = { ...input, ...common, response: undefined } as Operation;
     const request: Request = { operation, isOver: false, done };
     this.#operations.set(operation.id, operation);
     this.#try(request, 0);
@@ -198,18 +209,18 @@ class World {
   #try(request: Request, tries: number): void {
     if (request.isOver) return;
     if (tries > 6 || (tries > 0 && this.#chance(0.1))) return this.#giveUp(request);
-    if (!this.#chance(this.#lossShare)) this.#later(1 + this.#int(40), () => this.#serve(request));
-    this.#later(350 + this.#int(300), () => this.#try(request, tries + 1));
+    if (!this.#chance(this.#lossRate)) this.#schedule(1 + this.#int(40), () => this.#serve(request));
+    this.#schedule(350 + this.#int(300), () => this.#try(request, tries + 1));
   }
 
-  /** Nobody was told. */
+  /** Abandons a request that got no response. */
   #giveUp(request: Request): void {
     if (request.isOver) return;
     request.isOver = true;
     const { operation } = request;
     if (operation.kind === "acquire") {
       this.#operations.set(operation.id, { ...operation, leftAt: operation.sentAt });
-      this.#later(this.#int(1_500), () => this.#cancel(operation.claimId));
+      this.#schedule(this.#int(1_500), () => this.#cancel(operation.claimId));
     }
     request.done(undefined);
   }
@@ -217,37 +228,37 @@ class World {
   #cancel(claimId: string): void {
     if (this.#isDown || this.#chance(0.3)) return;
     this.#service.cancel(claimId, this.#clusterTime);
-    this.#tellChanges();
+    this.#notifyWaiters();
   }
 
   readonly #waiting = new Set<Request>();
 
   #serve(request: Request): void {
     if (this.#isDown) return;
-    const answer = this.#service.ask(request.operation, this.#clusterTime);
-    // Either it is answered when the claim no longer waits, or the client is told to ask again.
-    if (answer.kind === "waiting" && request.operation.kind === "acquire" && this.#chance(0.7))
+    const response = this.#service.handle(request.operation, this.#clusterTime);
+    // Either hold the response until the claim stops waiting, or respond now so that the client polls again.
+    if (response.kind === "waiting" && request.operation.kind === "acquire" && this.#chance(0.7))
       this.#waiting.add(request);
     else {
       this.#waiting.delete(request);
-      this.#answer(request, answer);
+      this.#respond(request, response);
     }
-    this.#tellChanges();
+    this.#notifyWaiters();
   }
 
-  #answer(request: Request, answer: Answer): void {
+  #respond(request: Request, response: OperationResponse): void {
     const { revision } = this.#service;
-    if (this.#chance(this.#lossShare)) return;
-    this.#later(1 + this.#int(40), () => this.#receive(request, { answer, revision }));
+    if (this.#chance(this.#lossRate)) return;
+    this.#schedule(1 + this.#int(40), () => this.#receive(request, { response, revision }));
   }
 
   #receive(
     request: Request,
-    { answer, revision }: { readonly answer: Answer; readonly revision: number },
+    { response, revision }: { readonly response: OperationResponse; readonly revision: number },
   ): void {
     if (request.isOver) return;
     const { operation } = request;
-    if (operation.kind === "acquire" && answer.kind === "waiting") {
+    if (operation.kind === "acquire" && response.kind === "waiting") {
       request.operation = { ...operation, queuedAt: operation.queuedAt ?? this.#now };
       this.#operations.set(operation.id, request.operation);
       return;
@@ -255,24 +266,24 @@ class World {
     request.isOver = true;
     this.#operations.set(operation.id, {
       ...request.operation,
-      answeredAt: this.#now,
+      respondedAt: this.#now,
       revision,
-      answer,
+      response,
     } as Operation);
-    request.done(answer);
+    request.done(response);
   }
 
-  /** Answers those who wait for a claim that waits no longer. */
-  #tellChanges(): void {
+  /** Responds to pending acquires whose claims have stopped waiting. */
+  #notifyWaiters(): void {
     for (const request of this.#waiting) {
       const { operation } = request;
       if (operation.kind !== "acquire" || this.#service.isWaiting(operation.claimId)) continue;
       this.#waiting.delete(request);
-      if (!request.isOver) this.#answer(request, this.#service.ask(operation, this.#clusterTime));
+      if (!request.isOver) this.#respond(request, this.#service.handle(operation, this.#clusterTime));
     }
   }
 
-  // ---- what clients do ----
+  // ---- client behavior ------------------------------------------------------------------------------------
 
   #begin(client: string): void {
     if (this.#isClosing) return;
@@ -285,39 +296,39 @@ class World {
       holdings: new Map(),
     };
     const sentAt = this.#now;
-    this.#send(client, { kind: "open", sessionId: session.id, ttlMs }, (answer) => {
-      if (answer?.kind !== "live") {
-        if (answer === undefined) this.#abandoned.push({ sessionId: session.id, at: this.#now });
-        this.#later(this.#int(500), () => this.#begin(client));
+    this.#send(client, { kind: "open", sessionId: session.id, ttlMs }, (response) => {
+      if (response?.kind !== "live") {
+        if (response === undefined) this.#abandoned.push({ sessionId: session.id, at: this.#now });
+        this.#schedule(this.#int(500), () => this.#begin(client));
         return;
       }
-      session.ref = answer.sessionRef;
-      this.#refs.push(answer.sessionRef);
-      session.leaseUntil = sentAt + answer.leaseMs;
+      session.ref = response.sessionRef;
+      this.#refs.push(response.sessionRef);
+      session.leaseUntil = sentAt + response.leaseMs;
       this.#open.push({ client, session });
       this.#watchLease(client, session);
-      this.#later(1_500 + this.#int(500), () => this.#renew(client, session));
+      this.#schedule(1_500 + this.#int(500), () => this.#renew(client, session));
       for (let i = 0; i < 1 + this.#int(2); i++)
-        this.#later(this.#int(300), () => this.#work(client, session));
+        this.#schedule(this.#int(300), () => this.#work(client, session));
     });
   }
 
-  /** A lapsed lease is final; the next session is another one. */
+  /** A lease that has lapsed cannot be renewed, so the client opens a new session. */
   #watchLease(client: string, session: Session): void {
     if (session.isOver) return;
     if (this.#now < session.leaseUntil) {
-      this.#later(session.leaseUntil - this.#now, () => this.#watchLease(client, session));
+      this.#schedule(session.leaseUntil - this.#now, () => this.#watchLease(client, session));
       return;
     }
-    this.#over(client, session);
+    this.#abandonSession(client, session);
   }
 
-  #over(client: string, session: Session): void {
+  #abandonSession(client: string, session: Session): void {
     if (session.isOver) return;
     session.isOver = true;
     this.#stopAll(client, session, this.#now);
     this.#abandoned.push({ sessionId: session.id, at: this.#now });
-    this.#later(this.#int(2_000), () => this.#begin(client));
+    this.#schedule(this.#int(2_000), () => this.#begin(client));
   }
 
   #stopAll(client: string, session: Session, to: number): void {
@@ -334,7 +345,7 @@ class World {
     session.holdings.delete(claimId);
     const { asked, fence, from, until } = holding;
     const end = Math.min(to, until, session.leaseUntil);
-    this.#beliefs.push({
+    this.#leaseIntervals.push({
       client,
       sessionId: session.id,
       claimId,
@@ -347,37 +358,37 @@ class World {
 
   #renew(client: string, session: Session): void {
     if (session.isOver) return;
-    // It crashes: nothing more of it is sent.
+    // The client crashes and stops renewing.
     if (this.#chance(0.08) || this.#isClosing) return this.#crash(client, session);
     const sentAt = this.#now;
     const { seen } = session;
-    const wish = {
+    const input = {
       kind: "keepalive",
       sessionId: session.id,
       seen: this.#chance(0.7) ? seen : undefined,
     } as const;
-    this.#send(client, wish, (answer) => {
+    this.#send(client, input, (response) => {
       if (session.isOver) return;
-      if (answer?.kind === "gone") return this.#over(client, session);
-      if (answer?.kind === "renewed") {
-        if (this.#now >= session.leaseUntil) return this.#over(client, session);
-        for (const { claimId } of answer.ended) this.#stop(client, session, { claimId, to: this.#now });
-        session.leaseUntil = Math.max(session.leaseUntil, sentAt + answer.leaseMs);
+      if (response?.kind === "gone") return this.#abandonSession(client, session);
+      if (response?.kind === "renewed") {
+        if (this.#now >= session.leaseUntil) return this.#abandonSession(client, session);
+        for (const { claimId } of response.ended) this.#stop(client, session, { claimId, to: this.#now });
+        session.leaseUntil = Math.max(session.leaseUntil, sentAt + response.leaseMs);
         session.seen = [...this.#operations.values()].findLast(
           (one) => one.kind === "keepalive" && one.sessionId === session.id && one.revision !== undefined,
         )?.revision;
       }
-      this.#later(1_000 + this.#int(1_000), () => this.#renew(client, session));
+      this.#schedule(1_000 + this.#int(1_000), () => this.#renew(client, session));
     });
   }
 
-  /** Nothing more is sent for it; or it was only paused, and hears of its end when it comes back. */
+  /** Either abandons the session, or pauses the client until after the session has expired. */
   #crash(client: string, session: Session): void {
-    if (this.#isClosing || this.#chance(0.5)) return this.#over(client, session);
+    if (this.#isClosing || this.#chance(0.5)) return this.#abandonSession(client, session);
     session.isOver = true;
     const held = [...session.holdings.keys()];
     this.#stopAll(client, session, this.#now);
-    this.#later(5_500 + this.#int(3_000), () => {
+    this.#schedule(5_500 + this.#int(3_000), () => {
       this.#send(client, { kind: "keepalive", sessionId: session.id, seen: undefined });
       for (const claimId of held) this.#send(client, { kind: "release", sessionId: session.id, claimId });
       this.#begin(client);
@@ -386,12 +397,12 @@ class World {
 
   #work(client: string, session: Session): void {
     if (session.isOver || this.#isClosing) return;
-    const asked = this.#wish();
+    const asked = this.#randomTarget();
     const claimId = `claim-${++this.#lastClaim}`;
     this.#claimIds.push(claimId);
     const waitMs = this.#chance(0.4) ? 0 : this.#int(6_000);
     const maxHoldMs = this.#chance(0.2) ? 500 + this.#int(1_500) : undefined;
-    const wish = {
+    const input = {
       kind: "acquire",
       sessionId: session.id,
       claimId,
@@ -404,25 +415,25 @@ class World {
       leftAt: undefined,
     } as const;
     const sentAt = this.#now;
-    const request = this.#send(client, wish, (answer) => {
-      if (answer?.kind === "held") {
+    const request = this.#send(client, input, (response) => {
+      if (response?.kind === "held") {
         const until = sentAt + (maxHoldMs ?? Infinity);
-        this.#hold(client, session, { claimId, asked, fence: answer.fence, from: this.#now, until });
+        this.#hold(client, session, { claimId, asked, fence: response.fence, from: this.#now, until });
         return;
       }
-      // What became of it is unknown: it is given up, or not.
-      if (answer === undefined && this.#chance(0.5) && !session.isOver)
+      // The outcome is unknown. The client may or may not release the claim.
+      if (response === undefined && this.#chance(0.5) && !session.isOver)
         this.#release(client, session, claimId);
       else this.#pause(client, session);
     });
-    if (waitMs > 0 && this.#chance(0.1)) this.#later(this.#int(3_000), () => this.#giveUp(request));
+    if (waitMs > 0 && this.#chance(0.1)) this.#schedule(this.#int(3_000), () => this.#giveUp(request));
   }
 
   #pause(client: string, session: Session): void {
-    this.#later(this.#int(1_200), () => this.#work(client, session));
+    this.#schedule(this.#int(1_200), () => this.#work(client, session));
   }
 
-  #wish(): Asked {
+  #randomTarget(): ClaimTarget {
     const names = ["a", "b"].slice(0, this.#recipe.clients > 4 ? 2 : 1);
     const isOneLock = this.#recipe.isOneLock === true;
     const name = isOneLock ? "a" : (this.#pick(names) ?? "a");
@@ -439,19 +450,19 @@ class World {
     session.holdings.set(holding.claimId, holding);
     const { claimId, asked } = holding;
     const holdMs = this.#int(1_500);
-    // A paused client may come back when it believes no more: the resource must see to that.
-    this.#later(this.#int(holdMs + 1), () => this.#use(client, holding));
-    if (this.#chance(0.2)) this.#later(this.#int(9_000), () => this.#use(client, holding));
+    // A paused client may access the resource after its lease has lapsed. Fencing must handle that.
+    this.#schedule(this.#int(holdMs + 1), () => this.#use(client, holding));
+    if (this.#chance(0.2)) this.#schedule(this.#int(9_000), () => this.#use(client, holding));
     this.#sequencers.push({ claimId, name: asked.name, fence: holding.fence });
     if (asked.permits > 1 && this.#chance(0.5)) {
-      const wish = { kind: "shrink", sessionId: session.id, claimId, permits: 1 } as const;
-      this.#later(this.#int(holdMs + 1), () => {
-        if (!session.isOver) this.#send(client, wish);
+      const input = { kind: "shrink", sessionId: session.id, claimId, permits: 1 } as const;
+      this.#schedule(this.#int(holdMs + 1), () => {
+        if (!session.isOver) this.#send(client, input);
       });
     }
-    // Some forget to release until their session is over or the hold has its limit.
+    // Some clients never release, and let the hold end through session expiry or `maxHoldMs`.
     if (this.#chance(0.1)) this.#pause(client, session);
-    else this.#later(holdMs, () => this.#release(client, session, claimId));
+    else this.#schedule(holdMs, () => this.#release(client, session, claimId));
   }
 
   #release(client: string, session: Session, claimId: string): void {
@@ -467,10 +478,10 @@ class World {
     session.isOver = true;
     this.#stopAll(client, session, this.#now);
     this.#send(client, { kind: "close", sessionId: session.id });
-    this.#later(this.#int(1_000), () => this.#begin(client));
+    this.#schedule(this.#int(1_000), () => this.#begin(client));
   }
 
-  /** Check and use in one step (SEMANTICS §6). */
+  /** Checks the fencing token and accesses the resource atomically (Guarantees §6). */
   #use(client: string, { asked, fence }: Holding): void {
     if (asked.mode === "permits") return;
     const { name, mode } = asked;
@@ -486,37 +497,37 @@ class World {
     else marks.shared = Math.max(marks.shared, fence);
   }
 
-  /** Reads, operators, and those who ask again. */
+  /** Issues random reads, operator kills and retries. */
   #observe(): void {
     if (this.#isClosing) return;
     const names = ["lock/a", "pool/a", "lock/b", "pool/b"];
     const claimId = this.#pick(this.#claimIds);
     const sequencer = this.#pick(this.#sequencers);
     const ref = this.#pick(this.#refs);
-    const dice = this.#random();
-    if (dice < 0.5) this.#send("observer", { kind: "look-name", name: this.#pick(names) ?? "lock/a" });
-    else if (dice < 0.75 && claimId !== undefined) this.#send("observer", { kind: "look-claim", claimId });
-    else if (dice < 0.9 && sequencer !== undefined) this.#send("observer", { kind: "check", ...sequencer });
-    else if (dice < 0.93 && ref !== undefined) this.#send("operator", { kind: "kill", sessionRef: ref });
-    else this.#askAgain();
-    this.#later(this.#int(1_000), () => this.#observe());
+    const roll = this.#random();
+    if (roll < 0.5) this.#send("observer", { kind: "look-name", name: this.#pick(names) ?? "lock/a" });
+    else if (roll < 0.75 && claimId !== undefined) this.#send("observer", { kind: "look-claim", claimId });
+    else if (roll < 0.9 && sequencer !== undefined) this.#send("observer", { kind: "check", ...sequencer });
+    else if (roll < 0.93 && ref !== undefined) this.#send("operator", { kind: "kill", sessionRef: ref });
+    else this.#resendAcquire();
+    this.#schedule(this.#int(1_000), () => this.#observe());
   }
 
-  /** An answered acquire once more: the same claim. */
-  #askAgain(): void {
-    const answered = [...this.#operations.values()].filter(
-      (one): one is Acquire => one.kind === "acquire" && one.answer !== undefined,
+  /** Resends a completed acquire, which must return the same claim. */
+  #resendAcquire(): void {
+    const completed = [...this.#operations.values()].filter(
+      (one): one is Acquire => one.kind === "acquire" && one.response !== undefined,
     );
-    const again = this.#pick(answered);
+    const again = this.#pick(completed);
     if (again === undefined) return;
     const {
       id: _id,
       sentAt: _sentAt,
-      answeredAt: _answeredAt,
+      respondedAt: _answeredAt,
       revision: _revision,
-      answer: _answer,
-      ...wish
+      response: _answer,
+      ...input
     } = again;
-    this.#send(again.client, { ...wish, queuedAt: undefined, leftAt: undefined });
+    this.#send(again.client, { ...input, queuedAt: undefined, leftAt: undefined });
   }
 }

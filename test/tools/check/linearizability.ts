@@ -1,23 +1,36 @@
 /**
- * Linearizability of every name from times alone: no revision is read here, so a server that lies about them does not
- * escape. What clients did is turned into steps between a sending and an answer; `search.ts` looks for an order.
- * Ends that no client asks for (expiry, max-hold, kills, hang-ups) are steps of their own, not before their earliest
- * time and not after the first answer that tells of them (SEMANTICS §1 rules 2 and 9, §2, §3).
+ * Checks each resource for linearizability. The check uses only timestamps, so a server cannot hide a
+ * violation by reporting wrong revisions. Each operation becomes a step that takes effect between its request
+ * and its response. `search.ts` searches for a valid order of the steps. A claim may also end without a
+ * request from its client, through expiry, max-hold, kill or disconnect. Such an end becomes a separate step.
+ * That step lies between the claim's earliest possible end and the first response that reports the end
+ * (Guarantees §1 rules 2 and 9, §2, §3).
  */
-import { type ClaimFacts, earliestEnd, endOf, factsOf, firstSent, holdersInTheWay } from "./facts.ts";
-import type { Acquire, Asked, Checker, Finding, History, Operation } from "./history.ts";
+
+import type { Acquire, Checker, ClaimTarget, Finding, History, Operation } from "./history.ts";
+import {
+  blockingHolders,
+  type ClaimHistory,
+  earliestEnd,
+  endOf,
+  firstSent,
+  historyIndexOf,
+} from "./history-index.ts";
 import { wasNeverHeld } from "./intervals.ts";
-import { type Searched, type Step, search } from "./search.ts";
+import { type LinearizationResult, type Step, search } from "./search.ts";
 
 export const linearizabilityRule = "L5-linearizability";
-/** The search gave up: that is no pass. */
+/** Reported if the search exhausts its budget, which counts as a failure. */
 export const budgetRule = "linearizability-budget";
 
-/** What the search of one name may look at: the usual is 30 000, and this some ten seconds. */
+/**
+ * The search budget per resource, in work units. The budget corresponds to about ten seconds. A typical
+ * search uses 30,000 units.
+ */
 export const workMax = 30_000_000;
 
 export const checkLinearizability: Checker = (history) =>
-  factsOf(history).names.flatMap((name) => checkName(history, name));
+  historyIndexOf(history).names.flatMap((name) => checkName(history, name));
 
 function checkName(history: History, name: string): readonly Finding[] {
   const { steps, operationsOf } = stepsOf(history, name);
@@ -27,21 +40,21 @@ function checkName(history: History, name: string): readonly Finding[] {
 
 function findings(
   name: string,
-  searched: Searched,
+  result: LinearizationResult,
   operationsOf: ReadonlyMap<Step, readonly number[]>,
 ): readonly Finding[] {
-  switch (searched.kind) {
+  switch (result.kind) {
     case "linearizable":
       return [];
     case "out-of-budget": {
-      const detail = `${name}: no answer within ${workMax} looks`;
-      return [{ rule: budgetRule, detail, operations: operationsOf.get(searched.at) ?? [] }];
+      const detail = `${name}: the search exceeded its work budget of ${workMax}`;
+      return [{ rule: budgetRule, detail, operations: operationsOf.get(result.at) ?? [] }];
     }
     default: {
-      const { at, holders } = searched;
-      const who = "claimId" in at ? ` of ${at.claimId}` : "";
-      const held = holders.length === 0 ? "nobody" : holders.join(", ");
-      const detail = `${name}: ${at.kind}${who} between ${at.from} and ${at.to} fits no order; before it held: ${held}`;
+      const { at, holders } = result;
+      const claimSuffix = "claimId" in at ? ` of ${at.claimId}` : "";
+      const held = holders.length === 0 ? "none" : holders.join(", ");
+      const detail = `${name}: ${at.kind}${claimSuffix} between ${at.from} and ${at.to} cannot be linearized; holders before it: ${held}`;
       return [{ rule: linearizabilityRule, detail, operations: operationsOf.get(at) ?? [] }];
     }
   }
@@ -49,11 +62,11 @@ function findings(
 
 export interface Steps {
   readonly steps: readonly Step[];
-  /** Ids of the operations that a step comes from. */
+  /** IDs of the operations that each step is derived from. */
   readonly operationsOf: ReadonlyMap<Step, readonly number[]>;
 }
 
-/** The steps of one name, in no order. */
+/** Returns the steps for one resource, unordered. */
 export function stepsOf(history: History, name: string): Steps {
   const operationsOf = new Map<Step, readonly number[]>();
   const add = (step: Step | undefined, operations: readonly Operation[]): void => {
@@ -63,8 +76,8 @@ export function stepsOf(history: History, name: string): Steps {
       operations.map(({ id }) => id),
     );
   };
-  const facts = factsOf(history);
-  for (const claim of facts.claimsOf(name)) {
+  const index = historyIndexOf(history);
+  for (const claim of index.claimsOf(name)) {
     for (const [step, from] of claimSteps(history, claim)) add(step, from);
   }
   for (const operation of history.operations) add(readStep(history, name, operation), [operation]);
@@ -73,34 +86,39 @@ export function stepsOf(history: History, name: string): Steps {
 
 type Derived = readonly [step: Step, from: readonly Operation[]];
 
-/** Its grant, if there may have been one, and its end. */
-function claimSteps(history: History, claim: ClaimFacts): readonly Derived[] {
-  const { claimId, asked, acquires, fence, sightings } = claim;
+/** Returns the claim's grant and end steps, if it may have been granted. */
+function claimSteps(history: History, claim: ClaimHistory): readonly Derived[] {
+  const { claimId, asked, acquires, fence, observations } = claim;
   if (asked === undefined || wasNeverHeld(claim)) return [];
   const from = firstSent(acquires);
   const least = claim.shrinks.reduce((fewest, { permits }) => Math.min(fewest, permits), asked.permits);
   const want = { mode: asked.mode, permits: asked.permits, least };
-  const gone = goneBy(history, claim);
-  const told = endOf(claim);
-  const toldBy = Math.min(gone, ...endedBy(claim));
-  const end: Step = { kind: "end", claimId, from: earliestEnd(history, claim, told?.reason), to: toldBy };
-  const ends: Derived = [end, told === undefined ? acquires.slice(0, 1) : [told.operation]];
-  const held = sightings.filter(({ wasHeld }) => wasHeld);
+  const sessionEndedAt = sessionEndedBy(history, claim);
+  const observedEnd = endOf(claim);
+  const endBound = Math.min(sessionEndedAt, ...endedBy(claim));
+  const end: Step = {
+    kind: "end",
+    claimId,
+    from: earliestEnd(history, claim, observedEnd?.reason),
+    to: endBound,
+  };
+  const ends: Derived = [end, observedEnd === undefined ? acquires.slice(0, 1) : [observedEnd.operation]];
+  const held = observations.filter(({ wasHeld }) => wasHeld);
   if (held.length > 0) {
-    const to = Math.min(...held.map(({ operation }) => operation.answeredAt ?? Infinity));
-    const shown = held.find(({ operation }) => operation.answeredAt === to)?.operation;
+    const to = Math.min(...held.map(({ operation }) => operation.respondedAt ?? Infinity));
+    const shown = held.find(({ operation }) => operation.respondedAt === to)?.operation;
     const operations =
       shown === undefined ? acquires.slice(0, 1) : [...new Set([...acquires.slice(0, 1), shown])];
     return [[{ kind: "grant", claimId, from, to, want, fence, isCertain: true }, operations], ends];
   }
   if (!mayHaveHappened(claim)) return [];
   return [
-    [{ kind: "grant", claimId, from, to: toldBy, want, fence: undefined, isCertain: false }, acquires],
+    [{ kind: "grant", claimId, from, to: endBound, want, fence: undefined, isCertain: false }, acquires],
     ends,
   ];
 }
 
-/** Refusals that are told only when no earlier try of the same request had made a claim. */
+/** Error codes that prove that no earlier attempt of the same request created a claim. */
 const definite = new Set([
   "already-held",
   "already-waiting",
@@ -111,75 +129,80 @@ const definite = new Set([
   "quota",
 ]);
 
-/** Nothing says that it was granted, and not every acquire of it was turned down for good. */
-function mayHaveHappened({ acquires }: ClaimFacts): boolean {
-  return acquires.some(({ answer }) => answer?.kind !== "denied" || !definite.has(answer.code));
+/** Returns true unless every acquire of the claim was definitely rejected. */
+function mayHaveHappened({ acquires }: ClaimHistory): boolean {
+  return acquires.some(({ response }) => response?.kind !== "denied" || !definite.has(response.code));
 }
 
-function endedBy({ sightings }: ClaimFacts): readonly number[] {
-  return sightings.flatMap(({ as, operation }) => (as === "ended" ? [operation.answeredAt ?? Infinity] : []));
+function endedBy({ observations }: ClaimHistory): readonly number[] {
+  return observations.flatMap(({ as, operation }) =>
+    as === "ended" ? [operation.respondedAt ?? Infinity] : [],
+  );
 }
 
-/** When somebody was told that its session is no more: then the claim is over too. */
-function goneBy(history: History, { sessionId }: ClaimFacts): number {
-  const session = factsOf(history).sessions.get(sessionId ?? "");
-  // "Unknown" may come before the session was opened.
+/**
+ * Returns the time at which the claim's session was first reported as ended. Ending the session also ends the
+ * claim.
+ */
+function sessionEndedBy(history: History, { sessionId }: ClaimHistory): number {
+  const session = historyIndexOf(history).sessions.get(sessionId ?? "");
+  // An `unknown` response may have been sent before the session was opened.
   const ends = session?.ends.filter(({ reason }) => reason !== "unknown") ?? [];
-  return Math.min(Infinity, ...ends.map(({ answeredAt }) => answeredAt));
+  return Math.min(Infinity, ...ends.map(({ respondedAt }) => respondedAt));
 }
 
-/** Reads and refusals: they change nothing. */
+/** Returns the step for a read or a rejection, neither of which changes state. */
 function readStep(history: History, name: string, operation: Operation): Step | undefined {
-  const { sentAt: from, answeredAt: to = Infinity } = operation;
+  const { sentAt: from, respondedAt: to = Infinity } = operation;
   switch (operation.kind) {
     case "look-name":
-      if (operation.name !== name || operation.answer?.kind !== "shown") return undefined;
-      return { kind: "look", from, to, holders: operation.answer.holders.map(({ claimId }) => claimId) };
+      if (operation.name !== name || operation.response?.kind !== "shown") return undefined;
+      return { kind: "look", from, to, holders: operation.response.holders.map(({ claimId }) => claimId) };
     case "look-claim": {
-      const { claimId, answer } = operation;
-      if (answer?.kind !== "held" && answer?.kind !== "waiting") return undefined;
-      if (!isOf(history, claimId, name)) return undefined;
-      return { kind: "see", claimId, from, to, isHeld: answer.kind === "held" };
+      const { claimId, response } = operation;
+      if (response?.kind !== "held" && response?.kind !== "waiting") return undefined;
+      if (!isClaimOn(history, claimId, name)) return undefined;
+      return { kind: "see", claimId, from, to, isHeld: response.kind === "held" };
     }
     case "check": {
-      const { claimId, answer } = operation;
-      if (answer?.kind !== "checked" || answer.status !== "current" || operation.name !== name)
+      const { claimId, response } = operation;
+      if (response?.kind !== "checked" || response.status !== "current" || operation.name !== name)
         return undefined;
       return { kind: "see", claimId, from, to, isHeld: true };
     }
     case "acquire":
-      return operation.asked.name === name ? refusedStep(history, operation) : undefined;
+      return operation.asked.name === name ? rejectionStep(history, operation) : undefined;
     default:
       return undefined;
   }
 }
 
-function isOf(history: History, claimId: string, name: string): boolean {
-  return factsOf(history).claims.get(claimId)?.asked?.name === name;
+function isClaimOn(history: History, claimId: string, name: string): boolean {
+  return historyIndexOf(history).claims.get(claimId)?.asked?.name === name;
 }
 
 /**
- * Only what holders cause can be judged: a delay or a queue leaves no trace among them. A repeated refusal says what was
- * so at the first.
+ * Only rejections caused by holders can be checked, because the model has no lock-delay or queue. A replayed
+ * rejection describes the state at the first attempt.
  */
-function refusedStep(history: History, operation: Acquire): Step | undefined {
-  const { claimId, asked, answer, answeredAt = Infinity } = operation;
-  const holders = holdersInTheWay(operation);
-  if (answer?.kind !== "refused" || answer.code !== "locked") return undefined;
-  if (answer.reason !== "held" && answer.reason !== "capacity") return undefined;
-  const acquires = factsOf(history).claims.get(claimId)?.acquires ?? [];
+function rejectionStep(history: History, operation: Acquire): Step | undefined {
+  const { claimId, asked, response, respondedAt = Infinity } = operation;
+  const holders = blockingHolders(operation);
+  if (response?.kind !== "refused" || response.code !== "locked") return undefined;
+  if (response.reason !== "held" && response.reason !== "capacity") return undefined;
+  const acquires = historyIndexOf(history).claims.get(claimId)?.acquires ?? [];
   return {
     kind: "refused",
     claimId,
     from: firstSent(acquires),
-    to: answeredAt,
-    want: wanted(asked),
+    to: respondedAt,
+    want: demandOf(asked),
     holders,
   };
 }
 
-function wanted({ mode, permits }: Asked): {
-  readonly mode: Asked["mode"];
+function demandOf({ mode, permits }: ClaimTarget): {
+  readonly mode: ClaimTarget["mode"];
   readonly permits: number;
   readonly least: number;
 } {

@@ -1,87 +1,127 @@
 /**
- * Valid histories made invalid, each in one way, so that the checkers can be tested. A mutation looks for a place at
- * which it is certain that the result breaks a promise; without one it declines (undefined).
+ * Mutations for testing the checkers. Each mutation makes a valid history invalid in one specific way. It
+ * searches for a point where the change is certain to violate a rule. Without such a point, the mutation
+ * returns undefined.
  */
 
 import { latestExpiryMs } from "./expiry.ts";
-import { type ClaimFacts, earliestEnd, endOf, factsOf } from "./facts.ts";
 import type {
   Acquire,
-  Asked,
-  Belief,
+  ClaimTarget,
+  GetClaimOperation,
+  GetResourceOperation,
   History,
-  LookClaim,
-  LookName,
+  LeaseInterval,
+  ObservedClaim,
   Operation,
-  Shown,
   Use,
 } from "./history.ts";
+import { type ClaimHistory, earliestEnd, endOf, historyIndexOf } from "./history-index.ts";
 import { noteRule } from "./notes.ts";
 import { rerunRule } from "./once.ts";
 import { latestCancelMs, unattendedRule } from "./unattended.ts";
 
 export interface Mutation {
   readonly name: string;
-  /** At least one of these is found in every history that it makes. */
+  /** Every mutated history violates at least one of these rules. */
   readonly rules: readonly string[];
-  /** The checker that is alone to see it, at least at times. */
-  readonly alone?: string;
+  /** In at least some histories, only this checker must detect the mutation. */
+  readonly soleDetector?: string;
   readonly mutate: (history: History, random: () => number) => History | undefined;
 }
 
 export const mutations: readonly Mutation[] = [
-  { name: "two claims with one fence", rules: ["I3-one-fence"], mutate: duplicateFence },
-  { name: "fences that fall", rules: ["I3-fences"], mutate: swapFences },
+  { name: "two claims with the same fencing token", rules: ["I3-one-fence"], mutate: duplicateFence },
+  { name: "decreasing fencing tokens", rules: ["I3-fences"], mutate: swapFences },
   {
-    name: "a hold beside a hold",
+    name: "two conflicting holds on one lock",
     rules: ["I1-exclusion"],
     mutate: (history, random) => intrude(history, random, "lock"),
   },
   {
-    name: "permits beyond the capacity",
+    name: "more permits held than the capacity",
     rules: ["I2-permits"],
     mutate: (history, random) => intrude(history, random, "pool"),
   },
   {
-    name: "a hold while a lease runs",
+    name: "a grant while another holder's lease is valid",
     rules: ["L5-linearizability"],
-    alone: "linearizability",
+    soleDetector: "linearizability",
     mutate: takeOver,
   },
-  { name: "a holder after its release", rules: ["I4-one-end", "witness-look"], mutate: showReleased },
-  { name: "a holder that is not shown", rules: ["witness-look"], mutate: hideHolder },
-  { name: "an answer from the past", rules: ["witness-order"], alone: "witness", mutate: stale },
-  { name: "a refusal without a reason", rules: ["witness-refusal"], mutate: refuse },
-  { name: "more permits than asked for", rules: ["I2-over-release"], mutate: addPermit },
-  { name: "a shrink that gives", rules: ["I2-over-release"], alone: "permits", mutate: growByShrink },
-  { name: "a waiter that is passed", rules: ["I6-fifo"], alone: "fifo", mutate: pass },
+  { name: "a holder listed after its release", rules: ["I4-one-end", "witness-look"], mutate: showReleased },
+  { name: "a holder missing from a read", rules: ["witness-look"], mutate: hideHolder },
+  { name: "a stale response", rules: ["witness-order"], soleDetector: "witness", mutate: stale },
+  { name: "a rejection for a free lock", rules: ["witness-refusal"], mutate: rejectFreeLock },
+  { name: "more permits granted than requested", rules: ["I2-over-release"], mutate: addPermit },
+  {
+    name: "a shrink that keeps too many permits",
+    rules: ["I2-over-release"],
+    soleDetector: "permits",
+    mutate: growByShrink,
+  },
+  { name: "an overtaken waiter", rules: ["I6-fifo"], soleDetector: "fifo", mutate: overtake },
   {
     name: "a claim that is granted twice",
     rules: ["I9-same-claim"],
-    alone: "exactly-once",
+    soleDetector: "exactly-once",
     mutate: grantTwice,
   },
   { name: "an ended claim that is held again", rules: ["I4-one-end"], mutate: revive },
-  { name: "an end with two reasons", rules: ["I4-one-end"], alone: "exactly-once", mutate: endTwice },
-  { name: "a belief that lasts too long", rules: ["I10-belief"], alone: "belief", mutate: believeOn },
-  { name: "a stale write that is accepted", rules: ["I11-fenced"], alone: "fenced", mutate: acceptStale },
-  { name: "an update that is lost", rules: ["I11-lost-update"], alone: "fenced", mutate: loseUpdate },
-  { name: "a note that is lost", rules: [noteRule], alone: "notes", mutate: loseNote },
-  { name: "a recorded job that runs again", rules: [rerunRule], alone: "once", mutate: rerunJob },
-  { name: "a session that expires early", rules: ["L9-never-early"], alone: "expiry", mutate: expireEarly },
-  { name: "a dead session that holds", rules: ["L10-never-late"], alone: "expiry", mutate: holdForEver },
-  { name: "a waiter that nobody attends", rules: [unattendedRule], alone: "unattended", mutate: waitOn },
-  { name: "a shown hold that is given back", rules: ["L12-given-back-unheard"], mutate: giveBackShown },
-  { name: "a session that lives after its end", rules: ["truth-gone"], alone: "truth", mutate: liveAgain },
-  { name: "a session that is forgotten", rules: ["truth-gone"], mutate: forget },
-  { name: "a grant to a dead session", rules: ["I5-dead-session"], mutate: grantToDead },
-  { name: "a lock-delay that is not kept", rules: ["I8-lock-delay"], mutate: skipDelay },
-  { name: "an internal error", rules: ["truth-code"], alone: "truth", mutate: fail },
-  { name: "a clean release that is told lost", rules: ["truth-lost"], mutate: tellLost },
-  { name: "an end without a cause", rules: ["truth-cause"], mutate: endWithoutCause },
+  {
+    name: "a claim with two end reasons",
+    rules: ["I4-one-end"],
+    soleDetector: "exactly-once",
+    mutate: endTwice,
+  },
+  {
+    name: "a client-side lease that lasts too long",
+    rules: ["I10-belief"],
+    soleDetector: "belief",
+    mutate: extendLease,
+  },
+  { name: "an accepted stale write", rules: ["I11-fenced"], soleDetector: "fenced", mutate: acceptStale },
+  { name: "a lost update", rules: ["I11-lost-update"], soleDetector: "fenced", mutate: loseUpdate },
+  { name: "a lost note", rules: [noteRule], soleDetector: "notes", mutate: loseNote },
+  { name: "a recorded job that runs again", rules: [rerunRule], soleDetector: "once", mutate: rerunJob },
+  {
+    name: "a session that expires early",
+    rules: ["L9-never-early"],
+    soleDetector: "expiry",
+    mutate: expireEarly,
+  },
+  {
+    name: "an abandoned session that keeps its lock",
+    rules: ["L10-never-late"],
+    soleDetector: "expiry",
+    mutate: holdForever,
+  },
+  {
+    name: "an unpolled waiter that stays queued",
+    rules: [unattendedRule],
+    soleDetector: "unattended",
+    mutate: waitForever,
+  },
+  {
+    name: "a hold cancelled after it was reported",
+    rules: ["L12-given-back-unheard"],
+    mutate: cancelReportedHold,
+  },
+  {
+    name: "a session renewed after it ended",
+    rules: ["truth-gone"],
+    soleDetector: "truth",
+    mutate: liveAgain,
+  },
+  { name: "a known session reported as unknown", rules: ["truth-gone"], mutate: forget },
+  { name: "a grant to an ended session", rules: ["I5-dead-session"], mutate: grantToDead },
+  { name: "a grant during lock-delay", rules: ["I8-lock-delay"], mutate: skipDelay },
+  { name: "an internal error", rules: ["truth-code"], soleDetector: "truth", mutate: fail },
+  { name: "a clean release reported as lost", rules: ["truth-lost"], mutate: reportLost },
+  { name: "a claim that ends without a cause", rules: ["truth-cause"], mutate: endWithoutCause },
 ];
 
-// ---- tools ---------------------------------------------------------------------------------------------------------
+// ---- helpers ----------------------------------------------------------------------------------------------
 
 function pick<T>(all: readonly T[], random: () => number): T | undefined {
   return all[Math.floor(random() * all.length)];
@@ -98,10 +138,10 @@ function added(history: History, operation: Bare<Operation>): History {
   return { ...history, operations: [...history.operations, { ...operation, id } as Operation] };
 }
 
-/** At the end somebody looks at a hold and is told that it ended so. */
+/** Appends a read that reports the hold as ended for the given reason. */
 function shownEnded(
   history: History,
-  { claimId, answer }: ReturnType<typeof heldAcquires>[number],
+  { claimId, response }: ReturnType<typeof heldAcquires>[number],
   reason: string,
 ): History {
   const { time, revision } = highest(history);
@@ -110,25 +150,25 @@ function shownEnded(
     client: "observer",
     claimId,
     sentAt: time + 1,
-    answeredAt: time + 2,
+    respondedAt: time + 2,
     revision,
-    answer: { kind: "ended", reason, fence: answer.fence, claimRevision: revision },
+    response: { kind: "ended", reason, fence: response.fence, claimRevision: revision },
   });
 }
 
-function claimsIn(history: History): readonly ClaimFacts[] {
-  return [...factsOf(history).claims.values()];
+function claimsIn(history: History): readonly ClaimHistory[] {
+  return [...historyIndexOf(history).claims.values()];
 }
 
 function isHeld(
   operation: Operation,
-): operation is Acquire & { readonly answer: Extract<Shown, { kind: "held" }> } {
-  return operation.kind === "acquire" && operation.answer?.kind === "held";
+): operation is Acquire & { readonly response: Extract<ObservedClaim, { kind: "held" }> } {
+  return operation.kind === "acquire" && operation.response?.kind === "held";
 }
 
 function heldAcquires(
   history: History,
-): readonly (Acquire & { readonly answer: Extract<Shown, { kind: "held" }> })[] {
+): readonly (Acquire & { readonly response: Extract<ObservedClaim, { kind: "held" }> })[] {
   const seen = new Set<string>();
   return history.operations.filter(isHeld).filter(({ claimId }) => seen.size < seen.add(claimId).size);
 }
@@ -142,7 +182,7 @@ function highest(history: History): {
   return {
     revision: Math.max(0, ...operations.map(({ revision = 0 }) => revision)),
     fence: Math.max(0, ...claimsIn(history).map(({ fence = 0 }) => fence)),
-    time: Math.max(...operations.map(({ sentAt, answeredAt = 0 }) => Math.max(sentAt, answeredAt))),
+    time: Math.max(...operations.map(({ sentAt, respondedAt = 0 }) => Math.max(sentAt, respondedAt))),
   };
 }
 
@@ -153,18 +193,18 @@ function withFences(history: History, fenceOf: (fence: number) => number): Histo
   return { ...history, operations: JSON.parse(text) as readonly Operation[] };
 }
 
-/** What was over by then, as it was known then. */
+/** Truncates the history at `time`, dropping responses that had not arrived by then. */
 function prefix(history: History, time: number): History {
   const operations = history.operations
     .filter(({ sentAt }) => sentAt <= time)
     .map((operation): Operation => {
-      if ((operation.answeredAt ?? Infinity) <= time) return operation;
-      return { ...operation, answeredAt: undefined, revision: undefined, answer: undefined };
+      if ((operation.respondedAt ?? Infinity) <= time) return operation;
+      return { ...operation, respondedAt: undefined, revision: undefined, response: undefined };
     });
   return { ...history, operations, beliefs: [], uses: [], abandoned: [], unattended: [] };
 }
 
-function acquireOf(asked: Asked, what: Partial<Acquire>): Bare<Acquire> {
+function acquireOf(asked: ClaimTarget, overrides: Partial<Acquire>): Bare<Acquire> {
   return {
     kind: "acquire",
     client: "intruder",
@@ -178,72 +218,72 @@ function acquireOf(asked: Asked, what: Partial<Acquire>): Bare<Acquire> {
     queuedAt: undefined,
     leftAt: undefined,
     sentAt: 0,
-    answeredAt: undefined,
+    respondedAt: undefined,
     revision: undefined,
-    answer: undefined,
-    ...what,
+    response: undefined,
+    ...overrides,
   };
 }
 
-// ---- fences and holds ----------------------------------------------------------------------------------------------
+// ---- fences and holds -------------------------------------------------------------------------------------
 
 function duplicateFence(history: History, random: () => number): History | undefined {
   const [a, b] = [pick(heldAcquires(history), random), pick(heldAcquires(history), random)];
   if (a === undefined || b === undefined || a.claimId === b.claimId) return undefined;
-  return withFences(history, (fence) => (fence === a.answer.fence ? b.answer.fence : fence));
+  return withFences(history, (fence) => (fence === a.response.fence ? b.response.fence : fence));
 }
 
 function swapFences(history: History, random: () => number): History | undefined {
   const [a, b] = [pick(heldAcquires(history), random), pick(heldAcquires(history), random)];
-  if (a === undefined || b === undefined || a.answer.claimRevision === b.answer.claimRevision)
+  if (a === undefined || b === undefined || a.response.claimRevision === b.response.claimRevision)
     return undefined;
   const swap = new Map([
-    [a.answer.fence, b.answer.fence],
-    [b.answer.fence, a.answer.fence],
+    [a.response.fence, b.response.fence],
+    [b.response.fence, a.response.fence],
   ]);
   return withFences(history, (fence) => swap.get(fence) ?? fence);
 }
 
-/** Somebody else gets all of it between a grant and its release. */
+/** Grants the whole resource to another client between a grant and its release. */
 function intrude(history: History, random: () => number, prefixed: string): History | undefined {
   const held = heldAcquires(history).flatMap((acquire) => {
     const release = history.operations.find(
-      (one) => one.kind === "release" && one.claimId === acquire.claimId && one.answer?.kind === "ended",
+      (one) => one.kind === "release" && one.claimId === acquire.claimId && one.response?.kind === "ended",
     );
-    const { answeredAt = Infinity, asked, answer, claimId } = acquire;
-    const isShrunk = (factsOf(history).claims.get(claimId)?.shrinks.length ?? 0) > 0;
-    if (release?.kind !== "release" || release.answer?.kind !== "ended" || isShrunk) return [];
-    const isRoom =
-      release.sentAt - answeredAt > 10 && release.answer.claimRevision > answer.claimRevision + 1;
-    return isRoom && asked.name.startsWith(prefixed) ? [acquire] : [];
+    const { respondedAt = Infinity, asked, response, claimId } = acquire;
+    const isShrunk = (historyIndexOf(history).claims.get(claimId)?.shrinks.length ?? 0) > 0;
+    if (release?.kind !== "release" || release.response?.kind !== "ended" || isShrunk) return [];
+    const hasGap =
+      release.sentAt - respondedAt > 10 && release.response.claimRevision > response.claimRevision + 1;
+    return hasGap && asked.name.startsWith(prefixed) ? [acquire] : [];
   });
   const victim = pick(held, random);
   if (victim === undefined) return undefined;
-  const { answeredAt = 0, answer, asked } = victim;
+  const { respondedAt = 0, response, asked } = victim;
   const permits = history.capacities.get(asked.name) ?? 1;
   const mode = asked.mode === "permits" ? "permits" : "exclusive";
-  const claimRevision = answer.claimRevision + 0.5;
+  const claimRevision = response.claimRevision + 0.5;
   return added(
     history,
     acquireOf(
       { ...asked, mode, permits },
       {
-        sentAt: answeredAt + 2,
-        answeredAt: answeredAt + 4,
+        sentAt: respondedAt + 2,
+        respondedAt: respondedAt + 4,
         revision: claimRevision,
-        answer: { kind: "held", fence: answer.fence + 0.5, claimRevision, permits },
+        response: { kind: "held", fence: response.fence + 0.5, claimRevision, permits },
       },
     ),
   );
 }
 
-/** Nobody is told of any end, and its session was renewed a moment ago. */
+/** Grants a lock to another client although the hold has not ended and its session was just renewed. */
 function takeOver(history: History, random: () => number): History | undefined {
   const victim = pick(heldAcquires(history), random);
   if (victim?.asked.mode !== "exclusive") return undefined;
-  const time = victim.answeredAt ?? 0;
+  const time = victim.respondedAt ?? 0;
   const until = prefix(history, time);
-  const claim = factsOf(until).claims.get(victim.claimId);
+  const claim = historyIndexOf(until).claims.get(victim.claimId);
   if (claim === undefined || endOf(claim) !== undefined || earliestEnd(until, claim) <= time + 20)
     return undefined;
   const { revision, fence } = highest(until);
@@ -252,71 +292,79 @@ function takeOver(history: History, random: () => number): History | undefined {
     until,
     acquireOf(victim.asked, {
       sentAt: time + 5,
-      answeredAt: time + 15,
+      respondedAt: time + 15,
       revision: claimRevision,
-      answer: { kind: "held", fence: fence + 1, claimRevision, permits: 1 },
+      response: { kind: "held", fence: fence + 1, claimRevision, permits: 1 },
     }),
   );
 }
 
-function looksAt(history: History): readonly (LookName & { readonly answer: { readonly kind: "shown" } })[] {
+function resourceReads(
+  history: History,
+): readonly (GetResourceOperation & { readonly response: { readonly kind: "shown" } })[] {
   return history.operations.filter(
-    (one): one is LookName & { readonly answer: Extract<LookName["answer"], { kind: "shown" }> } =>
-      one.kind === "look-name" && one.answer?.kind === "shown",
+    (
+      one,
+    ): one is GetResourceOperation & {
+      readonly response: Extract<GetResourceOperation["response"], { kind: "shown" }>;
+    } => one.kind === "look-name" && one.response?.kind === "shown",
   );
 }
 
 function showReleased(history: History, random: () => number): History | undefined {
-  const look = pick(looksAt(history), random);
-  if (look?.answer?.kind !== "shown") return undefined;
-  const claim = factsOf(history)
-    .claimsOf(look.name)
-    .find(({ claimId, fence, sightings }) => {
-      const isOver = sightings.some(({ reason, operation }) => {
-        return reason === "released" && (operation.answeredAt ?? Infinity) < look.sentAt;
+  const read = pick(resourceReads(history), random);
+  if (read?.response?.kind !== "shown") return undefined;
+  const claim = historyIndexOf(history)
+    .claimsOf(read.name)
+    .find(({ claimId, fence, observations }) => {
+      const hasEnded = observations.some(({ reason, operation }) => {
+        return reason === "released" && (operation.respondedAt ?? Infinity) < read.sentAt;
       });
       return (
-        fence !== undefined && isOver && look.answer?.kind === "shown" && !look.answer.queue.includes(claimId)
+        fence !== undefined &&
+        hasEnded &&
+        read.response?.kind === "shown" &&
+        !read.response.queue.includes(claimId)
       );
     });
   if (claim?.fence === undefined) return undefined;
   const holder = { claimId: claim.claimId, fence: claim.fence, permits: 1 };
-  return replaced(history, { ...look, answer: { ...look.answer, state: "held", holders: [holder] } });
+  return replaced(history, { ...read, response: { ...read.response, state: "held", holders: [holder] } });
 }
 
 function hideHolder(history: History, random: () => number): History | undefined {
-  const look = pick(looksAt(history), random);
-  if (look?.answer?.kind !== "shown") return undefined;
-  const { answer, revision = 0 } = look;
-  const hidden = answer.holders.find(({ claimId }) => {
-    const { sightings = [] } = factsOf(history).claims.get(claimId) ?? {};
-    const isGranted = sightings.some(
+  const read = pick(resourceReads(history), random);
+  if (read?.response?.kind !== "shown") return undefined;
+  const { response, revision = 0 } = read;
+  const hidden = response.holders.find(({ claimId }) => {
+    const { observations = [] } = historyIndexOf(history).claims.get(claimId) ?? {};
+    const isGranted = observations.some(
       ({ as, claimRevision }) => as === "held" && (claimRevision ?? Infinity) <= revision,
     );
     return (
       isGranted &&
-      sightings.some(({ as, claimRevision }) => as === "ended" && (claimRevision ?? 0) > revision)
+      observations.some(({ as, claimRevision }) => as === "ended" && (claimRevision ?? 0) > revision)
     );
   });
   if (hidden === undefined) return undefined;
-  const holders = answer.holders.filter((holder) => holder !== hidden);
-  const state = holders.length === 0 ? "free" : answer.state;
-  return replaced(history, { ...look, answer: { ...answer, holders, state } });
+  const holders = response.holders.filter((holder) => holder !== hidden);
+  const state = holders.length === 0 ? "free" : response.state;
+  return replaced(history, { ...read, response: { ...response, holders, state } });
 }
 
-/** A read is answered with less than somebody had been shown before it was sent. */
+/** Gives a response a lower revision than one returned before its request was sent. */
 function stale(history: History, random: () => number): History | undefined {
   const reads = history.operations.filter(
-    ({ kind, answer }) => kind === "keepalive" && answer?.kind === "renewed",
+    ({ kind, response }) => kind === "keepalive" && response?.kind === "renewed",
   );
   const read = pick(reads, random);
-  const floor = read === undefined ? 0 : factsOf(history).floorBefore(read.sentAt);
-  if (read?.kind !== "keepalive" || read.answer?.kind !== "renewed" || floor < 12) return undefined;
-  if (read.answer.ended.length > 0) return undefined;
+  const floor = read === undefined ? 0 : historyIndexOf(history).floorBefore(read.sentAt);
+  if (read?.kind !== "keepalive" || read.response?.kind !== "renewed" || floor < 12) return undefined;
+  if (read.response.ended.length > 0) return undefined;
   return replaced(history, { ...read, revision: floor - 1 });
 }
 
-function refuse(history: History): History | undefined {
+function rejectFreeLock(history: History): History | undefined {
   const { revision, time } = highest(history);
   return added(
     history,
@@ -324,15 +372,15 @@ function refuse(history: History): History | undefined {
       { name: "lock/nobody", mode: "exclusive", permits: 1 },
       {
         sentAt: time + 1,
-        answeredAt: time + 2,
+        respondedAt: time + 2,
         revision: revision + 1,
-        answer: { kind: "refused", code: "locked", reason: "held", blockedBy: [] },
+        response: { kind: "refused", code: "locked", reason: "held", blockedBy: [] },
       },
     ),
   );
 }
 
-// ---- permits -------------------------------------------------------------------------------------------------------
+// ---- permits ----------------------------------------------------------------------------------------------
 
 function addPermit(history: History, random: () => number): History | undefined {
   const acquire = pick(
@@ -340,34 +388,43 @@ function addPermit(history: History, random: () => number): History | undefined 
     random,
   );
   if (acquire === undefined) return undefined;
-  return replaced(history, { ...acquire, answer: { ...acquire.answer, permits: acquire.asked.permits + 1 } });
+  return replaced(history, {
+    ...acquire,
+    response: { ...acquire.response, permits: acquire.asked.permits + 1 },
+  });
 }
 
 function growByShrink(history: History, random: () => number): History | undefined {
-  const shrinks = history.operations.filter((one) => one.kind === "shrink" && one.answer?.kind === "held");
+  const shrinks = history.operations.filter((one) => one.kind === "shrink" && one.response?.kind === "held");
   const shrink = pick(shrinks, random);
-  if (shrink?.kind !== "shrink" || shrink.answer?.kind !== "held") return undefined;
-  return replaced(history, { ...shrink, answer: { ...shrink.answer, permits: shrink.answer.permits + 1 } });
+  if (shrink?.kind !== "shrink" || shrink.response?.kind !== "held") return undefined;
+  return replaced(history, {
+    ...shrink,
+    response: { ...shrink.response, permits: shrink.response.permits + 1 },
+  });
 }
 
-// ---- order and identity --------------------------------------------------------------------------------------------
+// ---- order and identity -----------------------------------------------------------------------------------
 
-/** Whoever was granted later is said to have waited before the earlier one asked. */
-function pass(history: History, random: () => number): History | undefined {
+/**
+ * Takes two granted claims and rewrites the later claim. It then appears to have been queued before the
+ * earlier claim was requested.
+ */
+function overtake(history: History, random: () => number): History | undefined {
   const first = pick(heldAcquires(history), random);
   if (first === undefined) return undefined;
-  const later = heldAcquires(history).filter(({ asked, answer, claimId }) => {
+  const later = heldAcquires(history).filter(({ asked, response, claimId }) => {
     const isShared = asked.mode === "shared" && first.asked.mode === "shared";
-    const { acquires = [] } = factsOf(history).claims.get(claimId) ?? {};
+    const { acquires = [] } = historyIndexOf(history).claims.get(claimId) ?? {};
     return (
       asked.name === first.asked.name &&
       !isShared &&
-      answer.fence > first.answer.fence &&
+      response.fence > first.response.fence &&
       acquires.length === 1
     );
   });
   const waiter = pick(later, random);
-  if (waiter === undefined || factsOf(history).claims.get(first.claimId)?.acquires[0]?.id !== first.id)
+  if (waiter === undefined || historyIndexOf(history).claims.get(first.claimId)?.acquires[0]?.id !== first.id)
     return undefined;
   return replaced(history, {
     ...waiter,
@@ -377,24 +434,24 @@ function pass(history: History, random: () => number): History | undefined {
   });
 }
 
-/** Asked again after the answer, it shows another grant. */
+/** Adds a retry of a completed acquire that returns a different grant. */
 function grantTwice(history: History, random: () => number): History | undefined {
   const acquire = pick(heldAcquires(history), random);
   if (acquire === undefined) return undefined;
-  const { answeredAt = 0, answer } = acquire;
+  const { respondedAt = 0, response } = acquire;
   return added(history, {
     ...acquire,
-    sentAt: answeredAt + 1,
-    answeredAt: answeredAt + 2,
-    answer: { ...answer, fence: answer.fence + 0.5 },
+    sentAt: respondedAt + 1,
+    respondedAt: respondedAt + 2,
+    response: { ...response, fence: response.fence + 0.5 },
   });
 }
 
 function revive(history: History, random: () => number): History | undefined {
-  const ended = claimsIn(history).filter(({ fence, sightings }) => {
+  const ended = claimsIn(history).filter(({ fence, observations }) => {
     return (
       fence !== undefined &&
-      sightings.some(({ as, claimRevision }) => as === "ended" && claimRevision !== undefined)
+      observations.some(({ as, claimRevision }) => as === "ended" && claimRevision !== undefined)
     );
   });
   const claim = pick(ended, random);
@@ -405,35 +462,41 @@ function revive(history: History, random: () => number): History | undefined {
     client: "observer",
     claimId: claim.claimId,
     sentAt: time + 1,
-    answeredAt: time + 2,
+    respondedAt: time + 2,
     revision,
-    answer: { kind: "held", fence: claim.fence, claimRevision: revision, permits: 1 },
+    response: { kind: "held", fence: claim.fence, claimRevision: revision, permits: 1 },
   });
 }
 
 function endTwice(history: History, random: () => number): History | undefined {
-  const released = history.operations.filter((one) => one.kind === "release" && one.answer?.kind === "ended");
+  const released = history.operations.filter(
+    (one) => one.kind === "release" && one.response?.kind === "ended",
+  );
   const release = pick(released, random);
-  if (release?.kind !== "release" || release.answer?.kind !== "ended" || release.answer.reason !== "released")
+  if (
+    release?.kind !== "release" ||
+    release.response?.kind !== "ended" ||
+    release.response.reason !== "released"
+  )
     return undefined;
-  const { claimId, answeredAt = 0, revision = 0, answer } = release;
-  const fence = factsOf(history).claims.get(claimId)?.fence;
+  const { claimId, respondedAt = 0, revision = 0, response } = release;
+  const fence = historyIndexOf(history).claims.get(claimId)?.fence;
   if (fence === undefined) return undefined;
-  const look: Bare<LookClaim> = {
+  const read: Bare<GetClaimOperation> = {
     kind: "look-claim",
     client: "observer",
     claimId,
-    sentAt: answeredAt + 1,
-    answeredAt: answeredAt + 2,
-    revision: Math.max(revision, factsOf(history).floorBefore(answeredAt + 1)),
-    answer: { kind: "ended", reason: "cancelled", fence, claimRevision: answer.claimRevision },
+    sentAt: respondedAt + 1,
+    respondedAt: respondedAt + 2,
+    revision: Math.max(revision, historyIndexOf(history).floorBefore(respondedAt + 1)),
+    response: { kind: "ended", reason: "cancelled", fence, claimRevision: response.claimRevision },
   };
-  return added(history, look);
+  return added(history, read);
 }
 
-// ---- beliefs and uses ----------------------------------------------------------------------------------------------
+// ---- lease intervals and resource accesses ----------------------------------------------------------------
 
-function believeOn(history: History, random: () => number): History | undefined {
+function extendLease(history: History, random: () => number): History | undefined {
   const { beliefs } = history;
   const pairs = beliefs.flatMap((first) => {
     const next = beliefs.find((other) => isNext(first, other));
@@ -445,7 +508,7 @@ function believeOn(history: History, random: () => number): History | undefined 
   return { ...history, beliefs: beliefs.map((one) => (one === pair.first ? longer : one)) };
 }
 
-function isNext(first: Belief, other: Belief): boolean {
+function isNext(first: LeaseInterval, other: LeaseInterval): boolean {
   const isExclusive = first.asked.mode === "exclusive" || other.asked.mode === "exclusive";
   return (
     first.asked.name === other.asked.name &&
@@ -469,7 +532,7 @@ function loseUpdate(history: History, random: () => number): History | undefined
   return use === undefined ? undefined : withUse(history, use, { ...use, read: use.read - 1 });
 }
 
-/** Its holder was told that it is written, and the next one gets none. */
+/** Confirms a note write to the holder, but gives the next holder an empty note. */
 function loseNote(history: History, random: () => number): History | undefined {
   const hold = pick(
     heldAcquires(history).filter(({ asked }) => asked.mode === "exclusive"),
@@ -477,7 +540,7 @@ function loseNote(history: History, random: () => number): History | undefined {
   );
   if (hold === undefined) return undefined;
   const { name } = hold.asked;
-  const { fence } = hold.answer;
+  const { fence } = hold.response;
   const next = { name, fence: fence + 1, text: "", how: "seen" } as const;
   return { ...history, notes: [{ name, fence, text: "done", how: "written" }, next] };
 }
@@ -500,13 +563,13 @@ function withUse(history: History, use: Use, changed: Use): History {
   return { ...history, uses: history.uses.map((one) => (one === use ? changed : one)) };
 }
 
-// ---- sessions ------------------------------------------------------------------------------------------------------
+// ---- sessions ---------------------------------------------------------------------------------------------
 
 function expireEarly(history: History, random: () => number): History | undefined {
-  const renewals = [...factsOf(history).sessions.values()].flatMap((session) => session.renewals);
+  const renewals = [...historyIndexOf(history).sessions.values()].flatMap((session) => session.renewals);
   const renewal = pick(renewals, random);
   if (renewal === undefined) return undefined;
-  const time = renewal.answeredAt;
+  const time = renewal.respondedAt;
   const until = prefix(history, time);
   const { revision } = highest(until);
   return added(until, {
@@ -515,88 +578,92 @@ function expireEarly(history: History, random: () => number): History | undefine
     sessionId: renewal.operation.sessionId,
     seen: undefined,
     sentAt: time + 1,
-    answeredAt: time + 10,
+    respondedAt: time + 10,
     revision: revision + 1,
-    answer: { kind: "gone", reason: "expired", endRevision: revision + 1 },
+    response: { kind: "gone", reason: "expired", endRevision: revision + 1 },
   });
 }
 
-/** It was abandoned, the cluster is well, and long after it is still shown. */
-function holdForEver(history: History, random: () => number): History | undefined {
+/** Reports a hold as live long after its session was abandoned in a healthy cluster. */
+function holdForever(history: History, random: () => number): History | undefined {
   const acquire = pick(heldAcquires(history), random);
   if (acquire === undefined) return undefined;
-  const time = acquire.answeredAt ?? 0;
+  const time = acquire.respondedAt ?? 0;
   const until = prefix(history, time);
-  const { sessionId, claimId, answer } = acquire;
-  const session = factsOf(until).sessions.get(sessionId);
+  const { sessionId, claimId, response } = acquire;
+  const session = historyIndexOf(until).sessions.get(sessionId);
   const ttlMs = Math.max(...(session?.renewals.map((renewal) => renewal.ttlMs) ?? []));
   if (ttlMs === -Infinity) return undefined;
-  const claim = factsOf(until).claims.get(claimId);
+  const claim = historyIndexOf(until).claims.get(claimId);
   if (claim === undefined || endOf(claim) !== undefined) return undefined;
   const late = time + latestExpiryMs(ttlMs, history.drift) + 1;
-  const look: Bare<LookClaim> = {
+  const read: Bare<GetClaimOperation> = {
     kind: "look-claim",
     client: "observer",
     claimId,
     sentAt: late,
-    answeredAt: late + 1,
+    respondedAt: late + 1,
     revision: highest(until).revision,
-    answer,
+    response,
   };
   const healthy = [{ from: 0, to: Infinity }];
-  return added({ ...until, healthy, abandoned: [{ sessionId, at: time }] }, look);
+  return added({ ...until, healthy, abandoned: [{ sessionId, at: time }] }, read);
 }
 
-/** Its client walked away, its session lives on, all is well, and long after its grace it still waits. */
-function waitOn(history: History, random: () => number): History | undefined {
+/**
+ * Reports an unpolled claim of a live session as waiting long after its grace period, in a healthy cluster.
+ */
+function waitForever(history: History, random: () => number): History | undefined {
   const acquire = pick(heldAcquires(history), random);
-  const renewal = acquire && factsOf(history).sessions.get(acquire.sessionId)?.renewals[0];
+  const renewal = acquire && historyIndexOf(history).sessions.get(acquire.sessionId)?.renewals[0];
   if (acquire === undefined || renewal === undefined) return undefined;
   const { time, revision } = highest(history);
   const late = time + latestCancelMs(1_000, history.drift) + 1;
-  const look: Bare<LookClaim> = {
+  const read: Bare<GetClaimOperation> = {
     kind: "look-claim",
     client: "observer",
     claimId: "claim-intruder",
     sentAt: late,
-    answeredAt: late + 1,
+    respondedAt: late + 1,
     revision,
-    answer: { kind: "waiting" },
+    response: { kind: "waiting" },
   };
   const waits = acquireOf(acquire.asked, { sentAt: time, queuedAt: time, waitMs: 1_000_000, leftAt: time });
   const unattended = [{ claimId: "claim-intruder", at: time, graceMs: 1_000 }];
-  return added(added({ ...history, healthy: [{ from: 0, to: Infinity }], unattended }, waits), look);
+  return added(added({ ...history, healthy: [{ from: 0, to: Infinity }], unattended }, waits), read);
 }
 
-function giveBackShown(history: History, random: () => number): History | undefined {
+function cancelReportedHold(history: History, random: () => number): History | undefined {
   const acquire = pick(heldAcquires(history), random);
   if (acquire === undefined) return undefined;
   return shownEnded(replaced(history, { ...acquire, leftAt: acquire.sentAt }), acquire, "cancelled");
 }
 
 function liveAgain(history: History, random: () => number): History | undefined {
-  const sessions = [...factsOf(history).sessions.values()];
-  const told = pick(
+  const sessions = [...historyIndexOf(history).sessions.values()];
+  const endedSession = pick(
     sessions.filter(({ ends }) => ends.some(({ reason }) => reason !== "unknown")),
     random,
   );
-  if (told === undefined) return undefined;
+  if (endedSession === undefined) return undefined;
   const { revision, time } = highest(history);
   return added(history, {
     kind: "keepalive",
     client: "revenant",
-    sessionId: told.sessionId,
+    sessionId: endedSession.sessionId,
     seen: undefined,
     sentAt: time + 1,
-    answeredAt: time + 2,
+    respondedAt: time + 2,
     revision,
-    answer: { kind: "renewed", ttlMs: 6_000, leaseMs: 5_400, ended: [] },
+    response: { kind: "renewed", ttlMs: 6_000, leaseMs: 5_400, ended: [] },
   });
 }
 
 function forget(history: History, random: () => number): History | undefined {
   const { revision, time } = highest(history);
-  const sessions = [...factsOf(history).sessions.values()].filter(({ renewals }) => renewals.length > 0);
+  const sessions = [...historyIndexOf(history).sessions.values()].filter(
+    ({ renewals }) => renewals.length > 0,
+  );
   const session = pick(sessions, random);
   if (session === undefined) return undefined;
   return added(history, {
@@ -604,14 +671,14 @@ function forget(history: History, random: () => number): History | undefined {
     client: "forgotten",
     sessionId: session.sessionId,
     sentAt: time + 1,
-    answeredAt: time + 2,
+    respondedAt: time + 2,
     revision,
-    answer: { kind: "gone", reason: "unknown", endRevision: undefined },
+    response: { kind: "gone", reason: "unknown", endRevision: undefined },
   });
 }
 
 function grantToDead(history: History, random: () => number): History | undefined {
-  const sessions = [...factsOf(history).sessions.values()];
+  const sessions = [...historyIndexOf(history).sessions.values()];
   const dead = pick(
     sessions.filter(({ ends }) => ends.some(({ endRevision }) => endRevision !== undefined)),
     random,
@@ -626,9 +693,9 @@ function grantToDead(history: History, random: () => number): History | undefine
       {
         sessionId: dead.sessionId,
         sentAt: time + 1,
-        answeredAt: time + 2,
+        respondedAt: time + 2,
         revision: claimRevision,
-        answer: { kind: "held", fence: fence + 1, claimRevision, permits: 1 },
+        response: { kind: "held", fence: fence + 1, claimRevision, permits: 1 },
       },
     ),
   );
@@ -643,11 +710,11 @@ function skipDelay(history: History, random: () => number): History | undefined 
   const claim = pick(lost, random);
   if (claim?.asked === undefined || claim.fence === undefined) return undefined;
   const time = earliestEnd(history, claim, endOf(claim)?.reason);
-  const answer = { kind: "held", fence: claim.fence + 0.5, claimRevision: 0, permits: 1 } as const;
-  return added(history, acquireOf(claim.asked, { sentAt: time, answeredAt: time + 5, answer }));
+  const response = { kind: "held", fence: claim.fence + 0.5, claimRevision: 0, permits: 1 } as const;
+  return added(history, acquireOf(claim.asked, { sentAt: time, respondedAt: time + 5, response }));
 }
 
-// ---- answers -------------------------------------------------------------------------------------------------------
+// ---- responses --------------------------------------------------------------------------------------------
 
 function fail(history: History): History | undefined {
   const { time } = highest(history);
@@ -656,17 +723,19 @@ function fail(history: History): History | undefined {
     client: "observer",
     name: "lock/a",
     sentAt: time + 1,
-    answeredAt: time + 2,
+    respondedAt: time + 2,
     revision: undefined,
-    answer: { kind: "denied", code: "internal" },
+    response: { kind: "denied", code: "internal" },
   });
 }
 
-function tellLost(history: History, random: () => number): History | undefined {
-  const released = history.operations.filter((one) => one.kind === "release" && one.answer?.kind === "ended");
+function reportLost(history: History, random: () => number): History | undefined {
+  const released = history.operations.filter(
+    (one) => one.kind === "release" && one.response?.kind === "ended",
+  );
   const release = pick(released, random);
-  if (release?.kind !== "release" || release.answer?.kind !== "ended") return undefined;
-  return replaced(history, { ...release, answer: { ...release.answer, kind: "lost" } });
+  if (release?.kind !== "release" || release.response?.kind !== "ended") return undefined;
+  return replaced(history, { ...release, response: { ...release.response, kind: "lost" } });
 }
 
 function endWithoutCause(history: History, random: () => number): History | undefined {

@@ -1,9 +1,11 @@
 /**
- * Notes of locks (SEMANTICS §4): each grant has what the holder before it wrote last. So no note is lost, and none is written by somebody whose
- * hold is over. Where nobody was told whether a note was written, both are right, until a grant shows it.
+ * Checks lock notes (Guarantees §4). Each grant must return the last note written by an earlier holder. This
+ * rules out lost notes and writes after the writer's hold has ended. After a write with an unknown outcome,
+ * both the old and the new value are allowed. A later grant reveals which value is current.
  */
-import { groupBy } from "./facts.ts";
+
 import type { Checker, Finding, NoteRecord } from "./history.ts";
+import { groupBy } from "./history-index.ts";
 
 export const noteRule = "notes";
 
@@ -12,16 +14,16 @@ export const checkNotes: Checker = ({ notes = [] }) =>
 
 function checkName(records: readonly NoteRecord[]): readonly Finding[] {
   const findings: Finding[] = [];
-  /** What the note may be now. */
+  /** The values that the note may currently have. */
   let possible = [""];
-  // The sort keeps the order of what happened under one fence.
+  // The sort is stable, so records with the same fencing token keep their order.
   for (const { name, fence, text, how } of records.toSorted((a, b) => a.fence - b.fence)) {
     if (how === "tried") possible = [...possible, text];
     else {
       if (how === "seen" && !possible.includes(text))
         findings.push({
           rule: noteRule,
-          detail: `the grant ${fence} of ${name} has the note ${JSON.stringify(text)}, not ${JSON.stringify(possible)}`,
+          detail: `grant ${fence} of ${name} returned the note ${JSON.stringify(text)}, expected one of ${JSON.stringify(possible)}`,
           operations: [],
         });
       possible = [text];

@@ -1,9 +1,11 @@
 /**
- * Semaphores (SEMANTICS §5, I2): permits held never exceed the capacity at any entry, nobody holds more than was asked
- * for or gets permits back, and what has ended or was given back is shown by nobody. Counts only what answers prove.
+ * Checks semaphores (Guarantees §5, I2). Held permits never exceed the capacity at any revision. No claim
+ * regains permits or holds more than it requested. Released permits never reappear. The checker counts only
+ * what responses prove.
  */
-import { type ClaimFacts, factsOf, type Sighting } from "./facts.ts";
-import type { Checker, Finding, History, LookName } from "./history.ts";
+
+import type { Checker, Finding, GetResourceOperation, History } from "./history.ts";
+import { type ClaimHistory, type ClaimObservation, historyIndexOf } from "./history-index.ts";
 import { type Interval, intervalsOf, isHeldAt, keptAt } from "./intervals.ts";
 
 export const permitsRule = "I2-permits";
@@ -14,13 +16,13 @@ export const checkPermits: Checker = (history) => [
   ...history.operations.flatMap((operation) =>
     operation.kind === "look-name" ? shownSum(history, operation) : [],
   ),
-  ...[...factsOf(history).claims.values()].flatMap(growth),
+  ...[...historyIndexOf(history).claims.values()].flatMap(growth),
 ];
 
-/** At every grant: with it, and with all that were held for certain. */
+/** Checks the capacity at each grant, counting the granted permits and all definitely held permits. */
 function sums(history: History, name: string, capacity: number): readonly Finding[] {
   const intervals = intervalsOf(history);
-  const held = factsOf(history)
+  const held = historyIndexOf(history)
     .claimsOf(name)
     .flatMap(({ claimId }) => {
       const interval = intervals.get(claimId);
@@ -28,59 +30,65 @@ function sums(history: History, name: string, capacity: number): readonly Findin
     })
     .sort((a, b) => a.grantTo - b.grantTo);
   const findings: Finding[] = [];
-  let alive: Interval[] = [];
+  let active: Interval[] = [];
   for (const interval of held) {
     const at = interval.grantTo;
-    alive = alive.filter((other) => isHeldAt(other, at));
+    active = active.filter((other) => isHeldAt(other, at));
     const all = [
-      ...alive.filter((other) => isHeldAt(other, at)),
+      ...active.filter((other) => isHeldAt(other, at)),
       ...(isHeldAt(interval, at) ? [interval] : []),
     ];
     const sum = all.reduce((total, { claim }) => total + keptAt(claim, at).least, 0);
     if (sum > capacity) {
-      const who = all.map(({ claim }) => claim.claimId).join(", ");
-      const detail = `${sum} of ${capacity} permits of ${name} are held at ${at}: ${who}`;
+      const holders = all.map(({ claim }) => claim.claimId).join(", ");
+      const detail = `${sum} of ${capacity} permits of ${name} are held at ${at}: ${holders}`;
       findings.push({ rule: permitsRule, detail, operations: all.flatMap(({ claim }) => idsOf(claim)) });
     }
-    alive.push(interval);
+    active.push(interval);
   }
   return findings;
 }
 
-function idsOf({ acquires }: ClaimFacts): readonly number[] {
+function idsOf({ acquires }: ClaimHistory): readonly number[] {
   return acquires.slice(0, 1).map(({ id }) => id);
 }
 
-function shownSum({ capacities }: History, { id, name, answer, revision }: LookName): readonly Finding[] {
+function shownSum(
+  { capacities }: History,
+  { id, name, response, revision }: GetResourceOperation,
+): readonly Finding[] {
   const capacity = capacities.get(name);
-  if (capacity === undefined || answer?.kind !== "shown") return [];
+  if (capacity === undefined || response?.kind !== "shown") return [];
   const findings: Finding[] = [];
-  const sum = answer.holders.reduce((total, { permits }) => total + permits, 0);
+  const sum = response.holders.reduce((total, { permits }) => total + permits, 0);
   if (sum > capacity) {
     const detail = `${name} shows ${sum} of ${capacity} permits held at ${revision}`;
     findings.push({ rule: permitsRule, detail, operations: [id] });
   }
-  if (answer.capacity !== undefined && answer.capacity !== capacity) {
-    const detail = `${name} has the capacity ${capacity} and shows ${answer.capacity}`;
+  if (response.capacity !== undefined && response.capacity !== capacity) {
+    const detail = `${name} has capacity ${capacity} but reports ${response.capacity}`;
     findings.push({ rule: permitsRule, detail, operations: [id] });
   }
   return findings;
 }
 
-/** Never more than asked for, nor more than before; and a shrink that was answered is seen by all who ask later. */
-function growth(claim: ClaimFacts): readonly Finding[] {
+/**
+ * Checks that a claim's permit count never increases or exceeds the requested count. Also checks that later
+ * requests see a completed shrink.
+ */
+function growth(claim: ClaimHistory): readonly Finding[] {
   const { asked, claimId } = claim;
   if (asked === undefined) return [];
-  const shown = claim.sightings.filter(({ permits }) => permits !== undefined);
+  const shown = claim.observations.filter(({ permits }) => permits !== undefined);
   const findings: Finding[] = [];
-  for (const sighting of shown) {
-    const { permits = 0, operation } = sighting;
-    const before = shown.find((other) => isBefore(other, sighting) && (other.permits ?? 0) < permits);
+  for (const observation of shown) {
+    const { permits = 0, operation } = observation;
+    const before = shown.find((other) => isBefore(other, observation) && (other.permits ?? 0) < permits);
     const least = Math.min(asked.permits, ...claim.shrinks.map((shrink) => shrink.permits));
     const isMoreThanKept =
-      operation.kind === "shrink" && operation.answer?.kind === "held" && permits > operation.permits;
+      operation.kind === "shrink" && operation.response?.kind === "held" && permits > operation.permits;
     if (permits <= asked.permits && permits >= least && before === undefined && !isMoreThanKept) continue;
-    const detail = `${claimId} asked for ${asked.permits} of ${asked.name} and is shown with ${permits}${
+    const detail = `${claimId} requested ${asked.permits} of ${asked.name} but is reported with ${permits}${
       before === undefined ? "" : ` after ${before.permits}`
     }`;
     const operations = [...(before === undefined ? [] : [before.operation.id]), operation.id];
@@ -89,7 +97,7 @@ function growth(claim: ClaimFacts): readonly Finding[] {
   return findings;
 }
 
-function isBefore(a: Sighting, b: Sighting): boolean {
-  if ((a.operation.answeredAt ?? Infinity) < b.operation.sentAt) return true;
+function isBefore(a: ClaimObservation, b: ClaimObservation): boolean {
+  if ((a.operation.respondedAt ?? Infinity) < b.operation.sentAt) return true;
   return a.exactRevision !== undefined && b.exactRevision !== undefined && a.exactRevision < b.exactRevision;
 }

@@ -1,7 +1,8 @@
 /**
- * What the locks protect: a counter behind each name that is read and then written. With fencing it keeps the two marks of
- * SEMANTICS §6 and refuses what is older; without, it takes everything, as most resources in the world do. It knows nothing of sessions and
- * leases: the fence is all that it has.
+ * The resource that the locks protect: one read-modify-write counter per name. With fencing, the resource
+ * keeps the two high-water marks described in Guarantees §6 and rejects older tokens. Without fencing, it
+ * accepts every access, like most real resources. The resource sees only fencing tokens, not sessions or
+ * leases.
  */
 import type { Mode, Use } from "./history.ts";
 
@@ -11,7 +12,7 @@ interface Counter {
   sharedMark: number;
 }
 
-export interface Grip {
+export interface FencedAccess {
   readonly client: string;
   readonly name: string;
   readonly mode: Exclude<Mode, "permits">;
@@ -41,40 +42,46 @@ export class Resource {
     return known;
   }
 
-  #isNewEnough({ mode, fence, name }: Grip): boolean {
+  #isNewEnough({ mode, fence, name }: FencedAccess): boolean {
     if (!this.#isFenced(name)) return true;
     const { exclusiveMark, sharedMark } = this.#counter(name);
     return fence >= (mode === "exclusive" ? Math.max(exclusiveMark, sharedMark) : exclusiveMark);
   }
 
-  /** Check and use are one step. False when the fence is too old. */
-  #admit(grip: Grip): boolean {
-    if (!this.#isNewEnough(grip)) return false;
-    const { mode, fence, name } = grip;
+  /**
+   * Atomically checks the fencing token and updates the high-water mark. Returns false if the token is stale.
+   */
+  #admit(access: FencedAccess): boolean {
+    if (!this.#isNewEnough(access)) return false;
+    const { mode, fence, name } = access;
     const counter = this.#counter(name);
     if (mode === "exclusive") counter.exclusiveMark = fence;
     else counter.sharedMark = Math.max(counter.sharedMark, fence);
     return true;
   }
 
-  /** The value, or undefined when the fence is too old. */
-  read(grip: Grip): number | undefined {
-    return this.#admit(grip) ? this.#counter(grip.name).value : undefined;
+  /** Returns the counter's value, or undefined if the fencing token is stale. */
+  read(access: FencedAccess): number | undefined {
+    return this.#admit(access) ? this.#counter(access.name).value : undefined;
   }
 
   /**
-   * Moves an amount from the first counter to the second, after both were read, in one step: both or none, as a database does it. False when it
-   * was refused.
+   * Atomically transfers `amount` from the first counter to the second, given the values read earlier.
+   * Returns false if the transfer was rejected.
    */
-  move(grips: readonly [Grip, Grip], read: readonly [number, number], amount: number): boolean {
-    const accepted = grips.every((grip) => this.#isNewEnough(grip));
+  move(
+    accesses: readonly [FencedAccess, FencedAccess],
+    read: readonly [number, number],
+    amount: number,
+  ): boolean {
+    const accepted = accesses.every((access) => this.#isNewEnough(access));
     const changes = [-amount, amount] as const;
-    for (const [i, grip] of grips.entries()) {
-      const { client, name, mode, fence } = grip;
+    for (const [i, access] of accesses.entries()) {
+      const { client, name, mode, fence } = access;
       const before = read[i] as number;
       const wrote = before + (changes[i] as number);
       if (accepted) {
-        this.#admit(grip);
+        this.#admit(access);
         this.#counter(name).value = wrote;
       }
       this.#used({ client, name, mode, fence, at: this.#now(), accepted, read: before, wrote });
@@ -82,23 +89,28 @@ export class Resource {
     return accepted;
   }
 
-  /** Every write adds one, and moves add nothing: so this is known without a look at who wrote when. */
+  /**
+   * Checks that the counters sum to the number of writes. Every write adds one, and transfers add nothing.
+   */
   get isBalanced(): boolean {
     let sum = 0;
     for (const { value } of this.#counters.values()) sum += value;
     return sum === this.#written;
   }
 
-  /** For whoever asks by messages: reads, or writes what follows from `read`. Gives the value that was read, or undefined when it was refused. */
-  use(grip: Grip, read: number | undefined): number | undefined {
-    if (read === undefined) return this.read(grip);
-    return this.write(grip, read) ? read : undefined;
+  /**
+   * Entry point for remote clients: reads if `read` is undefined, and otherwise writes `read + 1`. Returns
+   * the value read, or undefined if the access was rejected.
+   */
+  use(access: FencedAccess, read: number | undefined): number | undefined {
+    if (read === undefined) return this.read(access);
+    return this.write(access, read) ? read : undefined;
   }
 
-  /** Writes what follows from the value that was read. False when it was refused. */
-  write(grip: Grip, read: number): boolean {
-    const { client, name, mode, fence } = grip;
-    const accepted = this.#admit(grip);
+  /** Writes `read + 1`. Returns false if the write was rejected. */
+  write(access: FencedAccess, read: number): boolean {
+    const { client, name, mode, fence } = access;
+    const accepted = this.#admit(access);
     const isWrite = mode === "exclusive";
     const wrote = isWrite ? read + 1 : read;
     if (accepted && isWrite) {

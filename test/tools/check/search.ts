@@ -1,96 +1,106 @@
 /**
- * A just-in-time search for an order of steps on one name (Lowe, "Testing for linearizability", 2017): walk the times,
- * keep every state that may be; at the end of a step extend each only as far as that step needs. A pending read that
- * fits is taken at once: it changes nothing, so that is always safe. No state left: no order exists.
- * It knows nothing of sessions, answers or revisions. Gives up at a bound, which is no pass.
+ * Just-in-time linearization of the steps on one resource (Lowe, "Testing for linearizability", 2017). The
+ * search sweeps through time and keeps every possible state. When a step ends, each state is extended only as
+ * far as that step requires. A matching pending read is applied immediately. This is safe because a read
+ * changes nothing. If no state remains, no valid order exists. The search is independent of sessions,
+ * responses and revisions. Exceeding the work budget counts as a failure.
  */
 import { unreachable } from "../../../src/base/assert.ts";
-import { groupBy } from "./facts.ts";
 import type { Mode } from "./history.ts";
+import { groupBy } from "./history-index.ts";
 
-export interface Want {
+export interface StepDemand {
   readonly mode: Mode;
-  /** At most, and at least (it may have been shrunk). */
+  /** Upper and lower bounds on the permits held. They differ if the claim may have been shrunk. */
   readonly permits: number;
   readonly least: number;
 }
 
-interface Between {
-  /** It took effect not before. */
+interface TimeRange {
+  /** The earliest time at which the step can take effect. */
   readonly from: number;
-  /** And not after. Infinity: perhaps never, unless it is certain. */
+  /**
+   * The latest time at which the step can take effect. Infinity makes the step optional, unless the step is
+   * marked as certain.
+   */
   readonly to: number;
 }
 
 export type Step =
-  /** Certain, with its fence when that is known; or one that nobody was told of, which may never have happened. */
-  | (Between & {
+  /**
+   * A certain or an unobserved grant. A certain grant definitely happened, and has its fencing token if
+   * known. An unobserved grant may never have happened.
+   */
+  | (TimeRange & {
       readonly kind: "grant";
       readonly claimId: string;
-      readonly want: Want;
+      readonly want: StepDemand;
       readonly fence: number | undefined;
       readonly isCertain: boolean;
     })
-  /** If it was granted it is over by `to`, and cannot be granted later. */
-  | (Between & { readonly kind: "end"; readonly claimId: string })
-  /** Exactly these hold. */
-  | (Between & { readonly kind: "look"; readonly holders: readonly string[] })
-  | (Between & { readonly kind: "see"; readonly claimId: string; readonly isHeld: boolean })
-  /** Holders leave no room for it; some of them may be known. */
-  | (Between & {
+  /** If the claim was granted, it has ended by `to`. The claim cannot be granted after `to`. */
+  | (TimeRange & { readonly kind: "end"; readonly claimId: string })
+  /** A read that returned exactly these holders. */
+  | (TimeRange & { readonly kind: "look"; readonly holders: readonly string[] })
+  | (TimeRange & { readonly kind: "see"; readonly claimId: string; readonly isHeld: boolean })
+  /** A rejection caused by the current holders. `holders` may list only some of them. */
+  | (TimeRange & {
       readonly kind: "refused";
       readonly claimId: string;
-      readonly want: Want;
+      readonly want: StepDemand;
       readonly holders: readonly string[];
     });
 
-export type Searched =
+export type LinearizationResult =
   | { readonly kind: "linearizable"; readonly work: number }
-  /** `at`: the first step that fits nowhere. `holders`: of one state before it. */
+  /**
+   * `at` is the first step that cannot be linearized. `holders` comes from one of the states that precede
+   * that step.
+   */
   | { readonly kind: "refuted"; readonly at: Step; readonly holders: readonly string[] }
   | { readonly kind: "out-of-budget"; readonly at: Step };
 
 type Grant = Extract<Step, { kind: "grant" }>;
 type End = Extract<Step, { kind: "end" }>;
-type Refused = Extract<Step, { kind: "refused" }>;
+type Rejection = Extract<Step, { kind: "refused" }>;
 type Read = Exclude<Step, Grant | End>;
 
-/** One state that may be. */
+/** One possible state of the resource. */
 interface Configuration {
   readonly holders: readonly Grant[];
-  /** Grants taken so far, of those that are under way or may still be asked about. */
+  /** The grants applied in this state, excluding settled ones. */
   readonly taken: ReadonlySet<Grant>;
   readonly lastFence: number;
-  /** Reads that are under way and did not fit yet. */
+  /** Pending reads that have not matched a state yet. */
   readonly unread: readonly Read[];
 }
 
 export interface Limits {
-  /** Of a semaphore. */
+  /** The semaphore's capacity. */
   readonly capacity: number;
-  /** Holders, grants and reads that may be looked at, over all states. */
+  /** The maximum number of holders, grants and reads to examine, summed over all states. */
   readonly workMax: number;
 }
 
-export function search(steps: readonly Step[], limits: Limits): Searched {
+export function search(steps: readonly Step[], limits: Limits): LinearizationResult {
   return new Search(steps, limits).run();
 }
 
 class OutOfBudget extends Error {}
 
-/** Steps under way, and the states that may be; walks once. */
+/** Tracks the pending steps and the possible states. Each instance runs once. */
 class Search {
   readonly #limits: Limits;
   readonly #steps: readonly Step[];
   readonly #numbers: ReadonlyMap<Step, number>;
   readonly #grantOf = new Map<string, Grant>();
   readonly #endOf = new Map<string, End>();
-  /** Those that began and whose claim is not over. */
+  /** Grants that have started and are not yet settled. */
   readonly #grants = new Set<Grant>();
   readonly #begun = new Set<Step>();
-  /** Granted in all states, or over in all of them. */
+  /** Grants that are applied in all states or have ended in all states. */
   readonly #settled = new Set<Grant>();
-  /** Claims that are over. */
+  /** IDs of ended claims. */
   readonly #closed = new Set<string>();
   #configurations: readonly Configuration[];
   #work = 0;
@@ -106,7 +116,7 @@ class Search {
     this.#configurations = [{ holders: [], taken: new Set(), lastFence: 0, unread: [] }];
   }
 
-  run(): Searched {
+  run(): LinearizationResult {
     for (const { step, isEnd } of eventsOf(this.#steps)) {
       const before = this.#configurations;
       try {
@@ -135,7 +145,7 @@ class Search {
     );
   }
 
-  /** Every state in which the step has happened, reached with as little else as it needs. */
+  /** Computes every state in which the step has taken effect, applying as few other steps as possible. */
   #finish(step: Step): void {
     const reached = new Map<string, Configuration>();
     const visited = new Set<string>();
@@ -151,7 +161,7 @@ class Search {
     this.#configurations = this.#withoutDominated([...reached.values()]);
   }
 
-  /** All states agree on it from here on, so they need not remember it. */
+  /** Removes a grant from the individual states once all states agree on it. */
   #settle(grant: Grant, reached: Map<string, Configuration>): void {
     this.#grants.delete(grant);
     this.#settled.add(grant);
@@ -177,7 +187,7 @@ class Search {
     for (const next of this.#moves(configuration, target)) this.#reach(next, target, found);
   }
 
-  /** Of work, in what was looked at; so that the bound is one of time too, whatever the steps are. */
+  /** Charges the budget per item examined, so that the budget also bounds the running time for any input. */
   #spend(work: number): void {
     this.#work += work;
     if (this.#work > this.#limits.workMax) throw new OutOfBudget();
@@ -191,7 +201,7 @@ class Search {
     const { holders, unread } = configuration;
     switch (step.kind) {
       case "grant":
-        // One that may never have happened binds nobody: its end does.
+        // An uncertain grant imposes no constraint by itself, but its end step does.
         return !step.isCertain || this.#isTaken(configuration, step);
       case "end": {
         const grant = this.#grantOf.get(step.claimId);
@@ -204,7 +214,10 @@ class Search {
     }
   }
 
-  /** A grant that nobody was told of cannot come after its end: what only it explains must be explained now. */
+  /**
+   * Reads that depend on an unobserved grant must be resolved before the grant's end step. The grant cannot
+   * take effect after that step.
+   */
   #isLastChance(configuration: Configuration, step: Step): boolean {
     if (step.kind !== "end" || configuration.unread.length === 0) return false;
     const grant = this.#grantOf.get(step.claimId);
@@ -212,18 +225,18 @@ class Search {
   }
 
   /**
-   * What may be done next. Ends wait until a grant, a look or their own time needs them. Before the target, a read that
-   * is under way may want a state that the way to the target does not pass.
+   * Returns the successor states. End steps are deferred until a grant, a read or their own deadline requires
+   * them. A pending read may need a state that is not on the direct path to the target.
    */
   #moves(configuration: Configuration, target: Step): readonly Configuration[] {
     const goals: Step[] = [target];
     for (const read of configuration.unread) if (read !== target) goals.push(read);
     const moves: Configuration[] = [];
-    for (const goal of goals) moves.push(...this.#towards(configuration, goal));
+    for (const goal of goals) moves.push(...this.#toward(configuration, goal));
     return [...moves, ...this.#explaining(configuration)];
   }
 
-  #towards(configuration: Configuration, goal: Step): readonly Configuration[] {
+  #toward(configuration: Configuration, goal: Step): readonly Configuration[] {
     const { holders } = configuration;
     switch (goal.kind) {
       case "grant":
@@ -246,7 +259,8 @@ class Search {
         const surplus = holders.find(({ claimId }) => !goal.holders.includes(claimId));
         const missing = goal.holders.find((claimId) => !holders.some((holder) => holder.claimId === claimId));
         const wanted = missing === undefined ? undefined : this.#grantOf.get(missing);
-        // A holder that must leave may have to stay until a grant has been seen beside it: both orders are tried.
+        // Try both orders. A read may have to observe the surplus holder and a new grant together, before
+        // that holder ends.
         const ended = surplus === undefined ? [] : this.#ended(configuration, surplus);
         return wanted === undefined ? ended : [...ended, ...this.#nextGrants(configuration, wanted)];
       }
@@ -256,8 +270,9 @@ class Search {
   }
 
   /**
-   * The grants that may come next, each after the ends that it needs. Fences rise, so of the certain ones it is the one
-   * with the smallest, or one whose fence nobody saw.
+   * Returns the state after each possible next grant, including the end steps that the grant requires.
+   * Fencing tokens increase, so the next certain grant has either the lowest remaining token or an unknown
+   * token.
    */
   #nextGrants(configuration: Configuration, wanted: Grant | undefined): readonly Configuration[] {
     const { taken, lastFence } = configuration;
@@ -275,8 +290,8 @@ class Search {
   }
 
   /**
-   * Grants that nobody was told of explain refusals that those they name do not explain, and nothing else. For permits it
-   * may take several of them, in whatever order.
+   * Applies unobserved grants only to explain rejections that the listed blockers do not explain. A semaphore
+   * may need several such grants, in any order.
    */
   #explaining(configuration: Configuration): readonly Configuration[] {
     const explained: Configuration[] = [];
@@ -284,7 +299,7 @@ class Search {
     const explain = (before: Configuration): void => {
       const { unread, taken } = before;
       if (!unread.some((read) => read.kind === "refused" && !this.#isExplained(read))) return;
-      for (const grant of this.#unheard(taken)) {
+      for (const grant of this.#unobservedGrants(taken)) {
         for (const next of this.#granted(before, grant)) {
           const key = this.#keyOf(next);
           if (visited.has(key)) continue;
@@ -298,18 +313,19 @@ class Search {
     return explained;
   }
 
-  /** The holders that the refusal names are reason enough. */
-  #isExplained({ want, holders }: Refused): boolean {
+  /** Returns true if the blockers listed in the rejection are enough to explain it. */
+  #isExplained({ want, holders }: Rejection): boolean {
     if (want.mode !== "permits") return holders.length > 0;
     const named = holders.reduce((sum, claimId) => sum + (this.#grantOf.get(claimId)?.want.permits ?? 0), 0);
     return named + want.permits > this.#limits.capacity;
   }
 
   /**
-   * Of the grants that nobody was told of, one of each kind. Those that may end at any time from now on differ only in
-   * how long they may last: then the one that must end first is as good as any, because another can take its place.
+   * Returns one unobserved grant per equivalence class: the grant that must end first. Trying that grant is
+   * enough, because another grant can replace it afterward. Grants with pending end steps differ only in how
+   * long they can last.
    */
-  #unheard(taken: ReadonlySet<Grant>): readonly Grant[] {
+  #unobservedGrants(taken: ReadonlySet<Grant>): readonly Grant[] {
     this.#spend(this.#grants.size);
     const kinds = new Map<string, Grant>();
     for (const grant of this.#grants) {
@@ -325,56 +341,57 @@ class Search {
   }
 
   #granted(configuration: Configuration, grant: Grant): readonly Configuration[] {
-    return this.#madeRoom(configuration, grant).map((room) => {
-      const fence = grant.fence ?? room.lastFence;
-      const holders = [...room.holders, grant];
-      return this.#read({ ...room, holders, taken: new Set([...room.taken, grant]), lastFence: fence });
+    return this.#freeCapacity(configuration, grant).map((freed) => {
+      const fence = grant.fence ?? freed.lastFence;
+      const holders = [...freed.holders, grant];
+      return this.#read({ ...freed, holders, taken: new Set([...freed.taken, grant]), lastFence: fence });
     });
   }
 
-  /** Every least set of ends after which the grant fits. */
-  #madeRoom(configuration: Configuration, grant: Grant): readonly Configuration[] {
-    if (this.#isRoom(configuration.holders, grant.want)) return [configuration];
-    const inTheWay =
+  /** Returns one state for each minimal set of end steps that frees enough capacity for the grant. */
+  #freeCapacity(configuration: Configuration, grant: Grant): readonly Configuration[] {
+    if (this.#hasCapacity(configuration.holders, grant.want)) return [configuration];
+    const blockers =
       grant.want.mode === "shared"
         ? configuration.holders.filter(({ want }) => want.mode === "exclusive")
         : configuration.holders;
     if (grant.want.mode !== "permits") {
-      let room: Configuration | undefined = configuration;
-      for (const holder of inTheWay) room = room === undefined ? undefined : this.#ended(room, holder)[0];
-      return room === undefined ? [] : [room];
+      let freed: Configuration | undefined = configuration;
+      for (const holder of blockers) freed = freed === undefined ? undefined : this.#ended(freed, holder)[0];
+      return freed === undefined ? [] : [freed];
     }
-    return this.#madeRoomForPermits(configuration, grant);
+    return this.#freePermits(configuration, grant);
   }
 
   /**
-   * Permits may be given back by many sets of holders. Of those that ended in another order only one is followed; what
-   * they had read on the way is part of what they are.
+   * Many different sets of holders can free enough permits. Each set is explored once, regardless of the
+   * order in which its holders ended. Orders that matched different reads along the way are explored
+   * separately.
    */
-  #madeRoomForPermits(configuration: Configuration, grant: Grant): readonly Configuration[] {
-    const rooms: Configuration[] = [];
+  #freePermits(configuration: Configuration, grant: Grant): readonly Configuration[] {
+    const freedStates: Configuration[] = [];
     const seen = new Set<string>();
     const tight = [configuration];
-    // Grows while it is walked.
+    // `tight` grows during the iteration.
     for (const one of tight) {
       for (const ended of one.holders.flatMap((holder) => this.#ended(one, holder))) {
         const key = this.#keyOf(ended);
         if (seen.has(key)) continue;
         seen.add(key);
-        (this.#isRoom(ended.holders, grant.want) ? rooms : tight).push(ended);
+        (this.#hasCapacity(ended.holders, grant.want) ? freedStates : tight).push(ended);
       }
     }
-    return rooms;
+    return freedStates;
   }
 
-  #isRoom(holders: readonly Grant[], want: Want): boolean {
+  #hasCapacity(holders: readonly Grant[], want: StepDemand): boolean {
     if (want.mode === "exclusive") return holders.length === 0;
     if (want.mode === "shared") return holders.every((holder) => holder.want.mode !== "exclusive");
     const held = holders.reduce((sum, holder) => sum + holder.want.least, 0);
     return held + want.least <= this.#limits.capacity;
   }
 
-  /** Without this holder, if its end is under way. */
+  /** If the holder's end step is pending, returns the state without that holder. */
   #ended(configuration: Configuration, holder: Grant): readonly Configuration[] {
     const end = this.#endOf.get(holder.claimId);
     if (end === undefined || !this.#begun.has(end)) return [];
@@ -382,7 +399,7 @@ class Search {
     return [this.#read({ ...configuration, holders })];
   }
 
-  /** Whatever is under way and fits is taken. */
+  /** Applies every pending read that matches the state. */
   #read(configuration: Configuration): Configuration {
     const unread = configuration.unread.filter((read) => !this.#fits(configuration, read));
     return unread.length === configuration.unread.length ? configuration : { ...configuration, unread };
@@ -411,9 +428,12 @@ class Search {
     }
   }
 
-  /** With as much as they may hold: else nothing is concluded. */
-  #isFree(holders: readonly Grant[], want: Want): boolean {
-    if (want.mode !== "permits") return this.#isRoom(holders, want);
+  /**
+   * Uses the upper bound on each holder's permits. As a result, only a definitely unjustified rejection fails
+   * the check.
+   */
+  #isFree(holders: readonly Grant[], want: StepDemand): boolean {
+    if (want.mode !== "permits") return this.#hasCapacity(holders, want);
     const held = holders.reduce((sum, holder) => sum + holder.want.permits, 0);
     return held + want.permits <= this.#limits.capacity;
   }
@@ -433,7 +453,9 @@ class Search {
     return numbers.sort((a, b) => a - b).join();
   }
 
-  /** Of equal states the one that has read more is as good as all that have read less. */
+  /**
+   * Among otherwise equal states, a state dominates the others if it has matched a superset of their reads.
+   */
   #withoutDominated(configurations: readonly Configuration[]): readonly Configuration[] {
     if (configurations.length < 2) return configurations;
     const kept: Configuration[] = [];
@@ -456,11 +478,14 @@ interface Event {
   readonly isEnd: boolean;
 }
 
-/** Beginnings before ends at one time: what touches may overlap. */
+/**
+ * At equal times, start events sort before end events, so steps whose time ranges touch count as concurrent.
+ */
 function eventsOf(steps: readonly Step[]): readonly Event[] {
   const events: Event[] = [];
   for (const step of steps) {
-    // What cannot begin before it must be over never happens, and its end refutes it.
+    // A step that starts after its deadline can never take effect. The search then rejects the history at
+    // that step's end event.
     if (step.from < Infinity) events.push({ at: step.from, step, isEnd: false });
     if (step.to < Infinity) events.push({ at: step.to, step, isEnd: true });
   }

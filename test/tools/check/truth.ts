@@ -1,18 +1,19 @@
 /**
- * Answers that must never be given (SEMANTICS §1 rule 1, §2, §3, §4): "gone" of a session that lives, an end whose cause
- * nobody gave, a refusal that makes no sense, a hold handed on before its lock-delay was over (I8). Each is judged by
- * times and by what was asked; never by revisions.
+ * Detects responses that are never valid (Guarantees §1 rule 1, §2, §3, §4). Such a response reports a live
+ * session as ended, or shows a claim or session ending without a cause. Impossible error codes and grants
+ * during lock-delay (I8) are also invalid. Uses only timestamps and requests, never revisions.
  */
+
+import type { Acquire, Checker, Finding, History, Operation, Release } from "./history.ts";
 import {
-  type ClaimFacts,
+  type ClaimHistory,
   earliestEnd,
   endOf,
-  factsOf,
   firstSent,
+  historyIndexOf,
   isConflict,
-  type SessionFacts,
-} from "./facts.ts";
-import type { Acquire, Checker, Finding, History, Operation, Release } from "./history.ts";
+  type SessionHistory,
+} from "./history-index.ts";
 
 export const goneRule = "truth-gone";
 export const causeRule = "truth-cause";
@@ -21,75 +22,79 @@ export const codeRule = "truth-code";
 export const delayRule = "I8-lock-delay";
 
 export const checkTruth: Checker = (history) => {
-  const { sessions, claims, names } = factsOf(history);
+  const { sessions, claims, names } = historyIndexOf(history);
   return [
     ...[...sessions.values()].flatMap((session) => [
-      ...livesAgain(history, session),
+      ...resurrections(history, session),
       ...forgotten(history, session),
     ]),
     ...[...claims.values()].flatMap((claim) => [...causeless(history, claim), ...releases(claim)]),
     ...history.operations.flatMap((operation) => codes(history, operation)),
-    ...names.flatMap((name) => delays(history, factsOf(history).claimsOf(name))),
+    ...names.flatMap((name) => delays(history, historyIndexOf(history).claimsOf(name))),
   ];
 };
 
-/** How long the end of a session is remembered at least, milliseconds of cluster time (SEMANTICS §2). */
+/**
+ * The minimum time for which an ended session is remembered, in milliseconds of cluster time (Guarantees §2).
+ */
 const tombstoneMs = 3_600_000;
 
-// ---- sessions ------------------------------------------------------------------------------------------------------
+// ---- sessions ---------------------------------------------------------------------------------------------
 
-/** Told that it ended, and later an answer to a later question shows it live. */
-function livesAgain({ drift }: History, session: SessionFacts): readonly Finding[] {
-  const told = session.ends.find(({ reason }) => reason !== "unknown");
-  if (told === undefined) return [];
-  const again = session.renewals.find(({ sentAt, answeredAt }) => {
-    return sentAt > told.answeredAt && answeredAt - told.answeredAt < tombstoneMs * (1 - drift);
+/** Detects a session that is reported as ended and then, in response to a later request, as live. */
+function resurrections({ drift }: History, session: SessionHistory): readonly Finding[] {
+  const end = session.ends.find(({ reason }) => reason !== "unknown");
+  if (end === undefined) return [];
+  const again = session.renewals.find(({ sentAt, respondedAt }) => {
+    return sentAt > end.respondedAt && respondedAt - end.respondedAt < tombstoneMs * (1 - drift);
   });
   const reasons = new Set(session.ends.map(({ reason }) => reason).filter((reason) => reason !== "unknown"));
   const findings: Finding[] = [];
   if (again !== undefined) {
-    const detail = `${session.sessionId} was told ${told.reason} at ${told.answeredAt} and is live again`;
-    findings.push({ rule: goneRule, detail, operations: [told.operation.id, again.operation.id] });
+    const detail = `${session.sessionId} was reported ${end.reason} at ${end.respondedAt} and later as live`;
+    findings.push({ rule: goneRule, detail, operations: [end.operation.id, again.operation.id] });
   }
   if (reasons.size > 1) {
-    const detail = `${session.sessionId} ended in two ways: ${[...reasons].join(", ")}`;
+    const detail = `${session.sessionId} has conflicting end reasons: ${[...reasons].join(", ")}`;
     findings.push({ rule: goneRule, detail, operations: session.ends.map(({ operation }) => operation.id) });
   }
   return [...findings, ...endsWithoutCause(session)];
 }
 
-function endsWithoutCause(session: SessionFacts): readonly Finding[] {
+function endsWithoutCause(session: SessionHistory): readonly Finding[] {
   const causes = { closed: firstSent(session.closes), killed: firstSent(session.kills) };
-  return session.ends.flatMap(({ reason, answeredAt, operation }): readonly Finding[] => {
+  return session.ends.flatMap(({ reason, respondedAt, operation }): readonly Finding[] => {
     if (reason !== "closed" && reason !== "killed") return [];
-    if (causes[reason] <= answeredAt) return [];
-    const detail = `${session.sessionId} is told ${reason}, and nobody asked for that`;
+    if (causes[reason] <= respondedAt) return [];
+    const detail = `${session.sessionId} was reported ${reason} without a matching request`;
     return [{ rule: causeRule, detail, operations: [operation.id] }];
   });
 }
 
-/** "Unknown" of a session that lived within the time that its end would be remembered. */
-function forgotten({ drift }: History, session: SessionFacts): readonly Finding[] {
-  return session.ends.flatMap(({ reason, operation, answeredAt }): readonly Finding[] => {
+/** Detects a session reported as unknown while the server must still remember it. */
+function forgotten({ drift }: History, session: SessionHistory): readonly Finding[] {
+  return session.ends.flatMap(({ reason, operation, respondedAt }): readonly Finding[] => {
     if (reason !== "unknown") return [];
     const lived = session.renewals.find((renewal) => {
-      return renewal.answeredAt < operation.sentAt && answeredAt - renewal.sentAt < tombstoneMs * (1 - drift);
+      return (
+        renewal.respondedAt < operation.sentAt && respondedAt - renewal.sentAt < tombstoneMs * (1 - drift)
+      );
     });
     if (lived === undefined) return [];
-    const detail = `${session.sessionId} lived at ${lived.answeredAt} and is unknown at ${answeredAt}`;
+    const detail = `${session.sessionId} was live at ${lived.respondedAt} but unknown at ${respondedAt}`;
     return [{ rule: goneRule, detail, operations: [lived.operation.id, operation.id] }];
   });
 }
 
-// ---- claims --------------------------------------------------------------------------------------------------------
+// ---- claims -----------------------------------------------------------------------------------------------
 
-/** Cluster time is in whole milliseconds: between two stamps that much less may have passed than they say. */
-const clusterGrainMs = 1;
+/** Cluster time has millisecond resolution, so a measured duration may exceed the true one by this much. */
+const clusterResolutionMs = 1;
 
-/** An end has a cause that somebody gave or that a deadline gives, and not before its time. */
-function causeless(history: History, claim: ClaimFacts): readonly Finding[] {
+/** Checks that the claim ended only because of a request or a deadline, and did not end too early. */
+function causeless(history: History, claim: ClaimHistory): readonly Finding[] {
   if (claim.acquires.length === 0) return [];
-  const judged = new Set([
+  const checkedReasons = new Set([
     "released",
     "cancelled",
     "session-closed",
@@ -97,38 +102,42 @@ function causeless(history: History, claim: ClaimFacts): readonly Finding[] {
     "max-hold",
     "wait-timeout",
   ]);
-  return claim.sightings.flatMap(({ as, reason, operation }): readonly Finding[] => {
-    if (as !== "ended" || reason === undefined || !judged.has(reason)) return [];
+  return claim.observations.flatMap(({ as, reason, operation }): readonly Finding[] => {
+    if (as !== "ended" || reason === undefined || !checkedReasons.has(reason)) return [];
     const earliest = earliestEnd(history, claim, reason);
-    const { answeredAt = Infinity } = operation;
-    if (earliest <= answeredAt + clusterGrainMs) return [];
+    const { respondedAt = Infinity } = operation;
+    if (earliest <= respondedAt + clusterResolutionMs) return [];
     const since =
       earliest === Infinity ? "nothing in the history causes that" : `not possible before ${earliest}`;
-    const detail = `${claim.claimId} is told ${reason} at ${answeredAt}: ${since}`;
+    const detail = `${claim.claimId} was reported ${reason} at ${respondedAt}: ${since}`;
     return [{ rule: causeRule, detail, operations: [operation.id] }];
   });
 }
 
 const lostReasons = new Set(["session-expired", "session-killed", "max-hold", "revoked", "forced"]);
 
-/** A release tells the caller whether it ran unprotected: "lost" exactly when a hold ended uncleanly. */
-function releases(claim: ClaimFacts): readonly Finding[] {
-  const wasHeld = claim.sightings.some(({ as, fence }) => as === "held" || fence !== undefined);
+/**
+ * A release must return "lost" if and only if the hold ended uncleanly. This result tells the caller whether
+ * its work may have run unprotected.
+ */
+function releases(claim: ClaimHistory): readonly Finding[] {
+  const wasHeld = claim.observations.some(({ as, fence }) => as === "held" || fence !== undefined);
   return claim.releases.flatMap((release): readonly Finding[] => {
-    const { answer } = release;
-    if (answer?.kind === "lost" && !lostReasons.has(answer.reason)) return [liar(release, answer.reason)];
-    if (answer?.kind === "ended" && wasHeld && lostReasons.has(answer.reason))
-      return [liar(release, answer.reason)];
+    const { response } = release;
+    if (response?.kind === "lost" && !lostReasons.has(response.reason))
+      return [wrongReleaseResult(release, response.reason)];
+    if (response?.kind === "ended" && wasHeld && lostReasons.has(response.reason))
+      return [wrongReleaseResult(release, response.reason)];
     return [];
   });
 }
 
-function liar({ id, claimId, answer }: Release, reason: string): Finding {
-  const detail = `the release of ${claimId} is answered ${answer?.kind} for a hold that ended as ${reason}`;
+function wrongReleaseResult({ id, claimId, response }: Release, reason: string): Finding {
+  const detail = `the release of ${claimId} returned ${response?.kind} for a hold that ended as ${reason}`;
   return { rule: lostRule, detail, operations: [id] };
 }
 
-// ---- codes ---------------------------------------------------------------------------------------------------------
+// ---- codes ------------------------------------------------------------------------------------------------
 
 const knownCodes = new Set([
   "not-leader",
@@ -159,74 +168,76 @@ const knownCodes = new Set([
   "shutting-down",
 ]);
 
-/** Ended claims of one session that are remembered at least (SEMANTICS §3). */
+/** The minimum number of ended claims that the server remembers per session (Guarantees §3). */
 const rememberedClaims = 1_000;
 
 function codes(history: History, operation: Operation): readonly Finding[] {
-  const { answer } = operation;
-  if (answer?.kind !== "denied") return [];
-  const { code } = answer;
-  const why = knownCodes.has(code) ? absurdity(history, operation, code) : "no such answer is ever right";
+  const { response } = operation;
+  if (response?.kind !== "denied") return [];
+  const { code } = response;
+  const why = knownCodes.has(code) ? whyImpossible(history, operation, code) : "this code is never valid";
   if (why === undefined) return [];
-  const detail = `${operation.kind} of ${operation.client} is denied with ${code}: ${why}`;
+  const detail = `${operation.kind} by ${operation.client} was rejected with ${code}: ${why}`;
   return [{ rule: codeRule, detail, operations: [operation.id] }];
 }
 
-function absurdity(history: History, operation: Operation, code: string): string | undefined {
-  if (operation.kind === "acquire") return absurdAcquire(history, operation, code);
+function whyImpossible(history: History, operation: Operation, code: string): string | undefined {
+  if (operation.kind === "acquire") return whyImpossibleForAcquire(history, operation, code);
   if (code !== "not-holder" || (operation.kind !== "release" && operation.kind !== "shrink"))
     return undefined;
-  const acquires = factsOf(history).claims.get(operation.claimId)?.acquires ?? [];
+  const acquires = historyIndexOf(history).claims.get(operation.claimId)?.acquires ?? [];
   const isOwn = acquires.length > 0 && acquires.every(({ sessionId }) => sessionId === operation.sessionId);
-  return isOwn ? "only this session asked for that claim" : undefined;
+  return isOwn ? "only this session requested the claim" : undefined;
 }
 
-/** True when the owner has asked for something else before the answer. */
-function mayHold(history: History, { claimId, sessionId, owner, answeredAt = Infinity }: Acquire): boolean {
+/** Returns true if the same owner sent another acquire before the response to this acquire arrived. */
+function mayHold(history: History, { claimId, sessionId, owner, respondedAt = Infinity }: Acquire): boolean {
   return history.operations.some(
     (other) =>
       other.kind === "acquire" &&
       other.claimId !== claimId &&
       other.sessionId === sessionId &&
       other.owner === owner &&
-      other.sentAt < answeredAt,
+      other.sentAt < respondedAt,
   );
 }
 
-function absurdAcquire(history: History, acquire: Acquire, code: string): string | undefined {
+function whyImpossibleForAcquire(history: History, acquire: Acquire, code: string): string | undefined {
   const { owner, asked, claimId, sessionId } = acquire;
   const capacity = history.capacities.get(asked.name);
   switch (code) {
     case "already-held":
     case "already-waiting":
-      return owner === undefined ? "it names no owner" : undefined;
+      return owner === undefined ? "the request has no owner" : undefined;
     case "deadlock":
       return owner === undefined || acquire.waitMs === 0
-        ? "it does not wait as an owner"
+        ? "the request has no owner or does not wait"
         : mayHold(history, acquire)
           ? undefined
-          : "its owner has nothing that anybody could wait for";
+          : "the owner has no other claim to wait for";
     case "exceeds-capacity":
-      return capacity !== undefined && asked.permits <= capacity ? `it asks for ${asked.permits}` : undefined;
+      return capacity !== undefined && asked.permits <= capacity
+        ? `the request for ${asked.permits} permits fits the capacity`
+        : undefined;
     case "capacity-conflict":
       return acquire.capacity === undefined || acquire.capacity === capacity
-        ? "it names no other one"
+        ? "the request does not specify a different capacity"
         : undefined;
     case "claim-conflict": {
-      const { claims } = factsOf(history);
+      const { claims } = historyIndexOf(history);
       const others = claims.get(claimId)?.acquires ?? [];
       const count = history.operations.filter(
         (other) => other.kind === "acquire" && other.sessionId === sessionId,
       );
       const isAlone = others.every((other) => isSameRequest(other, acquire));
       return isAlone && count.length < (history.remembered ?? rememberedClaims)
-        ? "nobody else uses that id"
+        ? "no other request uses the claim ID"
         : undefined;
     }
     case "claim-ended": {
-      const { releases = [], acquires = [] } = factsOf(history).claims.get(claimId) ?? {};
+      const { releases = [], acquires = [] } = historyIndexOf(history).claims.get(claimId) ?? {};
       const isLeft = acquires.some(({ leftAt }) => leftAt !== undefined);
-      return releases.length === 0 && !isLeft ? "nobody gave it up" : undefined;
+      return releases.length === 0 && !isLeft ? "the claim was never released or abandoned" : undefined;
     }
     default:
       return undefined;
@@ -243,14 +254,14 @@ function isSameRequest(a: Acquire, b: Acquire): boolean {
   );
 }
 
-// ---- lock-delay ----------------------------------------------------------------------------------------------------
+// ---- lock-delay -------------------------------------------------------------------------------------------
 
 /**
- * After an unclean end nothing that the hold excluded is granted for the lock-delay. The end was not before the earliest
- * time that its cause allows, the next grant not after the answer that shows it. Locks only: permits cool, and others
- * may be free.
+ * After a hold ends uncleanly, no conflicting claim may be granted during the lock-delay. Compares the hold's
+ * earliest possible end with the first response that reports the next grant. Applies only to locks, because a
+ * semaphore may have free permits while its lost permits are in lock-delay.
  */
-function delays(history: History, claims: readonly ClaimFacts[]): readonly Finding[] {
+function delays(history: History, claims: readonly ClaimHistory[]): readonly Finding[] {
   const granted = claims.filter(({ fence, asked }) => fence !== undefined && asked?.mode !== "permits");
   const lost = granted.filter((claim) => lostReasons.has(endOf(claim)?.reason ?? ""));
   return lost.flatMap((claim) => {
@@ -259,22 +270,25 @@ function delays(history: History, claims: readonly ClaimFacts[]): readonly Findi
       const isLater = (next.fence ?? 0) > (claim.fence ?? Infinity);
       if (!isLater || claim.asked === undefined || next.asked === undefined) return [];
       if (!isConflict(claim.asked, next.asked)) return [];
-      const shown = next.sightings.find(
-        ({ wasHeld, operation }) => wasHeld && (operation.answeredAt ?? Infinity) < freeAt,
+      const shown = next.observations.find(
+        ({ wasHeld, operation }) => wasHeld && (operation.respondedAt ?? Infinity) < freeAt,
       );
       if (shown === undefined) return [];
-      const detail = `${next.claimId} is granted ${claim.asked.name} by ${shown.operation.answeredAt}, ${claim.claimId} keeps it back until ${freeAt}`;
+      const detail = `${next.claimId} was granted ${claim.asked.name} by ${shown.operation.respondedAt}, but the lock-delay of ${claim.claimId} lasts until ${freeAt}`;
       return [{ rule: delayRule, detail, operations: [shown.operation.id] }];
     });
   });
 }
 
-/** The lock-delay counts from the end; after a kill or a max-hold the lease must be over too, or acknowledged. */
-function earliestFree(history: History, claim: ClaimFacts): number {
+/**
+ * The lock-delay starts when the hold ends. A kill or a max-hold expiry adds a second condition. The lock
+ * then stays unavailable until the lease expires or the client acknowledges the end of the hold.
+ */
+function earliestFree(history: History, claim: ClaimHistory): number {
   const reason = endOf(claim)?.reason;
   const delayed = earliestEnd(history, claim, reason) + history.lockDelayMs * (1 - history.drift);
   if (reason !== "session-killed") return delayed;
-  const session = factsOf(history).sessions.get(claim.sessionId ?? "");
+  const session = historyIndexOf(history).sessions.get(claim.sessionId ?? "");
   const leases = session?.renewals ?? [];
   const lease = Math.max(
     ...leases.map(({ sentAt, ttlMs }) => sentAt + ttlMs * (1 - history.drift)),

@@ -1,15 +1,17 @@
 /**
- * Waiting for nobody: a claim that nobody polls any more is cancelled, although its session lives on. Whatever it would be
- * granted later nobody would give back: that is how permits leak. Concludes nothing of claims that were granted (a leader
- * of a later term cannot know who heard of it) nor of times in which the cluster was not well throughout.
+ * Checks that a waiting claim is cancelled once its client stops polling, even if the session stays live.
+ * Otherwise the claim could be granted with no client to release it, and its permits would leak. Granted
+ * claims are ignored, because a new leader cannot know whether the client was notified. Only periods in which
+ * the cluster was continuously healthy count.
  */
 import type { Checker, History, Operation } from "./history.ts";
 
 export const unattendedRule = "L11-never-unattended";
 
 /**
- * How long an unattended claim may be shown in a well cluster, in milliseconds: its grace, on a clock that is slow by
- * `drift`, and two seconds for the request under way when it was left, for batches and for a busy machine.
+ * Returns how long an unpolled claim may stay queued in a healthy cluster, in milliseconds. The bound is the
+ * grace period, scaled for a clock that is slow by `drift`. Two more seconds allow for the last in-flight
+ * request, batching and a busy machine.
  */
 export function latestCancelMs(graceMs: number, drift: number): number {
   return graceMs / (1 - drift) + 2_000;
@@ -22,13 +24,16 @@ export const checkUnattended: Checker = (history) => {
     shownWaiting(operation).flatMap((claimId) => {
       const bound = bounds.get(claimId) ?? Infinity;
       if (operation.sentAt <= bound) return [];
-      const detail = `${claimId} is shown waiting to who asked at ${operation.sentAt}; nobody attends it, it was over by ${bound}`;
+      const detail = `${claimId} is waiting in a response to a request sent at ${operation.sentAt}, but it is unpolled and must have been cancelled by ${bound}`;
       return [{ rule: unattendedRule, detail, operations: [operation.id] }];
     }),
   );
 };
 
-/** When each claim must be over: in the first well time that lasts long enough. */
+/**
+ * Returns the time by which each claim must have been cancelled. Uses the first healthy period that lasts
+ * long enough to force the cancellation.
+ */
 function boundsOf({ unattended, healthy, drift }: History): ReadonlyMap<string, number> {
   return new Map(
     unattended.map(({ claimId, at, graceMs }) => {
@@ -41,9 +46,9 @@ function boundsOf({ unattended, healthy, drift }: History): ReadonlyMap<string, 
   );
 }
 
-function shownWaiting({ kind, answer, ...operation }: Operation): readonly string[] {
-  if (answer?.kind === "shown") return answer.queue;
-  return kind === "look-claim" && answer?.kind === "waiting" && "claimId" in operation
+function shownWaiting({ kind, response, ...operation }: Operation): readonly string[] {
+  if (response?.kind === "shown") return response.queue;
+  return kind === "look-claim" && response?.kind === "waiting" && "claimId" in operation
     ? [operation.claimId]
     : [];
 }

@@ -1,38 +1,42 @@
-/** Writes down what clients do, are told and believe, in the form that the checkers judge. Judges nothing. */
+/** Records clients' requests, responses and lease intervals in the history format. Performs no checks. */
 import type {
   Abandoned,
-  Belief,
   Healthy,
   History,
   JobCall,
+  LeaseInterval,
   NoteRecord,
   Operation,
-  Unattended,
+  UnpolledClaim,
   Use,
 } from "./history.ts";
 
-type Facts<T> = T extends Operation ? Omit<T, "id" | "sentAt" | "answeredAt" | "revision" | "answer"> : never;
+type OperationFields<T> = T extends Operation
+  ? Omit<T, "id" | "sentAt" | "respondedAt" | "revision" | "response">
+  : never;
 
-/** A claim that nobody attends, but by looking at all claims of its session. */
-export interface Neglect {
-  /** From now on until `ended` it is attended. */
+/**
+ * An abandoned waiting claim. The claim is polled only incidentally, when it appears in the result of a read.
+ */
+export interface UnpolledClaimHandle {
+  /** Marks the claim as polled until `ended` is called. */
   begun(): void;
   ended(): void;
 }
 
-/** One operation under way. */
-export interface Calling {
-  /** What came of it; never called when nobody was told. */
-  answered(answer: Operation["answer"], revision: number | undefined): void;
-  /** The first answer that said "waiting" came now. */
+/** Handle for an in-flight operation. */
+export interface PendingOperation {
+  /** Records the final response. Not called if no final response arrives. */
+  complete(response: Operation["response"], revision: number | undefined): void;
+  /** Records that the first "waiting" response has just arrived. */
   queued(): void;
-  /** Its client hung up, or let nobody poll: not before this. */
+  /** Records the earliest time at which the client disconnected or stopped polling. */
   left(at: number): void;
-  /** Its client walked away from it while it waited, and lives on. The server may let it wait so long. */
-  unattended(claimId: string, graceMs: number): Neglect;
+  /** Records that a live client abandoned this waiting claim. The server may keep it queued for `graceMs`. */
+  unpolled(claimId: string, graceMs: number): UnpolledClaimHandle;
 }
 
-/** Adds to the record of a call of `once`. */
+/** Adds fields to the record of a `once` call. */
 export type JobLog = (progress: Partial<JobCall>) => void;
 
 export type Records = Pick<History, "operations" | "beliefs" | "abandoned" | "notes">;
@@ -40,15 +44,15 @@ export type Records = Pick<History, "operations" | "beliefs" | "abandoned" | "no
 export class HistoryWriter {
   readonly #now: () => number;
   readonly #operations: Operation[] = [];
-  readonly #beliefs: Belief[] = [];
+  readonly #leaseIntervals: LeaseInterval[] = [];
   readonly #uses: Use[] = [];
   readonly #abandoned: Abandoned[] = [];
-  readonly #unattended: Unattended[] = [];
+  readonly #unattended: UnpolledClaim[] = [];
   readonly #healthy: Healthy[] = [];
   readonly #notes: NoteRecord[] = [];
   readonly #jobs: JobCall[] = [];
-  /** Operations that were answered so far. */
-  answered = 0;
+  /** The number of operations that have received a response. */
+  completedCount = 0;
 
   constructor(now: () => number) {
     this.#now = now;
@@ -58,23 +62,23 @@ export class HistoryWriter {
     return this.#operations;
   }
 
-  call(facts: Facts<Operation>): Calling {
+  call(fields: OperationFields<Operation>): PendingOperation {
     const at = this.#operations.length;
     const sentAt = this.#now();
-    // In place: there are thousands of them, and nobody looks before the end.
+    // Mutates in place: there are thousands of operations, and they are read only at the end.
     const change = (part: object): void => void Object.assign(this.#operations[at] as Operation, part);
     this.#operations.push({
-      ...facts,
+      ...fields,
       id: at + 1,
       sentAt,
-      answeredAt: undefined,
+      respondedAt: undefined,
       revision: undefined,
-      answer: undefined,
+      response: undefined,
     } as Operation);
     return {
-      answered: (answer, revision) => {
-        this.answered++;
-        change({ answer, revision, answeredAt: this.#now() });
+      complete: (response, revision) => {
+        this.completedCount++;
+        change({ response, revision, respondedAt: this.#now() });
       },
       queued: () => {
         const operation = this.#operations[at] as Operation;
@@ -85,17 +89,17 @@ export class HistoryWriter {
         const operation = this.#operations[at] as Operation;
         if (operation.kind === "acquire" && operation.leftAt === undefined) change({ leftAt: time });
       },
-      unattended: (claimId, graceMs) => {
-        const place = this.#unattended.length;
-        const since = (time: number): void => void (this.#unattended[place] = { claimId, at: time, graceMs });
+      unpolled: (claimId, graceMs) => {
+        const index = this.#unattended.length;
+        const since = (time: number): void => void (this.#unattended[index] = { claimId, at: time, graceMs });
         since(this.#now());
         return { begun: () => since(Infinity), ended: () => since(this.#now()) };
       },
     };
   }
 
-  believed(belief: Belief): void {
-    if (belief.to > belief.from) this.#beliefs.push(belief);
+  addLeaseInterval(interval: LeaseInterval): void {
+    if (interval.to > interval.from) this.#leaseIntervals.push(interval);
   }
 
   used(use: Use): void {
@@ -106,14 +110,14 @@ export class HistoryWriter {
     this.#notes.push({ ...seen, how: "seen" });
   }
 
-  /** Call what is returned when the cluster has said that the note is written. */
+  /** Records a note write as attempted. Call the returned function once the cluster confirms the write. */
   noteWritten(tried: Omit<NoteRecord, "how">): () => void {
     const at = this.#notes.push({ ...tried, how: "tried" }) - 1;
     return () => void (this.#notes[at] = { ...tried, how: "written" });
   }
 
-  jobCalled(facts: Pick<JobCall, "client" | "name" | "key">): JobLog {
-    const call: JobCall = { ...facts, calledAt: this.#now(), isLegacy: false };
+  jobCalled(fields: Pick<JobCall, "client" | "name" | "key">): JobLog {
+    const call: JobCall = { ...fields, calledAt: this.#now(), isLegacy: false };
     this.#jobs.push(call);
     return (progress) => void Object.assign(call, progress);
   }
@@ -126,20 +130,22 @@ export class HistoryWriter {
     if (to > from) this.#healthy.push({ from, to });
   }
 
-  /** What the clients of this process did, for a history of several processes. */
+  /** Returns this process's records, to be merged into a multi-process history. */
   get records(): Records {
     return {
       operations: this.#operations,
-      beliefs: this.#beliefs,
+      beliefs: this.#leaseIntervals,
       abandoned: this.#abandoned,
       notes: this.#notes,
     };
   }
 
-  /** `keys`: what the cluster calls the claims of Redis clients, who do not know it. */
+  /**
+   * Builds the history. `keys` provides the cluster's claim IDs for Redis clients, which never see those IDs.
+   */
   finish({
     keys,
-    ...facts
+    ...fields
   }: Pick<History, "capacities" | "drift" | "lockDelayMs" | "remembered"> & {
     readonly keys: ReadonlyMap<string, { readonly claimId: string }>;
   }): History {
@@ -149,14 +155,14 @@ export class HistoryWriter {
     };
     return {
       operations: this.#operations.map(named),
-      beliefs: this.#beliefs.map(named),
+      beliefs: this.#leaseIntervals.map(named),
       uses: this.#uses,
       abandoned: this.#abandoned,
       unattended: this.#unattended,
       healthy: this.#healthy,
       notes: this.#notes,
       jobs: this.#jobs,
-      ...facts,
+      ...fields,
     };
   }
 }

@@ -1,42 +1,53 @@
 /**
- * The whole cluster as a row of numbers, and everything that can happen next. A row has the members, the queues by sender and receiver, the
- * memory of the checks, and the purse.
+ * Encodes a cluster state as a row of integers and enumerates its successors. A row holds the members, one
+ * message queue per sender-receiver pair, the invariant checker's state, and the remaining budget.
  */
 
 import { chainOf, chainStart, emptyBoundary } from "../../../src/core/raft/chain.ts";
 import { createConfiguration, noMembers } from "../../../src/core/raft/configuration.ts";
 import type { Entry, MemberId, Message, Term } from "../../../src/core/raft/types.ts";
 import { boot, copy, type Disk, type Member, raftOf } from "./core.ts";
-import { canWait, type Input, inputsOf, type Manner, mannersOf, type Post, stayLoyal } from "./inputs.ts";
+import {
+  canWait,
+  type Input,
+  type InputVariant,
+  inputsOf,
+  inputVariantsOf,
+  type Post,
+  stickToLeader,
+} from "./inputs.ts";
+import { InvariantStates } from "./invariants.ts";
 import { type KnownMember, Members, type Step } from "./member.ts";
-import { Memories } from "./promises.ts";
-import { Purses, Queues } from "./queues.ts";
+import { Queues, RemainingBudgets } from "./queues.ts";
 import { type Budget, costs, type Scope } from "./scope.ts";
 
 export type Row = Int32Array;
 
-/** `fault`: the promise that this step breaks. `text`: what happens, if somebody wants to know. The row is used again. */
-export type Visit = (row: Row, fault: string | undefined, text: string) => void;
+/**
+ * Receives a successor state. `violation` is the invariant that the step violates. `text` describes the step
+ * if descriptions were requested. `row` is reused after the call.
+ */
+export type Visit = (row: Row, violation: string | undefined, text: string) => void;
 
 interface Permutation {
-  /** `sources[i]`: the member that gets the name of the i-th. */
+  /** `sources[i]` is the member that is renamed to the i-th ID. */
   readonly sources: readonly number[];
   readonly names: Readonly<Record<MemberId, MemberId>>;
-  /** Where the queues of the new row stand in the old one. */
+  /** For each queue of the new row, its position in the old row. */
   readonly links: readonly number[];
 }
 
 export class Cluster {
   readonly scope: Scope;
   readonly members: Members;
-  readonly #manners: readonly Manner[];
-  readonly #memories = new Memories();
+  readonly #variants: readonly InputVariant[];
+  readonly #invariantStates = new InvariantStates();
   readonly #queues = new Queues();
-  readonly #purses = new Purses();
+  readonly #budgets = new RemainingBudgets();
   readonly #permutations: readonly Permutation[];
   readonly #count: number;
-  readonly #memoryAt: number;
-  readonly #purseAt: number;
+  readonly #invariantStateAt: number;
+  readonly #budgetAt: number;
   readonly width: number;
   readonly #best: Row;
   readonly #other: Row;
@@ -44,11 +55,11 @@ export class Cluster {
   constructor(scope: Scope) {
     this.scope = scope;
     this.members = new Members(scope);
-    this.#manners = mannersOf(scope);
+    this.#variants = inputVariantsOf(scope);
     this.#count = scope.ids.length;
-    this.#memoryAt = this.#count ** 2;
-    this.#purseAt = this.#memoryAt + 1;
-    this.width = this.#purseAt + 1;
+    this.#invariantStateAt = this.#count ** 2;
+    this.#budgetAt = this.#invariantStateAt + 1;
+    this.width = this.#budgetAt + 1;
     this.#best = new Int32Array(this.width);
     this.#other = new Int32Array(this.width);
     this.#permutations = scope.isSymmetric ? this.#allPermutations() : [];
@@ -66,56 +77,64 @@ export class Cluster {
     return this.scope.ids.map((_, who) => this.#knownAt(row, who).member);
   }
 
-  // ---- what can happen next ------------------------------------------------------------------------------------------
+  // ---- successors -----------------------------------------------------------------------------------------
 
-  successors(row: Row, visit: Visit, isTold = false): void {
+  successors(row: Row, visit: Visit, withText = false): void {
     const next = new Int32Array(this.width);
-    this.#happen(row, next, visit, isTold);
-    this.#arrive(row, next, visit, isTold);
+    this.#visitLocalEvents(row, next, visit, withText);
+    this.#visitDeliveries(row, next, visit, withText);
   }
 
-  /** Visits the row after this step of a member. `next` has the rest of it already. */
+  /** Applies a member's step to `next`, which already contains all other changes, and visits the result. */
   #apply(next: Row, who: number, step: Step, visit: Visit, text: string): void {
-    if (step.fault !== undefined) return visit(next, step.fault, text);
+    if (step.violation !== undefined) return visit(next, step.violation, text);
     next[who] = step.next;
     for (const { to, message } of step.posts) {
       const at = this.#linkAt(who, to);
       next[at] = this.#queues.with(next[at] as number, message);
     }
-    if (step.news !== undefined) {
+    if (step.effects !== undefined) {
       const diskOf = (id: MemberId): Disk => this.#knownAt(next, this.scope.ids.indexOf(id)).member.disk;
-      const memory = this.#memories.after(next[this.#memoryAt] as number, step.news, diskOf);
-      if (typeof memory === "string") return visit(next, memory, text);
-      next[this.#memoryAt] = memory;
+      const invariantState = this.#invariantStates.after(
+        next[this.#invariantStateAt] as number,
+        step.effects,
+        diskOf,
+      );
+      if (typeof invariantState === "string") return visit(next, invariantState, text);
+      next[this.#invariantStateAt] = invariantState;
     }
     visit(next, undefined, text);
   }
 
-  /** Everything but messages. */
-  #happen(row: Row, next: Row, visit: Visit, isTold: boolean): void {
-    const purse = row[this.#purseAt] as number;
-    const left = this.#purses.leftIn(purse);
+  /** Visits the successors caused by local events, as opposed to message deliveries. */
+  #visitLocalEvents(row: Row, next: Row, visit: Visit, withText: boolean): void {
+    const budgetId = row[this.#budgetAt] as number;
+    const left = this.#budgets.leftIn(budgetId);
     for (const [who, id] of this.scope.ids.entries()) {
       const known = this.#knownAt(row, who);
       known.inputs ??= inputsOf(known.member, this.scope);
       for (const possible of known.inputs) {
-        const input = this.#asked(possible, row);
+        const input = this.#withReadFloor(possible, row);
         const { event, cost, detail } = input;
         if (cost !== undefined && left[cost] === 0) continue;
-        for (const manner of this.#manners) {
-          if (manner.isLoyal || (manner.isHeld && canWait[event] === undefined) || !isPaid(manner, left))
+        for (const variant of this.#variants) {
+          if (
+            variant.isSticky ||
+            (variant.isHeld && canWait[event] === undefined) ||
+            !isAffordable(variant, left)
+          )
             continue;
-          if (manner.cost === "slow" && known.member.job !== undefined && event !== "write") continue;
-          const key = `${event}${detail && ` ${detail}`}${manner.text}`;
-          const step = this.#stepOf(row, who, key, input, manner);
-          if (this.#isNothingSlow(manner, step)) continue;
-          const paid = this.#purses.spend(this.#purses.spend(purse, cost), manner.cost);
-          // The messages of a crashed process, and those for it, arrive later or never.
+          if (variant.cost === "slow" && known.member.job !== undefined && event !== "write") continue;
+          const key = `${event}${detail && ` ${detail}`}${variant.text}`;
+          const step = this.#stepOf(row, who, key, input, variant);
+          if (this.#lacksSlowWrite(variant, step)) continue;
+          const paid = this.#budgets.spend(this.#budgets.spend(budgetId, cost), variant.cost);
+          // After a crash, messages to and from the member are either delayed or lost.
           for (const isLost of event === "crash" ? [true, false] : [false]) {
             next.set(row);
-            next[this.#purseAt] = paid;
+            next[this.#budgetAt] = paid;
             if (isLost) this.#lose(next, who);
-            const text = isTold ? `${id}: ${key}${isLost ? ", and all its messages are lost" : ""}` : "";
+            const text = withText ? `${id}: ${key}${isLost ? ", and all its messages are lost" : ""}` : "";
             this.#apply(next, who, step, visit, text);
           }
         }
@@ -123,19 +142,19 @@ export class Cluster {
     }
   }
 
-  /** A read must not miss what is committed at the moment. */
-  #asked(input: Input, row: Row): Input {
+  /** Tags a read with the current number of committed entries. The read must observe all of those entries. */
+  #withReadFloor(input: Input, row: Row): Input {
     if (input.event !== "read") return input;
-    const { committed } = this.#memories.at(row[this.#memoryAt] as number);
+    const { committed } = this.#invariantStates.at(row[this.#invariantStateAt] as number);
     return { ...input, detail: String(committed.length) };
   }
 
-  #stepOf(row: Row, who: number, key: string, { event, detail }: Input, manner: Manner): Step {
+  #stepOf(row: Row, who: number, key: string, { event, detail }: Input, variant: InputVariant): Step {
     const { steps } = this.#knownAt(row, who);
     let step = steps.get(key);
     if (step === undefined) {
       const input = (member: Member, post: Post): void => this.members.take(event, member, post, detail);
-      step = this.members.run(row[who] as number, input, manner);
+      step = this.members.run(row[who] as number, input, variant);
       steps.set(key, step);
     }
     return step;
@@ -146,80 +165,80 @@ export class Cluster {
       if (other !== who) row[this.#linkAt(who, other)] = row[this.#linkAt(other, who)] = this.#queues.empty;
   }
 
-  #arrive(row: Row, next: Row, visit: Visit, isTold: boolean): void {
+  #visitDeliveries(row: Row, next: Row, visit: Visit, withText: boolean): void {
     const { ids } = this.scope;
-    const purse = row[this.#purseAt] as number;
-    const left = this.#purses.leftIn(purse);
+    const budgetId = row[this.#budgetAt] as number;
+    const left = this.#budgets.leftIn(budgetId);
     for (let from = 0; from < this.#count; from++)
       for (let to = 0; to < this.#count; to++) {
         if (from === to) continue;
         const at = this.#linkAt(from, to);
         const queue = row[at] as number;
         const list = this.#queues.listOf(queue);
-        const told = (message: number | undefined, more = ""): string =>
-          isTold
-            ? `${ids[from]} -> ${ids[to]}: ${more}${inWords(this.members.messages.at(message ?? 0))}`
+        const describe = (message: number | undefined, more = ""): string =>
+          withText
+            ? `${ids[from]} -> ${ids[to]}: ${more}${formatMessage(this.members.messages.at(message ?? 0))}`
             : "";
         for (const [position, message] of list.entries()) {
           if (position > 0 && left.overtakes === 0) break;
-          const paid = this.#purses.spend(purse, position > 0 ? "overtakes" : undefined);
-          for (const manner of this.#manners) {
-            if (!isPaid(manner, left)) continue;
-            const step = this.#received(row[to] as number, from, message, manner);
-            if (step === undefined || this.#isNothingSlow(manner, step)) continue;
+          const paid = this.#budgets.spend(budgetId, position > 0 ? "overtakes" : undefined);
+          for (const variant of this.#variants) {
+            if (!isAffordable(variant, left)) continue;
+            const step = this.#received(row[to] as number, from, message, variant);
+            if (step === undefined || this.#lacksSlowWrite(variant, step)) continue;
             next.set(row);
             next[at] = this.#queues.without(queue, position);
-            next[this.#purseAt] = this.#purses.spend(paid, manner.cost);
-            this.#apply(next, to, step, visit, isTold ? told(message) + manner.text : "");
+            next[this.#budgetAt] = this.#budgets.spend(paid, variant.cost);
+            this.#apply(next, to, step, visit, withText ? describe(message) + variant.text : "");
           }
         }
         if (left.losses === 0 || list.length === 0) continue;
         next.set(row);
         next[at] = this.#queues.without(queue, 0);
-        next[this.#purseAt] = this.#purses.spend(purse, "losses");
-        visit(next, undefined, told(list[0], "lost: "));
+        next[this.#budgetAt] = this.#budgets.spend(budgetId, "losses");
+        visit(next, undefined, describe(list[0], "lost: "));
       }
   }
 
-  /** No write has begun, so none can be slow. */
-  #isNothingSlow({ cost }: Manner, step: Step): boolean {
-    if (cost !== "slow" || step.fault !== undefined) return false;
+  /** Returns true if the variant calls for a slow write but the step starts no write. */
+  #lacksSlowWrite({ cost }: InputVariant, step: Step): boolean {
+    if (cost !== "slow" || step.violation !== undefined) return false;
     return this.members.known.at(step.next).member.job === undefined;
   }
 
-  /** Undefined when the manner makes no difference. */
-  #received(number: number, from: number, message: number, manner: Manner): Step | undefined {
+  /** Returns the step for a message delivery, or undefined if this variant is redundant. */
+  #received(number: number, from: number, message: number, variant: InputVariant): Step | undefined {
     const { member, steps } = this.members.known.at(number);
     const content = this.members.messages.at(message);
     const { kind } = content;
-    if (manner.cost === "slow" && member.job !== undefined) return undefined;
-    if (manner.isLoyal) {
+    if (variant.cost === "slow" && member.job !== undefined) return undefined;
+    if (variant.isSticky) {
       if (kind !== "pre-vote" && kind !== "vote") return undefined;
-      // A member without a leader refuses only those who say that theirs has ended.
+      // A member without a leader rejects only requests that carry a lost-leader hint.
       if (member.core.leader === undefined && content.hint === undefined) return undefined;
     }
-    const key = (message * this.#count + from) * this.#manners.length + manner.number;
+    const key = (message * this.#count + from) * this.#variants.length + variant.number;
     let step = steps.get(key);
     if (step === undefined) {
-      const hear = (receiver: Member): void => {
-        if (manner.isLoyal) stayLoyal(receiver);
+      const receive = (receiver: Member): void => {
+        if (variant.isSticky) stickToLeader(receiver);
         const { currentTerm, votedFor, role } = receiver.core;
         raftOf(receiver).message(this.scope.ids[from] as string, content);
         const { core: after } = receiver;
         const isSame =
           after.currentTerm === currentTerm && after.votedFor === votedFor && after.role === role;
         if (kind === "pre-vote" && !isSame)
-          throw new Error("a pre-vote changes the member that is asked (Raft §9.6)");
+          throw new Error("a pre-vote request changed the receiver's state (Raft §9.6)");
       };
       step = member.isGone
-        ? { next: number, posts: [], news: undefined }
-        : this.members.run(number, hear, manner);
+        ? { next: number, posts: [], effects: undefined }
+        : this.members.run(number, receive, variant);
       steps.set(key, step);
     }
     return step;
   }
 
-  // ---- members are alike ---------------------------------------------------------------------------------------------
+  // ---- symmetry reduction ---------------------------------------------------------------------------------
 
   #allPermutations(): readonly Permutation[] {
     const { ids } = this.scope;
@@ -239,7 +258,10 @@ export class Cluster {
     return (renamed[permutation] ??= this.members.add(copy(member, this.#permutations[permutation]?.names)));
   }
 
-  /** Of all rows that differ only in the names of members: always the same one. It is used again. */
+  /**
+   * Returns the row's canonical form. Rows that differ only in member IDs have the same canonical form. The
+   * returned buffer is reused.
+   */
   canonical(row: Row): Row {
     if (!this.scope.isSymmetric) return row;
     const [best, other] = [this.#best, this.#other];
@@ -247,7 +269,7 @@ export class Cluster {
     for (let p = 1; p < this.#permutations.length; p++) {
       const { sources, links } = this.#permutations[p] as Permutation;
       let order = 0;
-      for (let i = 0; i < this.#memoryAt && order <= 0; i++) {
+      for (let i = 0; i < this.#invariantStateAt && order <= 0; i++) {
         const value =
           i < this.#count
             ? this.#renamed(row[sources[i] as number] as number, p)
@@ -255,20 +277,20 @@ export class Cluster {
         other[i] = value;
         if (order === 0) order = value - (best[i] as number);
       }
-      if (order < 0) best.set(other.subarray(0, this.#memoryAt));
+      if (order < 0) best.set(other.subarray(0, this.#invariantStateAt));
     }
     return best;
   }
 
-  // ---- the start -----------------------------------------------------------------------------------------------------
+  // ---- initial state --------------------------------------------------------------------------------------
 
   first(): Row {
-    const row = this.#founded();
-    return this.scope.isLed ? this.#led(row) : row;
+    const row = this.#bootstrap();
+    return this.scope.isLed ? this.#electFirstLeader(row) : row;
   }
 
-  #founded(): Row {
-    const { ids, founders, logs: terms, compacted: count, budget } = this.scope;
+  #bootstrap(): Row {
+    const { ids, initialMembers, logs: terms, compacted: count, budget } = this.scope;
     const logs = terms.map(logOf);
     const currentTerm = Math.max(0, ...terms.flat());
     const compacted = logs[0]?.slice(0, count) ?? [];
@@ -277,7 +299,7 @@ export class Cluster {
     for (const [i, id] of ids.entries()) {
       const configuration = {
         index: 0,
-        configuration: founders.includes(id) ? createConfiguration(founders) : noMembers,
+        configuration: initialMembers.includes(id) ? createConfiguration(initialMembers) : noMembers,
       };
       const log = logs[i] ?? [];
       const hasSnapshot = last !== undefined && log[last.index - 1]?.chain === last.chain;
@@ -296,21 +318,23 @@ export class Cluster {
       row[i] = this.members.add({ id, core: boot(id, disk), disk, ...idle });
     }
     const committed = compacted.map(({ chain, term }) => [chain, term] as const);
-    row[this.#memoryAt] = this.#memories.of({ led: [], committed });
-    row[this.#purseAt] = this.#purses.of(budget);
+    row[this.#invariantStateAt] = this.#invariantStates.of({ led: [], committed });
+    row[this.#budgetAt] = this.#budgets.of(budget);
     return row;
   }
 
-  /** Goes on until the first member leads, and its first entry is committed everywhere. */
-  #led(founded: Row): Row {
-    let row = founded;
+  /**
+   * Runs the cluster until the first member is the leader and its first entry is committed on all members.
+   */
+  #electFirstLeader(initial: Row): Row {
+    let row = initial;
     const take = (event?: string): boolean => {
       let chosen: Row | undefined;
-      row[this.#purseAt] = this.#purses.of(
+      row[this.#budgetAt] = this.#budgets.of(
         Object.fromEntries(costs.map((name) => [name, event === undefined ? 0 : 1])) as unknown as Budget,
       );
-      const choose: Visit = (next, fault, text) => {
-        if (fault !== undefined) throw new Error(fault);
+      const choose: Visit = (next, violation, text) => {
+        if (violation !== undefined) throw new Error(violation);
         if (event === undefined || text.startsWith(event)) chosen ??= next.slice();
       };
       this.successors(row, choose, true);
@@ -321,12 +345,12 @@ export class Cluster {
       take(event);
       while (take());
     }
-    row[this.#purseAt] = this.#purses.of(this.scope.budget);
+    row[this.#budgetAt] = this.#budgets.of(this.scope.budget);
     return row;
   }
 }
 
-function isPaid({ cost }: Manner, left: Budget): boolean {
+function isAffordable({ cost }: InputVariant, left: Budget): boolean {
   return cost === undefined || left[cost] > 0;
 }
 
@@ -344,16 +368,16 @@ function logOf(terms: readonly Term[]): readonly Entry[] {
   });
 }
 
-function inWords({ kind, term, ...more }: Message): string {
+function formatMessage({ kind, term, ...more }: Message): string {
   const shown = ["nextTerm", "granted", "result", "prevLogIndex", "entries", "leaderCommit", "last", "hint"];
-  const facts = Object.entries(more).filter(([name, value]) => shown.includes(name) && value !== undefined);
-  const said = facts.map(([name, value]) => `, ${name} ${factInWords(value)}`);
-  return `${kind} of term ${term}${said.join("")}`;
+  const fields = Object.entries(more).filter(([name, value]) => shown.includes(name) && value !== undefined);
+  const parts = fields.map(([name, value]) => `, ${name} ${formatField(value)}`);
+  return `${kind} of term ${term}${parts.join("")}`;
 }
 
-function factInWords(value: unknown): string {
+function formatField(value: unknown): string {
   if (Array.isArray(value)) return value.map((entry: Entry) => `${entry.index}.${entry.term}`).join(" ");
   if (typeof value !== "object" || value === null) return String(value);
-  const { chain: _, time: __, ...facts } = value as Record<string, unknown>;
-  return Object.values(facts).join(" ");
+  const { chain: _, time: __, ...fields } = value as Record<string, unknown>;
+  return Object.values(fields).join(" ");
 }

@@ -1,44 +1,56 @@
 /**
- * The steps of single members. What a member does depends only on its own state and on the input, so each such step runs the core once, and is
- * looked up from then on: half a million states of a cluster need a few thousand of members.
+ * Computes the steps of individual members. The core runs once per step and the result is cached, because a
+ * step depends only on the member's state and the input. Half a million cluster states contain only a few
+ * thousand distinct member states.
  */
 import { configurationsIn } from "../../../src/core/raft/configuration.ts";
 import type { RaftState } from "../../../src/core/raft/state.ts";
 import type { Configuration, LogIndex, Message, Term } from "../../../src/core/raft/types.ts";
-import { whyTooEarly } from "../../core/raft/promises.ts";
-import { copy, entriesIn, type Member, raftOf, type SnapshotConfigurations, settle, textOf } from "./core.ts";
-import { events, type Input, type Manner, type Post } from "./inputs.ts";
+import { durabilityViolationOf } from "../../core/raft/promises.ts";
+import {
+  copy,
+  entriesIn,
+  type Member,
+  normalizeMember,
+  raftOf,
+  type SnapshotConfigurations,
+  serializeMember,
+} from "./core.ts";
+import { events, type Input, type InputVariant, type Post } from "./inputs.ts";
 import { Numbering } from "./numbering.ts";
 import type { Scope } from "./scope.ts";
 
-/** What the checks of the whole cluster must know of a step: a term that has a leader now, and entries that count as committed now. */
-export interface News {
+/**
+ * The effects of a step that are relevant to the cluster-wide invariants: a newly elected leader, and newly
+ * committed entries.
+ */
+export interface StepEffects {
   readonly isElected: boolean;
   readonly isLeader: boolean;
   readonly term: Term;
   readonly log: RaftState["log"];
   readonly committed: readonly (readonly [index: LogIndex, chain: number])[];
   readonly configurations: readonly Configuration[];
-  /** The memory after this news, by the memory before. */
-  readonly memories: Map<number, number | string>;
+  /** A cache that maps the invariant checker's state before these effects to its state afterward. */
+  readonly invariantStates: Map<number, number | string>;
 }
 
-/** What the rest of the cluster sees of a step. */
+/** The effects of a step that are visible to the rest of the cluster. */
 export type Step =
-  | { readonly fault: string }
+  | { readonly violation: string }
   | {
-      readonly fault?: undefined;
+      readonly violation?: undefined;
       readonly next: number;
       readonly posts: readonly { readonly to: number; readonly message: number }[];
-      readonly news: News | undefined;
+      readonly effects: StepEffects | undefined;
     };
 
 export interface KnownMember {
   readonly member: Member;
-  /** What can happen here without a message. */
+  /** The local events that are enabled in this state. */
   inputs: readonly Input[] | undefined;
   readonly steps: Map<string | number, Step>;
-  /** The same member under other names, by permutation. */
+  /** The interned ID of this member state after renaming, indexed by permutation. */
   readonly renamed: number[];
 }
 
@@ -53,7 +65,7 @@ export class Members {
   }
 
   numberOf(member: Member): number {
-    return this.known.of(textOf(member), () => ({
+    return this.known.of(serializeMember(member), () => ({
       member,
       inputs: undefined,
       steps: new Map(),
@@ -61,17 +73,17 @@ export class Members {
     }));
   }
 
-  /** Settles the member, which nobody may change from now on. */
+  /** Normalizes and interns the member, which must not be mutated afterward. */
   add(member: Member): number {
-    settle(member, this.#scope);
+    normalizeMember(member, this.#scope);
     return this.numberOf(member);
   }
 
-  /** Runs the core. */
+  /** Runs the core on one input. */
   run(
     number: number,
     input: (member: Member, post: Post) => void,
-    { isHeld, isQuick }: Pick<Manner, "isHeld" | "isQuick">,
+    { isHeld, isQuick }: Pick<InputVariant, "isHeld" | "isQuick">,
   ): Step {
     const before = this.known.at(number).member;
     const member = copy(before);
@@ -79,8 +91,8 @@ export class Members {
     const post: Post = (to, message) => {
       const { hardState, entries, boundary } = member.disk;
       const lastIndex = entries.at(-1)?.index ?? boundary.index;
-      const fault = whyTooEarly(member.id, { hardState, lastIndex }, to, message);
-      if (fault !== undefined) throw new Error(fault);
+      const violation = durabilityViolationOf(member.id, { hardState, lastIndex }, to, message);
+      if (violation !== undefined) throw new Error(violation);
       const text = JSON.stringify(message, (_, value) => value?.chain ?? value);
       posts.push({ to: this.#scope.ids.indexOf(to), message: this.messages.of(text, () => message) });
     };
@@ -88,15 +100,15 @@ export class Members {
       input(member, post);
       member.isHeld = isHeld;
       const isWriting = member.job !== undefined;
-      if (!isHeld) carryOut(member, post);
+      if (!isHeld) processOutput(member, post);
       while (isQuick && !isWriting && member.job !== undefined) {
         this.take("write", member, post);
-        carryOut(member, post);
+        processOutput(member, post);
       }
       checkConfigurations(member.core);
-      return { next: this.add(member), posts, news: newsOf(before.core, member.core) };
+      return { next: this.add(member), posts, effects: effectsOf(before.core, member.core) };
     } catch (error) {
-      return { fault: (error as Error).message };
+      return { violation: (error as Error).message };
     }
   }
 
@@ -105,8 +117,11 @@ export class Members {
   }
 }
 
-/** The host takes the output: messages leave, and a write or the fetching of a snapshot begins. */
-export function carryOut(member: Member, post: Post): void {
+/**
+ * Collects the core's output and acts on it as the host would: sends messages, and starts a write or a
+ * snapshot fetch.
+ */
+export function processOutput(member: Member, post: Post): void {
   const raft = raftOf(member);
   const output = raft.takeOutput();
   for (const { to, message } of output.send) post(to, message);
@@ -114,29 +129,34 @@ export function carryOut(member: Member, post: Post): void {
   if (output.fetch !== undefined) member.fetch = output.fetch.last;
   for (const { readId, index } of output.reads)
     if (index < readId)
-      throw new Error(`a read is confirmed at ${index}, but ${readId} was committed before it was asked`);
+      throw new Error(
+        `a read was confirmed at index ${index}, but index ${readId} was committed before it was requested`,
+      );
   member.isGone = raft.isRemoved;
 }
 
-/** The configurations that the core remembers are those of its log (Raft §4.1). */
+/** Checks that the configurations tracked by the core match those in its log (Raft §4.1). */
 function checkConfigurations({ configurations, log }: RaftState): void {
   const [below] = configurations;
-  if (below === undefined) throw new Error("the core knows no configuration");
+  if (below === undefined) throw new Error("the core has no configuration");
   const indexes = (list: readonly { readonly index: LogIndex }[]): string =>
     list.map(({ index }) => index).join();
   const held = configurationsIn(below, entriesIn(log.entries));
   if (indexes(held) !== indexes(configurations))
     throw new Error(
-      `the log has configurations at ${indexes(held)}, the core knows ${indexes(configurations)}`,
+      `the log has configurations at ${indexes(held)}, but the core tracks ${indexes(configurations)}`,
     );
 }
 
-/** The chain identifies the entry at `index` and all before it. Undefined where the log does not hold it. */
+/**
+ * Returns the chain hash, which identifies the entry at `index` and all earlier entries. Returns undefined if
+ * the log lacks that entry.
+ */
 export function chainAt({ boundary, entries }: RaftState["log"], index: LogIndex): number | undefined {
   return index === boundary.index ? boundary.chain : entries.at(index - boundary.index - 1)?.chain;
 }
 
-function newsOf(before: RaftState, after: RaftState): News | undefined {
+function effectsOf(before: RaftState, after: RaftState): StepEffects | undefined {
   const { role, currentTerm: term, commitIndex, log, configuration } = after;
   const isElected = role === "leader" && (before.role !== "leader" || before.currentTerm < term);
   if (!isElected && commitIndex <= before.commitIndex) return undefined;
@@ -151,6 +171,6 @@ function newsOf(before: RaftState, after: RaftState): News | undefined {
     log,
     committed,
     configurations: [before.configuration, configuration],
-    memories: new Map(),
+    invariantStates: new Map(),
   };
 }

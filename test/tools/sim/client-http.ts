@@ -1,14 +1,15 @@
 /**
- * How a simulated client asks: one connection for each request, the leader by hint and redirect, an attempt that is given
- * up after a while, and now and then a stray copy of a request that arrives much later. Decides nothing by itself.
+ * The HTTP layer of a simulated client. Each request uses its own connection, and each attempt has a timeout.
+ * The leader is discovered through hints and redirects. Occasionally, a duplicate request arrives much later.
+ * Retries are up to the caller.
  */
 import type { Prng } from "../../../src/base/prng.ts";
-import type { HttpAnswer, HttpRequestSent, SimMember } from "./member.ts";
+import type { HttpRequestSent, SimHttpResponse, SimMember } from "./member.ts";
 import type { SimNetwork } from "./network.ts";
 import type { ClientProcess, Wait } from "./process.ts";
 import type { Recorder } from "./recorder.ts";
 import type { Scheduler } from "./scheduler.ts";
-import type { SimToken, TokenBook } from "./token-book.ts";
+import type { SimToken, TokenModel } from "./token-model.ts";
 
 export interface ClientHttpOptions {
   readonly name: string;
@@ -18,27 +19,30 @@ export interface ClientHttpOptions {
   readonly network: SimNetwork;
   readonly recorder: Recorder;
   readonly members: readonly SimMember[];
-  /** Chance of a copy that arrives once more, up to ten seconds later, from a connection that is closed by then. */
+  /**
+   * The probability that a duplicate of a request arrives up to ten seconds later. By then, the duplicate's
+   * connection has closed.
+   */
   readonly strays: number;
-  /** The token that its program would be given now. */
+  /** Returns the client's current token. */
   readonly token?: () => SimToken | undefined;
-  /** Knows what must be refused. Without it nothing is. */
-  readonly book?: TokenBook | undefined;
+  /** Determines which requests must be rejected. If absent, no rejections are expected. */
+  readonly tokenModel?: TokenModel | undefined;
 }
 
 interface Attempt {
   readonly member: SimMember;
-  /** Its client's end of the connection closes. */
+  /** Closes the client's end of the connection. */
   close(): void;
-  finish(answer: HttpAnswer | undefined): void;
+  finish(response: SimHttpResponse | undefined): void;
 }
 
 export class ClientHttp {
   readonly #o: ClientHttpOptions;
   #leader: string | undefined;
-  /** By session. */
+  /** The token that opened each session, keyed by session ID. */
   readonly #opened = new Map<string, SimToken>();
-  /** Stray copies that were sent so far. */
+  /** The number of duplicate requests sent so far. */
   strays = 0;
   #attempts = new Set<Attempt>();
 
@@ -47,58 +51,61 @@ export class ClientHttp {
   }
 
   /**
-   * One attempt: its answer, or undefined when none came within `limitMs` of the client's clock. `goesTo` learns which
-   * member gets it, unless this is refused for the client's own token.
+   * Makes one attempt and returns its response. Returns undefined after `limitMs` on the client's clock.
+   * `goesTo` is called with the target member, but only if the request uses the client's current token.
    */
   attempt(
-    asked: HttpRequestSent,
+    request: HttpRequestSent,
     limitMs: number,
     goesTo?: (member: SimMember) => void,
-  ): Wait<HttpAnswer | undefined> {
+  ): Wait<SimHttpResponse | undefined> {
     return (resume) => {
       const { members, random, network, process, recorder, name } = this.#o;
       const member = members.find((each) => each.name === this.#leader) ?? random.pick(members);
-      const token = this.#tokenFor(asked);
+      const token = this.#tokenFor(request);
       const headers =
-        token === undefined ? asked.headers : { ...asked.headers, "holdfast-token": token.secret };
-      const sent = { ...asked, headers };
-      const judge = this.#o.book?.expect(token?.secret, sent);
+        token === undefined ? request.headers : { ...request.headers, "holdfast-token": token.secret };
+      const sent = { ...request, headers };
+      const verify = this.#o.tokenModel?.expect(token?.secret, sent);
       if (token === this.#o.token?.()) goesTo?.(member);
       const life = process.life;
       let close: (() => void) | undefined;
-      let isOver = false;
+      let isFinished = false;
       const attempt: Attempt = {
         member,
         close: () => network.carry(name, member.name, () => close?.()),
-        finish: (answer) => {
-          if (isOver) return;
-          isOver = true;
+        finish: (response) => {
+          if (isFinished) return;
+          isFinished = true;
           this.#attempts.delete(attempt);
-          const judged = answer === undefined ? undefined : (judge?.(answer) ?? answer);
-          this.#noteLeader(judged, member);
-          resume(judged);
+          const verified = response === undefined ? undefined : (verify?.(response) ?? response);
+          this.#noteLeader(verified, member);
+          resume(verified);
         },
       };
       this.#attempts.add(attempt);
       network.carry(name, member.name, () => {
-        close = member.request(sent, (answer) => {
-          recorder.answered(answer);
-          network.carry(member.name, name, () => process.run(life, () => attempt.finish(answer)));
+        close = member.request(sent, (response) => {
+          recorder.responded(response);
+          network.carry(member.name, name, () => process.run(life, () => attempt.finish(response)));
         });
-        // Nobody listens there: the host says so, if it can be reached.
+        // The member is down. If its host is reachable, the host refuses the connection.
         if (close === undefined)
           network.carry(member.name, name, () => process.run(life, () => attempt.finish(undefined)));
       });
       this.#sendStray(sent, member);
       process.after(limitMs, () => {
-        if (isOver) return;
+        if (isFinished) return;
         attempt.finish(undefined);
         attempt.close();
       });
     };
   }
 
-  /** Each session goes on with the token that opened it, which may have a new secret by now: other tokens do not know it. */
+  /**
+   * Each session keeps using the token that opened it, because other tokens cannot see the session. The
+   * token's secret may have been rotated.
+   */
   #tokenFor(sent: HttpRequestSent): SimToken | undefined {
     const current = this.#o.token?.();
     const session = sessionOf(sent);
@@ -115,19 +122,21 @@ export class ClientHttp {
     this.strays++;
     scheduler.after(random.next() * random.pick([50, 1_000, 10_000]), () => {
       recorder.count("stray copy");
-      // A connection that is closed: what is answered goes nowhere, and at once or never is it noticed.
+      // The connection is already closed, so the response is discarded. The server notices the closed
+      // connection either immediately or not at all.
       const close = member.request(sent, () => undefined);
       if (random.chance(0.5)) close?.();
     });
   }
 
-  #noteLeader(answer: HttpAnswer | undefined, member: SimMember): void {
-    if (answer === undefined || answer.status === 503) this.#leader = undefined;
-    else if (answer.status === 307) this.#leader = answer.headers["holdfast-leader"]?.replace("http://", "");
+  #noteLeader(response: SimHttpResponse | undefined, member: SimMember): void {
+    if (response === undefined || response.status === 503) this.#leader = undefined;
+    else if (response.status === 307)
+      this.#leader = response.headers["holdfast-leader"]?.replace("http://", "");
     else this.#leader = member.name;
   }
 
-  /** A member's process ended: its connections break, for whoever can be reached. */
+  /** Breaks the connections to a member whose process has died, if the network delivers the reset. */
   handleDeath(member: SimMember): void {
     const { network, process, name } = this.#o;
     const life = process.life;
@@ -137,7 +146,7 @@ export class ClientHttp {
     }
   }
 
-  /** This process ended: so do its connections. */
+  /** Closes all connections when the client's process dies. */
   crash(): void {
     for (const attempt of this.#attempts) attempt.close();
     this.#attempts = new Set();

@@ -1,8 +1,10 @@
 /**
- * A simulated client: sessions one after another, each kept alive by the real lease machine (`src/clients/typescript/lease.ts`), and
- * threads that lock, work and release through the real request handlers. It believes in a hold as SEMANTICS says: from
- * the answer on until its own deadline, counted from the *send* time of what was answered. It can crash, be paused, hang
- * up, be cut off, and its clocks may drift and jump. Everything that it does and is told goes into the history.
+ * A simulated client. It opens one session after another and keeps each session alive with the real lease
+ * state machine (`src/clients/typescript/lease.ts`). Its threads acquire locks, do work and release the locks
+ * through the real request handlers. The client considers a hold valid from the arrival of the response until
+ * the client's own deadline. That deadline is measured from the request's *send* time, as the Guarantees page
+ * specifies. The client can crash, pause, disconnect and be partitioned, and its clocks can drift and jump.
+ * All its requests and responses are recorded in the history.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { advanceElapsed, beginElapsed, type Elapsed } from "../../../src/clients/typescript/elapsed.ts";
@@ -16,31 +18,31 @@ import {
   stepLease,
   wakeAtMs,
 } from "../../../src/clients/typescript/lease.ts";
+import type { ClaimTarget } from "../check/history.ts";
+import type { FencedAccess, Resource } from "../check/resource.ts";
 import {
-  acquireAnswer,
-  checkAnswer,
-  closeAnswer,
   isUndecided,
-  keepAliveAnswer,
-  killAnswer,
-  lookClaimAnswer,
-  lookNameAnswer,
-  openAnswer,
-  releaseAnswer,
+  parseAcquireResponse,
+  parseCheckResponse,
+  parseCloseResponse,
+  parseGetClaimResponse,
+  parseGetResourceResponse,
+  parseKeepAliveResponse,
+  parseKillResponse,
+  parseOpenResponse,
+  parseReleaseResponse,
+  parseShrinkResponse,
   revisionOf,
-  shrinkAnswer,
-} from "../check/answers.ts";
-import type { Asked } from "../check/history.ts";
-import type { Grip, Resource } from "../check/resource.ts";
-import type { Calling, HistoryWriter, Neglect } from "../check/writer.ts";
+} from "../check/responses.ts";
+import type { HistoryWriter, PendingOperation, UnpolledClaimHandle } from "../check/writer.ts";
 import { ClientHttp, post } from "./client-http.ts";
-import type { HttpAnswer, HttpRequestSent, SimMember } from "./member.ts";
+import type { HttpRequestSent, SimHttpResponse, SimMember } from "./member.ts";
 import type { SimNetwork } from "./network.ts";
 import { ClientProcess, type Routine, until } from "./process.ts";
-import type { Believer, Holding, Recorder } from "./recorder.ts";
+import type { Holding, LeaseHolder, Recorder } from "./recorder.ts";
 import { Violation } from "./recorder.ts";
 import type { Scheduler } from "./scheduler.ts";
-import type { SimToken, TokenBook } from "./token-book.ts";
+import type { SimToken, TokenModel } from "./token-model.ts";
 
 export interface ClientOptions {
   readonly name: string;
@@ -51,57 +53,59 @@ export interface ClientOptions {
   readonly history: HistoryWriter;
   readonly resource: Resource;
   readonly members: readonly SimMember[];
-  /** `pool-…` are semaphores, all others locks. */
+  /** Names that start with `pool-` are semaphores. All others are locks. */
   readonly names: readonly string[];
   readonly capacity: number;
-  /** Refs of live sessions of all clients, for whoever plays the operator. */
+  /** Returns the refs of all clients' live sessions, as targets for operator actions. */
   readonly refs: () => readonly string[];
-  /** Claims that some client holds now. */
+  /** Returns the claims that any client currently holds. */
   readonly others: () => readonly string[];
   readonly ttlMs: number;
   readonly lockDelayMs: number;
-  /** How fast its clocks run. */
+  /** The rates of the client's monotonic and wall clocks. */
   readonly rates: { readonly clock: number; readonly wall: number };
-  /** No setting lets a claim wait longer for somebody who attends it. */
+  /** An upper bound on the disconnect grace period under any settings. */
   readonly graceMaxMs: number;
-  /** Members answer within seconds when all is well. */
+  /** True if healthy members respond within seconds. */
   readonly isPrompt: boolean;
-  /** From now on whatever this member is asked must be answered. */
-  readonly isWell: (member: SimMember) => boolean;
+  /** Returns true if the member must respond to every request from now on. */
+  readonly isHealthy: (member: SimMember) => boolean;
   readonly cancelOnDisconnect: boolean;
   readonly threads: number;
-  /** Until then it works as fast as it can, with the claims that it asks for. */
+  /** Until this time, the client acquires and releases as fast as it can. */
   readonly rushUntil: number;
   readonly thinkMs: number;
   readonly holdMs: number;
   readonly impatience: number;
   readonly strays: number;
-  /** Chance that a claim asks for two or three things. */
+  /** The probability that a claim requests two or three resources. */
   readonly several: number;
   readonly ownIds: boolean;
   readonly token: () => SimToken | undefined;
-  readonly book: TokenBook | undefined;
+  readonly tokenModel: TokenModel | undefined;
 }
 
 interface Session {
   readonly id: string;
   readonly ref: string;
   lease: Lease;
-  /** The newest renewal whose list of ended holds was acted on. */
+  /**
+   * The revision of the latest renewal response for which the client has processed the list of ended holds.
+   */
   seen: number | undefined;
   claims: number;
   threads: number;
   isOver: boolean;
-  /** Who waits for its end. */
+  /** Resumes the routine that is waiting for the session to finish. */
   left: (() => void) | undefined;
   readonly holds: Hold[];
-  /** Claims that its threads walked away from, by id. */
-  readonly neglected: Map<string, Neglect>;
+  /** Waiting claims that the session's threads abandoned, keyed by ID. */
+  readonly unpolled: Map<string, UnpolledClaimHandle>;
 }
 
-interface Wanted extends Asked {
-  /** Further things. */
-  readonly also: readonly Asked[];
+interface ClaimRequest extends ClaimTarget {
+  /** Additional resources. */
+  readonly also: readonly ClaimTarget[];
   readonly claimId: string;
   readonly waitMs: number;
   readonly maxHoldMs: number | undefined;
@@ -109,15 +113,15 @@ interface Wanted extends Asked {
 }
 
 interface Hold extends Holding {
-  readonly wanted: Wanted;
+  readonly wanted: ClaimRequest;
   readonly session: Session;
   readonly fence: number;
   readonly sequencer: string;
-  /** True time. */
+  /** When the hold began, in true time. */
   readonly from: number;
-  /** True time of the last reading of the clocks that found it believed. */
-  believedAt: number;
-  /** Its max-hold, in elapsed time. */
+  /** The true time of the last clock reading at which the hold was still valid. */
+  validAt: number;
+  /** The max-hold deadline, measured on the client's elapsed-time clock. */
   readonly untilMs: number;
   isOver: boolean;
 }
@@ -129,30 +133,30 @@ interface OldSequencer {
   readonly text: string;
 }
 
-/** A request that nobody answered for so long is given up. */
+/** The timeout for one attempt. */
 const attemptMs = 1_500;
 
-export class SimClient implements Believer {
+export class SimClient implements LeaseHolder {
   readonly #o: ClientOptions;
   readonly #process: ClientProcess;
   readonly #http: ClientHttp;
   readonly #pending = new Set<string>();
-  /** Acquires that await their answer. */
-  readonly #acquiring = new Set<Calling>();
+  /** Acquires that are waiting for a response. */
+  readonly #acquiring = new Set<PendingOperation>();
   #elapsed: Elapsed;
-  /** True time of the last reading of the clocks. */
+  /** The true time of the last clock reading. */
   #readAt = 0;
-  /** True time at which its wall clock was set back last. */
+  /** The true time at which the wall clock was last set back. */
   #setBackAt = -Infinity;
   #sessions = 0;
   #session: Session | undefined;
   #sequencers: OldSequencer[] = [];
   #isStopping = false;
-  #isLookingOn = false;
+  #isReadHeavy = false;
 
   constructor(options: ClientOptions) {
     this.#o = options;
-    const { name, random, scheduler, network, recorder, members, strays, rates, token, book } = options;
+    const { name, random, scheduler, network, recorder, members, strays, rates, token, tokenModel } = options;
     this.#process = new ClientProcess(scheduler, rates);
     this.#http = new ClientHttp({
       name,
@@ -164,7 +168,7 @@ export class SimClient implements Believer {
       members,
       strays,
       token,
-      book,
+      tokenModel,
     });
     this.#elapsed = beginElapsed(this.#process.sample());
   }
@@ -173,7 +177,7 @@ export class SimClient implements Believer {
     return this.#o.name;
   }
 
-  /** True when nothing is under way any more. */
+  /** True if no operation is pending and no lock is held. */
   get isIdle(): boolean {
     return this.#pending.size === 0 && (this.#session?.holds.length ?? 0) === 0;
   }
@@ -182,7 +186,7 @@ export class SimClient implements Believer {
     return [...this.#pending];
   }
 
-  /** Of its live session, for others to see. */
+  /** The ref of the client's live session. */
   get sessionRef(): string | undefined {
     return this.#session?.ref;
   }
@@ -191,20 +195,20 @@ export class SimClient implements Believer {
     return this.#session?.holds.map(({ wanted }) => wanted.claimId) ?? [];
   }
 
-  // ---- belief ------------------------------------------------------------------------------------------------------
+  // ---- lease validity -------------------------------------------------------------------------------------
 
-  /** Reads both clocks, as a client must at least once a second. */
+  /** Reads both clocks. A client must do this at least once per second. */
   #now(): number {
     this.#elapsed = advanceElapsed(this.#elapsed, this.#process.sample());
     const { elapsedMs } = this.#elapsed;
     this.#readAt = this.#o.scheduler.now;
     for (const hold of this.#session?.holds ?? []) {
-      if (elapsedMs < deadlineOf(hold)) hold.believedAt = this.#o.scheduler.now;
+      if (elapsedMs < deadlineOf(hold)) hold.validAt = this.#o.scheduler.now;
     }
     return elapsedMs;
   }
 
-  /** The same without reading: what it would find. */
+  /** Returns the same value as `#now`, without recording a clock reading. */
   #peek(): number {
     return advanceElapsed(this.#elapsed, this.#process.sample()).elapsedMs;
   }
@@ -213,7 +217,7 @@ export class SimClient implements Believer {
     const now = this.#peek();
     const holds = this.#session?.holds ?? [];
     return holds
-      .filter((hold) => isBelieved(hold, now))
+      .filter((hold) => isHoldValid(hold, now))
       .flatMap((hold): readonly Holding[] => {
         const { wanted } = hold;
         return wanted.name === name ? [hold] : wanted.also.filter((one) => one.name === name);
@@ -235,52 +239,63 @@ export class SimClient implements Believer {
     return !session.isOver && !isOver(this.#step(session, { kind: "checked", nowMs: this.#now() }));
   }
 
-  #believe(hold: Hold): void {
+  #beginHold(hold: Hold): void {
     const { name, also, claimId } = hold.wanted;
     hold.session.holds.push(hold);
     for (const each of [name, ...also.map((one) => one.name)]) {
       this.#o.recorder.note(this.name, `believes ${each} ${claimId} fence=${hold.fence}`);
-      this.#o.recorder.believes(this, each);
+      this.#o.recorder.holdBegan(this, each);
     }
   }
 
-  /** It acts on this hold no more. The belief may have ended before, unnoticed. */
-  #stopBelieving(hold: Hold): void {
+  /**
+   * Stops using the hold and records its lease interval. The interval may have ended earlier without the
+   * client noticing.
+   */
+  #endHold(hold: Hold): void {
     if (hold.isOver) return;
     hold.isOver = true;
     const { session, wanted, fence, from } = hold;
     session.holds.splice(session.holds.indexOf(hold), 1);
     const trueNow = this.#o.scheduler.now;
     const lateMs = Math.max(0, this.#peek() - deadlineOf(hold));
-    const to = Math.max(hold.believedAt, trueNow - lateMs / this.#process.fastestRate);
+    const to = Math.max(hold.validAt, trueNow - lateMs / this.#process.fastestRate);
     const { claimId } = wanted;
-    for (const asked of thingsOf(wanted))
-      this.#o.history.believed({ client: this.name, sessionId: session.id, claimId, asked, fence, from, to });
+    for (const target of resourcesOf(wanted))
+      this.#o.history.addLeaseInterval({
+        client: this.name,
+        sessionId: session.id,
+        claimId,
+        asked: target,
+        fence,
+        from,
+        to,
+      });
   }
 
-  #stopBelievingAll({ holds }: Session): void {
-    for (let hold = holds[0]; hold !== undefined; hold = holds[0]) this.#stopBelieving(hold);
+  #endAllHolds({ holds }: Session): void {
+    for (let hold = holds[0]; hold !== undefined; hold = holds[0]) this.#endHold(hold);
   }
 
-  // ---- the process ---------------------------------------------------------------------------------------------------
+  // ---- the process ----------------------------------------------------------------------------------------
 
   start(): void {
     this.#process.after(this.#o.random.next() * 200, () => this.#process.spawn(this.#live()));
   }
 
-  /** The process is gone; what it had is abandoned, and another one starts later. */
+  /** Kills the process, abandoning its session and holds. A new process starts later. */
   crash(): void {
     const { recorder, history, random } = this.#o;
     recorder.note(this.name, "crashes");
     const session = this.#session;
     if (session !== undefined) {
-      this.#stopBelievingAll(session);
+      this.#endAllHolds(session);
       history.abandoned(session.id);
     }
     this.#session = undefined;
     this.#pending.clear();
-    // Their connections close: the server may cancel what they asked for.
-    for (const calling of this.#acquiring) this.#left(calling, this.#o.scheduler.now);
+    // The connections close, so the server may cancel the pending acquires.
+    for (const call of this.#acquiring) this.#left(call, this.#o.scheduler.now);
     this.#acquiring.clear();
     this.#http.crash();
     this.#process.crash();
@@ -294,7 +309,10 @@ export class SimClient implements Believer {
     return true;
   }
 
-  /** Not right after its wall clock was set back, nor the other way round: what one clock missed the other one hides. */
+  /**
+   * Never combines a suspension with a backward wall clock jump between two consecutive clock readings.
+   * Neither clock would then reveal the suspension.
+   */
   suspend(ms: number): boolean {
     if (this.#setBackAt >= this.#readAt || !this.#process.suspend(ms)) return false;
     this.#o.recorder.note(this.name, `is suspended for ${ms} ms`);
@@ -309,47 +327,50 @@ export class SimClient implements Believer {
     return true;
   }
 
-  /** The server may have noticed that nobody listens. */
-  #left(calling: Calling, at: number): void {
-    if (this.#o.cancelOnDisconnect) calling.left(at);
+  /** Records that the server may have noticed a disconnect. */
+  #left(call: PendingOperation, at: number): void {
+    if (this.#o.cancelOnDisconnect) call.left(at);
   }
 
   handleDeath(member: SimMember): void {
     this.#http.handleDeath(member);
   }
 
-  /** From now on it looks more than it works. */
-  lookOn(): void {
-    this.#isLookingOn = true;
+  /** Switches to a read-heavy workload. */
+  becomeReadHeavy(): void {
+    this.#isReadHeavy = true;
   }
 
-  /** No new work; what is held is released, then the session is closed. */
+  /** Stops starting new work, releases all holds and closes the session. */
   stopSoon(): void {
     this.#isStopping = true;
   }
 
-  // ---- asking --------------------------------------------------------------------------------------------------------
+  // ---- requests -------------------------------------------------------------------------------------------
 
-  /** Repeats the request until it is decided; undefined when `isEnough` says so first. */
-  *#decide(
+  /**
+   * Retries the request until it gets a definitive response. Returns undefined if `shouldStop` returns true
+   * first.
+   */
+  *#sendWithRetry(
     sent: HttpRequestSent,
-    isEnough: () => boolean,
+    shouldStop: () => boolean,
     limitMs: () => number = () => attemptMs,
-  ): Routine<HttpAnswer | undefined> {
+  ): Routine<SimHttpResponse | undefined> {
     for (let tries = 1; ; tries++) {
-      const answer = yield* until(this.#http.attempt(sent, limitMs()));
-      if (answer !== undefined && answer.status === 500)
-        throw new Violation("no-500", JSON.stringify(answer.body));
-      if (answer !== undefined && !isUndecided(answer)) return answer;
-      if (isEnough()) return undefined;
-      yield* this.#backOff(answer, tries);
+      const response = yield* until(this.#http.attempt(sent, limitMs()));
+      if (response !== undefined && response.status === 500)
+        throw new Violation("no-500", JSON.stringify(response.body));
+      if (response !== undefined && !isUndecided(response)) return response;
+      if (shouldStop()) return undefined;
+      yield* this.#backOff(response, tries);
     }
   }
 
-  /** At once after a redirect; otherwise longer each time, and never all clients together. */
-  *#backOff(answer: HttpAnswer | undefined, tries: number): Routine {
+  /** Retries immediately after a redirect, and otherwise with exponential backoff and jitter. */
+  *#backOff(response: SimHttpResponse | undefined, tries: number): Routine {
     const longestMs = Math.min(1_000, 20 * 2 ** Math.min(tries, 10));
-    yield* this.#process.sleep(answer?.status === 307 ? 1 : 5 + this.#o.random.next() * longestMs);
+    yield* this.#process.sleep(response?.status === 307 ? 1 : 5 + this.#o.random.next() * longestMs);
   }
 
   #begin(label: string): void {
@@ -360,7 +381,7 @@ export class SimClient implements Believer {
     this.#pending.delete(label);
   }
 
-  // ---- sessions ------------------------------------------------------------------------------------------------------
+  // ---- sessions -------------------------------------------------------------------------------------------
 
   *#live(): Routine {
     while (!this.#isStopping) {
@@ -370,7 +391,7 @@ export class SimClient implements Believer {
         continue;
       }
       this.#session = session;
-      this.#process.spawn(this.#keep(session));
+      this.#process.spawn(this.#keepAlive(session));
       for (let thread = 1; thread <= this.#o.threads; thread++) {
         session.threads++;
         this.#process.spawn(this.#thread(session, thread));
@@ -382,7 +403,7 @@ export class SimClient implements Believer {
     }
   }
 
-  /** Until it is over, or nobody works under it any more. */
+  /** Waits until the session has ended or all its threads have finished. */
   *#untilLeft(session: Session): Routine {
     if (session.isOver || session.threads === 0) return;
     yield* until<void>((resume) => {
@@ -402,22 +423,22 @@ export class SimClient implements Believer {
     const id = `${this.name}-session-${++this.#sessions}`.padEnd(20, "x");
     const label = `open ${id}`;
     this.#begin(label);
-    const calling = history.call({ kind: "open", client: this.name, sessionId: id, ttlMs });
+    const call = history.call({ kind: "open", client: this.name, sessionId: id, ttlMs });
     const sentAtMs = this.#now();
-    const answer = yield* this.#decide(
+    const response = yield* this.#sendWithRetry(
       post("/v1/sessions", { sessionId: id, ttlMs, lockDelayMs, label: this.name }),
       () => this.#now() > sentAtMs + ttlMs / 2,
     );
     this.#done(label);
-    if (answer === undefined) return undefined;
-    const told = openAnswer(answer);
-    calling.answered(told, revisionOf(answer));
-    recorder.note(this.name, `session ${id} ${told.kind}`);
-    if (told.kind !== "live") return undefined;
-    const lease = beginLease({ grant: grantOf(answer), sentAtMs, nowMs: this.#now() });
+    if (response === undefined) return undefined;
+    const result = parseOpenResponse(response);
+    call.complete(result, revisionOf(response));
+    recorder.note(this.name, `session ${id} ${result.kind}`);
+    if (result.kind !== "live") return undefined;
+    const lease = beginLease({ grant: grantOf(response), sentAtMs, nowMs: this.#now() });
     return {
       id,
-      ref: told.sessionRef,
+      ref: result.sessionRef,
       lease,
       seen: undefined,
       claims: 0,
@@ -425,13 +446,13 @@ export class SimClient implements Believer {
       isOver: false,
       left: undefined,
       holds: [],
-      neglected: new Map(),
+      unpolled: new Map(),
     };
   }
 
-  /** Keepalives until the lease is over. */
-  *#keep(session: Session): Routine {
-    let calling: Calling | undefined;
+  /** Sends keepalives until the lease ends. */
+  *#keepAlive(session: Session): Routine {
+    let call: PendingOperation | undefined;
     for (;;) {
       if (session.isOver) return;
       const lease = this.#step(session, { kind: "checked", nowMs: this.#now() });
@@ -442,41 +463,41 @@ export class SimClient implements Believer {
         continue;
       }
       const { seen, id } = session;
-      calling ??= this.#o.history.call({ kind: "keepalive", client: this.name, sessionId: id, seen });
+      call ??= this.#o.history.call({ kind: "keepalive", client: this.name, sessionId: id, seen });
       this.#step(session, { kind: "asked", nowMs: this.#now() });
       const sent = post(`/v1/sessions/${id}:keepalive`, seen === undefined ? {} : { seen });
-      const answer = yield* until(
+      const response = yield* until(
         this.#http.attempt(sent, Math.min(attemptMs, lease.validUntilMs - lease.nowMs + 1)),
       );
-      if (answer === undefined || isUndecided(answer)) {
-        this.#step(session, { kind: "unanswered", nowMs: this.#now() });
+      if (response === undefined || isUndecided(response)) {
+        this.#step(session, { kind: "no-response", nowMs: this.#now() });
         continue;
       }
-      calling.answered(keepAliveAnswer(answer), revisionOf(answer));
-      calling = undefined;
-      this.#takeRenewal(session, answer);
+      call.complete(parseKeepAliveResponse(response), revisionOf(response));
+      call = undefined;
+      this.#takeRenewal(session, response);
     }
   }
 
-  #takeRenewal(session: Session, answer: HttpAnswer): void {
+  #takeRenewal(session: Session, response: SimHttpResponse): void {
     const { recorder } = this.#o;
-    const told = keepAliveAnswer(answer);
-    if (told.kind === "gone") {
-      recorder.toldGone(session.ref, told.reason === "unknown");
-      this.#step(session, { kind: "gone", nowMs: this.#now(), detail: told.reason });
+    const result = parseKeepAliveResponse(response);
+    if (result.kind === "gone") {
+      recorder.sessionEndReported(session.ref, result.reason === "unknown");
+      this.#step(session, { kind: "gone", nowMs: this.#now(), detail: result.reason });
       return;
     }
-    if (told.kind === "denied") throw new Violation("renewals-are-taken", told.code);
-    const grant = grantOf(answer);
-    this.#step(session, { kind: "answered", nowMs: this.#now(), grant });
+    if (result.kind === "denied") throw new Violation("renewals-are-taken", result.code);
+    const grant = grantOf(response);
+    this.#step(session, { kind: "responded", nowMs: this.#now(), grant });
     if (grant.ended.length === 0) return;
-    // What the lease machine makes of it, which every client goes by.
+    // Use the lease state machine's view of ended holds, as real clients do.
     const ended = new Set(session.lease.ended.map(({ claimId }) => claimId));
-    // It stops before it says that it has seen it.
+    // Stop using the holds before acknowledging that they have ended.
     recorder.note(this.name, `is told of ends: ${[...ended].join(" ")}`);
     recorder.count("told of ends");
     const over = session.holds.filter(({ wanted }) => ended.has(wanted.claimId));
-    for (const hold of over) this.#stopBelieving(hold);
+    for (const hold of over) this.#endHold(hold);
     if (this.#o.random.chance(0.9)) session.seen = grant.revision;
   }
 
@@ -484,7 +505,7 @@ export class SimClient implements Believer {
     if (session.isOver) return;
     this.#o.recorder.note(this.name, `lost ${session.id} ${session.lease.phase}`);
     this.#o.recorder.count(`lease ${session.lease.phase}`);
-    this.#stopBelievingAll(session);
+    this.#endAllHolds(session);
     session.isOver = true;
     this.#noteLeft(session);
   }
@@ -493,9 +514,9 @@ export class SimClient implements Believer {
     const { history, recorder } = this.#o;
     const label = `close ${session.id}`;
     this.#begin(label);
-    this.#stopBelievingAll(session);
+    this.#endAllHolds(session);
     session.isOver = true;
-    const calling = history.call({ kind: "close", client: this.name, sessionId: session.id });
+    const call = history.call({ kind: "close", client: this.name, sessionId: session.id });
     const giveUpAt = this.#now() + this.#o.ttlMs;
     const sent: HttpRequestSent = {
       method: "DELETE",
@@ -503,32 +524,32 @@ export class SimClient implements Believer {
       headers: {},
       body: undefined,
     };
-    const answer = yield* this.#decide(sent, () => this.#now() > giveUpAt);
+    const response = yield* this.#sendWithRetry(sent, () => this.#now() > giveUpAt);
     this.#done(label);
-    if (answer === undefined) return;
-    const told = closeAnswer(answer);
-    calling.answered(told, revisionOf(answer));
-    if (told.kind === "gone") recorder.toldGone(session.ref, told.reason === "unknown");
+    if (response === undefined) return;
+    const result = parseCloseResponse(response);
+    call.complete(result, revisionOf(response));
+    if (result.kind === "gone") recorder.sessionEndReported(session.ref, result.reason === "unknown");
   }
 
-  // ---- threads -------------------------------------------------------------------------------------------------------
+  // ---- threads --------------------------------------------------------------------------------------------
 
   *#thread(session: Session, thread: number): Routine {
     const { random, thinkMs } = this.#o;
     while (!this.#isStopping && this.#isTrusted(session)) {
-      const longestMs = this.#isRushing() ? 3 : this.#isLookingOn ? Math.max(thinkMs, 3_000) : thinkMs;
+      const longestMs = this.#isRushing() ? 3 : this.#isReadHeavy ? Math.max(thinkMs, 3_000) : thinkMs;
       yield* this.#process.sleep(random.next() * longestMs);
       if (!this.#isTrusted(session)) break;
-      if (this.#isLookingOn && random.chance(0.6)) yield* this.#lookName();
+      if (this.#isReadHeavy && random.chance(0.6)) yield* this.#readResource();
       const draw = random.next();
       if (draw < 0.8) yield* this.#useLock(session, thread, []);
-      else if (draw < 0.88) yield* this.#lookName();
+      else if (draw < 0.88) yield* this.#readResource();
       else if (draw < 0.92) yield* this.#checkSequencer();
       else if (draw < 0.955) yield* this.#pollClaims(session);
       else if (draw < 0.96) yield* this.#kill();
       else if (draw < 0.965) yield* this.#changeSettings();
-      else if (draw < 0.97) yield* this.#releaseAnothers(session);
-      else yield* this.#lookClaim(session);
+      else if (draw < 0.97) yield* this.#releaseForeignClaim(session);
+      else yield* this.#readClaim(session);
     }
     session.threads--;
     this.#noteLeft(session);
@@ -538,32 +559,35 @@ export class SimClient implements Believer {
     return this.#o.scheduler.now < this.#o.rushUntil;
   }
 
-  /** Takes something other than what it holds, works under it, lets it go. */
+  /**
+   * Acquires a resource, does some work and releases the resource. Picks only resources that the thread does
+   * not hold yet.
+   */
   *#useLock(session: Session, thread: number, held: readonly string[]): Routine {
     const { random, names } = this.#o;
     const wanted = this.#want(session, thread, held);
     const hold = yield* this.#acquire(session, wanted);
     if (hold === undefined) return;
     yield* this.#work(hold);
-    // Sometimes a second one while it holds the first: clients cross each other.
+    // Sometimes acquires a second resource while holding the first, so that clients can wait for each other.
     const isCrossing = names.length > held.length + 1 && held.length === 0 && random.chance(0.2);
     if (isCrossing && this.#isTrusted(session)) yield* this.#useLock(session, thread, [...held, wanted.name]);
-    // The last ones may leave by closing the session, with all that it still holds.
+    // At shutdown, some holds are released by closing the session.
     if (this.#isStopping && random.chance(0.3)) return;
-    this.#stopBelieving(hold);
+    this.#endHold(hold);
     yield* this.#release(session, wanted.claimId);
   }
 
-  #want(session: Session, thread: number, held: readonly string[]): Wanted {
+  #want(session: Session, thread: number, held: readonly string[]): ClaimRequest {
     const { random, names, ownIds } = this.#o;
     const others = names.filter((each) => !held.includes(each));
     const name = random.pick(others);
     const number = ++session.claims;
     return {
       claimId: ownIds && random.chance(0.3) ? `${session.id}-own-${number}` : `${session.ref}_${number}`,
-      ...this.#thing(name),
-      also: this.#further(others.filter((each) => each !== name)),
-      // Whoever waits does nothing else; there is time for that once the rush is over.
+      ...this.#randomTarget(name),
+      also: this.#additionalTargets(others.filter((each) => each !== name)),
+      // A waiting thread does nothing else, so long waits are used only after the rush phase.
       waitMs: this.#isRushing()
         ? random.pick([0, 0, 0, 40, 400])
         : random.pick([0, 0, 40, 400, 3_000, 8_000]),
@@ -572,25 +596,25 @@ export class SimClient implements Believer {
     };
   }
 
-  #thing(name: string): Asked {
+  #randomTarget(name: string): ClaimTarget {
     const { random, capacity } = this.#o;
     const isPool = name.startsWith("pool");
     const mode = isPool ? "permits" : random.chance(0.3) ? "shared" : "exclusive";
     return { name, mode, permits: isPool ? random.between(1, capacity) : 1 };
   }
 
-  /** Mostly none. */
-  #further(names: readonly string[]): readonly Asked[] {
+  /** Picks the additional resources of a multi-lock claim, usually none. */
+  #additionalTargets(names: readonly string[]): readonly ClaimTarget[] {
     const { random, several } = this.#o;
     if (several === 0 || names.length === 0 || !random.chance(several)) return [];
     const first = random.pick(names);
     const rest = names.filter((name) => name !== first);
     const more = rest.length > 0 && random.chance(0.3) ? [random.pick(rest)] : [];
-    return [first, ...more].map((name) => this.#thing(name));
+    return [first, ...more].map((name) => this.#randomTarget(name));
   }
 
-  /** Begins the operation in the history. */
-  #callAcquire(session: Session, wanted: Wanted): Calling {
+  /** Records the start of an acquire in the history. */
+  #callAcquire(session: Session, wanted: ClaimRequest): PendingOperation {
     const { claimId, name, mode, permits, also, waitMs, maxHoldMs, owner } = wanted;
     return this.#o.history.call({
       kind: "acquire",
@@ -608,75 +632,76 @@ export class SimClient implements Believer {
     });
   }
 
-  *#acquire(session: Session, wanted: Wanted): Routine<Hold | undefined> {
-    const { random, recorder, scheduler, isPrompt, isWell } = this.#o;
+  *#acquire(session: Session, wanted: ClaimRequest): Routine<Hold | undefined> {
+    const { random, recorder, scheduler, isPrompt, isHealthy } = this.#o;
     const { claimId, mode, waitMs } = wanted;
     const label = `acquire ${claimId}`;
     this.#begin(label);
-    const calling = this.#callAcquire(session, wanted);
-    this.#acquiring.add(calling);
+    const call = this.#callAcquire(session, wanted);
+    this.#acquiring.add(call);
     const isImpatient = random.chance(this.#o.impatience);
-    const patienceMs = isImpatient ? random.between(1, 300) : waitMs + 6_000;
-    const giveUpAt = this.#now() + patienceMs;
+    const timeoutMs = isImpatient ? random.between(1, 300) : waitMs + 6_000;
+    const giveUpAt = this.#now() + timeoutMs;
     const first = this.#acquireRequest(session, wanted);
     let sent = first;
     const straysBefore = this.#http.strays;
-    // The server may miss it for so long that it cancels the claim: not sooner than 500 ms after an answer.
+    // After this time, the server may cancel the claim because it is not being polled. This time is at least
+    // 500 ms after a response.
     let missedAtMs = Infinity;
     let missedFrom = scheduler.now;
     let tries = 0;
-    /** Attempts at members of which all is well; a first one may be sent on. */
-    let unheard = 0;
+    /** Counts the attempts sent to healthy members. The first attempt may be redirected. */
+    let healthyAttempts = 0;
     for (;;) {
       const sentAtMs = this.#now();
       const attemptAt = scheduler.now;
-      if (sentAtMs > missedAtMs) this.#left(calling, missedFrom);
+      if (sentAtMs > missedAtMs) this.#left(call, missedFrom);
       missedFrom = attemptAt;
       missedAtMs = sentAtMs + (sent.pollMs ?? 0) + 450;
-      const whole = yield* until(
+      const raw = yield* until(
         this.#http.attempt(sent, Math.min(attemptMs, Math.max(1, giveUpAt - sentAtMs)), (member) => {
-          if (isWell(member)) unheard++;
+          if (isHealthy(member)) healthyAttempts++;
         }),
       );
-      const answer = whole === undefined ? undefined : fromBatch(sent, whole);
-      const isCopied = this.#http.strays > straysBefore;
-      if (answer === undefined || isUndecided(answer) || isCopied) this.#left(calling, attemptAt);
-      if (answer?.status === 500) throw new Violation("no-500", JSON.stringify(answer.body));
-      if (answer === undefined || isUndecided(answer)) {
+      const response = raw === undefined ? undefined : fromBatch(sent, raw);
+      const isDuplicated = this.#http.strays > straysBefore;
+      if (response === undefined || isUndecided(response) || isDuplicated) this.#left(call, attemptAt);
+      if (response?.status === 500) throw new Violation("no-500", JSON.stringify(response.body));
+      if (response === undefined || isUndecided(response)) {
         if (!this.#isTrusted(session)) break;
         if (this.#now() >= giveUpAt) {
-          if (isPrompt && !isImpatient && unheard > 2)
+          if (isPrompt && !isImpatient && healthyAttempts > 2)
             throw new Violation(
               "liveness-answer",
-              `nobody answered ${label} for ${patienceMs} ms, and all is well`,
+              `${label} got no response for ${timeoutMs} ms from a healthy cluster`,
             );
           recorder.count("gave an acquire up");
-          this.#acquiring.delete(calling);
+          this.#acquiring.delete(call);
           this.#done(label);
           yield* this.#release(session, claimId);
           return undefined;
         }
         sent = first;
-        yield* this.#backOff(answer, ++tries);
+        yield* this.#backOff(response, ++tries);
         continue;
       }
       const isPoll = sent.method === "GET";
-      const acquired = isPoll && answer.status === 404 ? undefined : acquireAnswer(answer);
+      const acquired = isPoll && response.status === 404 ? undefined : parseAcquireResponse(response);
       if (acquired === undefined) {
-        // Cancelled and forgotten while nobody polled: the acquire itself says what it was.
+        // The server cancelled and discarded the unpolled claim. Resend the acquire to learn its outcome.
         sent = first;
         continue;
       }
       if (acquired.kind === "waiting") {
-        calling.queued();
-        unheard = 0;
+        call.queued();
+        healthyAttempts = 0;
         if (!this.#isTrusted(session)) break;
-        // A copy of it may arrive late, and is attended then.
-        if (!isCopied && this.#walksAway(first)) {
+        // A late duplicate of the request would count as polling.
+        if (!isDuplicated && this.#shouldAbandonWait(first)) {
           recorder.count("walked away");
-          this.#left(calling, attemptAt);
-          if (isPrompt) session.neglected.set(claimId, calling.unattended(claimId, this.#o.graceMaxMs));
-          this.#acquiring.delete(calling);
+          this.#left(call, attemptAt);
+          if (isPrompt) session.unpolled.set(claimId, call.unpolled(claimId, this.#o.graceMaxMs));
+          this.#acquiring.delete(call);
           this.#done(label);
           return undefined;
         }
@@ -685,21 +710,22 @@ export class SimClient implements Believer {
         yield* this.#process.sleep(random.pick([1, 1, 40]));
         continue;
       }
-      calling.answered(acquired, revisionOf(answer));
-      this.#acquiring.delete(calling);
+      call.complete(acquired, revisionOf(response));
+      this.#acquiring.delete(call);
       this.#done(label);
-      // A member of an older release decides nothing for good: a late copy of the request may come after the upgrade.
+      // A rejection by an older node is not final. A late duplicate of the request may arrive after the node
+      // is upgraded.
       if (acquired.kind !== "denied" || acquired.code !== "config-conflict")
         recorder.decided(claimId, acquired.kind);
       if (acquired.kind === "gone") {
-        recorder.toldGone(session.ref, acquired.reason === "unknown");
+        recorder.sessionEndReported(session.ref, acquired.reason === "unknown");
         this.#step(session, { kind: "gone", nowMs: this.#now(), detail: acquired.reason });
         this.#lose(session);
       }
       if (acquired.kind !== "held" || !this.#isTrusted(session)) return undefined;
       const { fence } = acquired;
-      const [resource] = answer.body["resources"] as readonly { readonly sequencer: string }[];
-      const leftMs = answer.body["maxHoldLeftMs"] as number | undefined;
+      const [resource] = response.body["resources"] as readonly { readonly sequencer: string }[];
+      const leftMs = response.body["maxHoldLeftMs"] as number | undefined;
       const hold: Hold = {
         mode,
         permits: acquired.permits,
@@ -708,32 +734,35 @@ export class SimClient implements Believer {
         fence,
         sequencer: resource?.sequencer ?? "",
         from: scheduler.now,
-        believedAt: scheduler.now,
+        validAt: scheduler.now,
         untilMs: leftMs === undefined ? Infinity : sentAtMs + leftMs,
         isOver: false,
       };
-      const isGoneAlready = session.lease.ended.some((end) => end.claimId === claimId);
-      if (isGoneAlready || this.#now() >= hold.untilMs) {
+      const hasEnded = session.lease.ended.some((end) => end.claimId === claimId);
+      if (hasEnded || this.#now() >= hold.untilMs) {
         yield* this.#release(session, claimId);
         return undefined;
       }
-      this.#believe(hold);
+      this.#beginHold(hold);
       return hold;
     }
-    this.#acquiring.delete(calling);
+    this.#acquiring.delete(call);
     this.#done(label);
     return undefined;
   }
 
-  /** It asks no more for a claim that waits, says nothing, and lives on: the server has to notice. */
-  #walksAway(first: HttpRequestSent): boolean {
+  /**
+   * Decides whether to silently stop polling a waiting claim while keeping the session alive. The server must
+   * detect such a claim.
+   */
+  #shouldAbandonWait(first: HttpRequestSent): boolean {
     const { random, cancelOnDisconnect } = this.#o;
-    // A batch asks to be kept.
+    // Batched acquires stay queued after a disconnect.
     if (!cancelOnDisconnect || first.target === "/v1/batch") return false;
     return !this.#isRushing() && random.chance(0.02);
   }
 
-  #acquireRequest(session: Session, wanted: Wanted): HttpRequestSent {
+  #acquireRequest(session: Session, wanted: ClaimRequest): HttpRequestSent {
     const { random, capacity, cancelOnDisconnect } = this.#o;
     const { claimId, name, mode, permits, also, waitMs, maxHoldMs, owner } = wanted;
     const common = {
@@ -744,17 +773,18 @@ export class SimClient implements Believer {
       ...(owner === undefined ? {} : { owner }),
       ...(cancelOnDisconnect ? {} : { onDisconnect: "keep" }),
     };
-    // Every second claim wants numbers.
+    // Every other claim requests slot numbers.
     const pool = { permits, capacity, slots: claimId.charCodeAt(claimId.length - 1) % 2 === 0 };
-    const resources = thingsOf(wanted).map((one) =>
+    const resources = resourcesOf(wanted).map((one) =>
       one.mode === "permits"
         ? { ...pool, semaphore: one.name, permits: one.permits }
         : { lock: one.name, mode: one.mode },
     );
     if (random.chance(0.1)) {
       const what = also.length > 0 ? { resources } : resources[0];
-      // It looks at another claim by the way, and so attends it: nobody knows until when.
-      session.neglected.get(`${session.ref}_1`)?.begun();
+      // The batch also reads another claim. That read counts as polling the other claim for an unknown
+      // duration.
+      session.unpolled.get(`${session.ref}_1`)?.begun();
       return post("/v1/batch", {
         operations: [
           { op: "acquire", ...common, ...what },
@@ -784,10 +814,10 @@ export class SimClient implements Believer {
     const holdMs = this.#isRushing() ? 2 : this.#o.holdMs;
     const leaveAt = this.#now() + random.next() * random.pick([holdMs / 10, holdMs / 10, holdMs]);
     this.#sequencers = [...this.#sequencers.slice(-7), oldSequencer(hold)];
-    if (random.chance(0.05)) this.#process.spawn(this.#repeatAndHangUp(session, wanted));
-    if (random.chance(0.05)) yield* this.#repeat(session, wanted);
+    if (random.chance(0.05)) this.#process.spawn(this.#resendAndDisconnect(session, wanted));
+    if (random.chance(0.05)) yield* this.#resend(session, wanted);
     if (wanted.also.length === 0 && hold.permits > 1 && random.chance(0.3)) yield* this.#shrink(hold);
-    const accounts = thingsOf(wanted).filter(({ mode }) => mode === "exclusive");
+    const accounts = resourcesOf(wanted).filter(({ mode }) => mode === "exclusive");
     do {
       if (accounts.length > 1) yield* this.#move(hold, accounts);
       else if (wanted.mode !== "permits") yield* this.#use(hold);
@@ -796,56 +826,62 @@ export class SimClient implements Believer {
   }
 
   #isHeld(hold: Hold): boolean {
-    return !hold.isOver && this.#isTrusted(hold.session) && isBelieved(hold, this.#now());
+    return !hold.isOver && this.#isTrusted(hold.session) && isHoldValid(hold, this.#now());
   }
 
-  /** What the lock is for. Between the look at the lease and the write anything may happen to this process. */
+  /**
+   * Accesses the protected resource. The process may be hit by any fault between the lease check and the
+   * write.
+   */
   *#use(hold: Hold): Routine {
     const { random, scheduler, resource, recorder } = this.#o;
     const { name, mode } = hold.wanted;
     if (mode === "permits" || !this.#isHeld(hold)) return;
-    const grip: Grip = { client: this.name, name, mode, fence: hold.fence };
-    const onTheWay = <T>(ask: () => T): Routine<T> =>
-      until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(ask())));
-    const value = yield* onTheWay(() => resource.read(grip));
+    const access: FencedAccess = { client: this.name, name, mode, fence: hold.fence };
+    const withLatency = <T>(run: () => T): Routine<T> =>
+      until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(run())));
+    const value = yield* withLatency(() => resource.read(access));
     if (value === undefined) return recorder.count("stale use refused");
-    // The longer it takes, the likelier that this process sleeps through its lease before it writes.
+    // A longer delay makes it more likely that the lease lapses before the write.
     if (random.chance(0.5)) yield* this.#process.sleep(random.next() * Math.max(3, this.#o.holdMs / 4));
-    const accepted = yield* onTheWay(() => resource.write(grip, value));
+    const accepted = yield* withLatency(() => resource.write(access, value));
     recorder.count(accepted ? "use" : "stale use refused");
   }
 
-  /** Moves money between two accounts, of which it has both locks. */
-  *#move(hold: Hold, accounts: readonly Asked[]): Routine {
+  /** Transfers money between two accounts while holding both locks. */
+  *#move(hold: Hold, accounts: readonly ClaimTarget[]): Routine {
     const { random, scheduler, resource, recorder } = this.#o;
     if (!this.#isHeld(hold)) return;
-    const grips = accounts.map(
-      ({ name }): Grip => ({ client: this.name, name, mode: "exclusive", fence: hold.fence }),
+    const accesses = accounts.map(
+      ({ name }): FencedAccess => ({ client: this.name, name, mode: "exclusive", fence: hold.fence }),
     );
-    const [from, to] = grips as [Grip, Grip];
-    const onTheWay = <T>(ask: () => T): Routine<T> =>
-      until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(ask())));
-    const read = [yield* onTheWay(() => resource.read(from)), yield* onTheWay(() => resource.read(to))];
+    const [from, to] = accesses as [FencedAccess, FencedAccess];
+    const withLatency = <T>(run: () => T): Routine<T> =>
+      until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(run())));
+    const read = [yield* withLatency(() => resource.read(from)), yield* withLatency(() => resource.read(to))];
     const [fromValue, toValue] = read;
     if (fromValue === undefined || toValue === undefined) return recorder.count("stale use refused");
     if (random.chance(0.5)) yield* this.#process.sleep(random.next() * Math.max(3, this.#o.holdMs / 4));
-    const accepted = yield* onTheWay(() =>
+    const accepted = yield* withLatency(() =>
       resource.move([from, to], [fromValue, toValue], random.between(1, 100)),
     );
     recorder.count(accepted ? "money moved" : "stale use refused");
   }
 
-  /** The same acquire again while it is held: the same answer. */
-  *#repeat(session: Session, wanted: Wanted): Routine {
-    const calling = this.#callAcquire(session, wanted);
+  /** Resends the acquire of a held claim, which must return the same grant. */
+  *#resend(session: Session, wanted: ClaimRequest): Routine {
+    const call = this.#callAcquire(session, wanted);
     const sent = this.#acquireRequest(session, wanted);
-    const answer = yield* this.#decide(sent, () => !this.#isTrusted(session));
-    const told = answer === undefined ? undefined : fromBatch(sent, answer);
-    if (told !== undefined && !isUndecided(told)) calling.answered(acquireAnswer(told), revisionOf(told));
+    const response = yield* this.#sendWithRetry(sent, () => !this.#isTrusted(session));
+    const result = response === undefined ? undefined : fromBatch(sent, response);
+    if (result !== undefined && !isUndecided(result))
+      call.complete(parseAcquireResponse(result), revisionOf(result));
   }
 
-  /** A repetition whose connection closes before it is answered: it must not cost the hold. */
-  *#repeatAndHangUp(session: Session, wanted: Wanted): Routine {
+  /**
+   * Resends the acquire and disconnects before the response arrives. The disconnect must not cancel the hold.
+   */
+  *#resendAndDisconnect(session: Session, wanted: ClaimRequest): Routine {
     yield* until(this.#http.attempt(this.#acquireRequest(session, wanted), this.#o.random.pick([0.1, 2, 8])));
     this.#o.recorder.count("hung up on a hold");
   }
@@ -855,122 +891,132 @@ export class SimClient implements Believer {
     const { session, wanted } = hold;
     const { claimId } = wanted;
     const permits = 1;
-    const calling = history.call({
+    const call = history.call({
       kind: "shrink",
       client: this.name,
       sessionId: session.id,
       claimId,
       permits,
     });
-    // It gives permits up with the sending.
-    this.#stopBelieving(hold);
+    // The client stops using the permits as soon as it sends the request.
+    this.#endHold(hold);
     const sent = {
       ...post(`/v1/claims/${claimId}:shrink`, { permits }),
       headers: { "holdfast-session": session.id },
     };
-    const answer = yield* this.#decide(sent, () => !this.#isTrusted(session));
-    if (answer !== undefined) calling.answered(shrinkAnswer(answer), revisionOf(answer));
+    const response = yield* this.#sendWithRetry(sent, () => !this.#isTrusted(session));
+    if (response !== undefined) call.complete(parseShrinkResponse(response), revisionOf(response));
   }
 
-  /** Until it is answered or the session's end makes it unnecessary. */
+  /** Retries the release until it gets a response or the session ends. */
   *#release(session: Session, claimId: string): Routine {
     if (!this.#isTrusted(session)) return;
     const { history, recorder } = this.#o;
     const label = `release ${claimId}`;
     this.#begin(label);
     recorder.note(this.name, `releases ${claimId}`);
-    const calling = history.call({ kind: "release", client: this.name, sessionId: session.id, claimId });
+    const call = history.call({ kind: "release", client: this.name, sessionId: session.id, claimId });
     const sent: HttpRequestSent = {
       method: "DELETE",
       target: `/v1/claims/${claimId}`,
       headers: { "holdfast-session": session.id },
       body: undefined,
     };
-    const answer = yield* this.#decide(sent, () => !this.#isTrusted(session));
+    const response = yield* this.#sendWithRetry(sent, () => !this.#isTrusted(session));
     this.#done(label);
-    if (answer === undefined) return;
-    const told = releaseAnswer(answer);
-    calling.answered(told, revisionOf(answer));
+    if (response === undefined) return;
+    const result = parseReleaseResponse(response);
+    call.complete(result, revisionOf(response));
     recorder.decided(claimId, "released");
-    if (told.kind === "gone") recorder.toldGone(session.ref, told.reason === "unknown");
+    if (result.kind === "gone") recorder.sessionEndReported(session.ref, result.reason === "unknown");
   }
 
-  // ---- looks and operators -------------------------------------------------------------------------------------------
+  // ---- reads and operator actions -------------------------------------------------------------------------
 
-  /** One linearizable look: it must show everything that anybody was answered before it began (`R10-stale-read`). */
-  *#look(target: string): Routine<HttpAnswer | undefined> {
+  /**
+   * Performs a linearizable read. The read must reflect every response returned before it started
+   * (`R10-stale-read`).
+   */
+  *#read(target: string): Routine<SimHttpResponse | undefined> {
     const floor = this.#o.recorder.acknowledgedUpTo;
     const sent: HttpRequestSent = { method: "GET", target, headers: {}, body: undefined };
-    const answer = yield* this.#decide(sent, () => this.#isStopping);
-    if (answer !== undefined) this.#o.recorder.readShows(revisionOf(answer) ?? 0, floor);
-    return answer;
+    const response = yield* this.#sendWithRetry(sent, () => this.#isStopping);
+    if (response !== undefined) this.#o.recorder.readShows(revisionOf(response) ?? 0, floor);
+    return response;
   }
 
-  *#lookName(): Routine {
+  *#readResource(): Routine {
     const { random, names, history } = this.#o;
     const name = random.pick(names);
-    const calling = history.call({ kind: "look-name", client: this.name, name });
+    const call = history.call({ kind: "look-name", client: this.name, name });
     const kind = name.startsWith("pool") ? "semaphores" : "locks";
-    const answer = yield* this.#look(`/v1/${kind}/${name}`);
-    if (answer !== undefined) calling.answered(lookNameAnswer(answer), revisionOf(answer));
+    const response = yield* this.#read(`/v1/${kind}/${name}`);
+    if (response !== undefined) call.complete(parseGetResourceResponse(response), revisionOf(response));
   }
 
-  *#lookClaim(session: Session): Routine {
+  *#readClaim(session: Session): Routine {
     const claimId = `${session.ref}_${this.#o.random.between(1, Math.max(1, session.claims))}`;
-    const calling = this.#o.history.call({ kind: "look-claim", client: this.name, claimId });
-    const neglect = session.neglected.get(claimId);
-    const looking = this.#look(`/v1/claims/${claimId}?pollMs=0`);
-    const answer = yield* this.#attending(neglect === undefined ? [] : [neglect], looking);
-    // A token that may not read the names of a claim is told that there is none.
-    if (answer === undefined || (answer.status === 404 && this.#o.book !== undefined)) return;
-    calling.answered(lookClaimAnswer(answer), revisionOf(answer));
+    const call = this.#o.history.call({ kind: "look-claim", client: this.name, claimId });
+    const unpolled = session.unpolled.get(claimId);
+    const read = this.#read(`/v1/claims/${claimId}?pollMs=0`);
+    const response = yield* this.#whilePolling(unpolled === undefined ? [] : [unpolled], read);
+    // A token without read access to the claim's resources gets a 404.
+    if (response === undefined || (response.status === 404 && this.#o.tokenModel !== undefined)) return;
+    call.complete(parseGetClaimResponse(response), revisionOf(response));
   }
 
   *#checkSequencer(): Routine {
     const { random, history } = this.#o;
     if (this.#sequencers.length === 0) return;
     const { claimId, name, fence, text } = random.pick(this.#sequencers);
-    const calling = history.call({ kind: "check", client: this.name, claimId, name, fence });
-    const answer = yield* this.#decide(
+    const call = history.call({ kind: "check", client: this.name, claimId, name, fence });
+    const response = yield* this.#sendWithRetry(
       post("/v1/sequencers:check", { sequencers: [text] }),
       () => this.#isStopping,
     );
-    if (answer === undefined) return;
-    const checked = checkAnswer(answer);
-    // A token that may not read the name is told that the grant is unknown.
-    if (checked.kind === "checked" && checked.status === "unknown" && this.#o.book !== undefined) return;
-    calling.answered(checked, revisionOf(answer));
+    if (response === undefined) return;
+    const checked = parseCheckResponse(response);
+    // A token without read access to the resource gets the status `unknown`.
+    if (checked.kind === "checked" && checked.status === "unknown" && this.#o.tokenModel !== undefined)
+      return;
+    call.complete(checked, revisionOf(response));
   }
 
   *#pollClaims(session: Session): Routine {
     const target = `/v1/sessions/${session.id}/claims?since=0&pollMs=${this.#o.random.pick([0, 200])}`;
-    yield* this.#attending([...session.neglected.values()], this.#look(target));
+    yield* this.#whilePolling([...session.unpolled.values()], this.#read(target));
   }
 
-  /** Whoever asks for a claim attends it, for as long as it asks; and a late copy does so later. */
-  *#attending<T>(neglected: readonly Neglect[], asking: Routine<T>): Routine<T> {
+  /**
+   * Marks the claims as polled while `request` runs. If a late duplicate of the request was sent, the claims
+   * stay marked indefinitely.
+   */
+  *#whilePolling<T>(unpolled: readonly UnpolledClaimHandle[], request: Routine<T>): Routine<T> {
     const straysBefore = this.#http.strays;
-    for (const claim of neglected) claim.begun();
-    const answer = yield* asking;
-    if (this.#http.strays === straysBefore) for (const claim of neglected) claim.ended();
-    return answer;
+    for (const claim of unpolled) claim.begun();
+    const response = yield* request;
+    if (this.#http.strays === straysBefore) for (const claim of unpolled) claim.ended();
+    return response;
   }
 
-  /** Plays the operator: ends somebody's session, perhaps its own. Once, whatever comes of it. */
+  /** Acts as an operator and kills a random session, possibly the client's own. Does not retry. */
   *#kill(): Routine {
     const { random, refs, history } = this.#o;
     const all = refs();
     if (all.length === 0) return;
     const sessionRef = random.pick(all);
-    const calling = history.call({ kind: "kill", client: this.name, sessionRef });
+    const call = history.call({ kind: "kill", client: this.name, sessionRef });
     const sent = post(`/v1/sessions/${sessionRef}:kill`, { reason: this.name });
-    const answer = yield* until(this.#http.attempt(sent, attemptMs));
-    if (answer === undefined || isUndecided(answer)) return;
-    calling.answered(killAnswer(answer), revisionOf(answer));
+    const response = yield* until(this.#http.attempt(sent, attemptMs));
+    if (response === undefined || isUndecided(response)) return;
+    call.complete(parseKillResponse(response), revisionOf(response));
   }
 
-  /** A claim id is known to others and opens nothing: its holder keeps it. */
-  *#releaseAnothers(session: Session): Routine {
+  /**
+   * Tries to release another session's claim. Knowing a claim ID grants no access, so the holder keeps the
+   * claim.
+   */
+  *#releaseForeignClaim(session: Session): Routine {
     const { random, others, recorder } = this.#o;
     const all = others().filter((claimId) => !session.holds.some(({ wanted }) => wanted.claimId === claimId));
     if (all.length === 0) return;
@@ -980,11 +1026,11 @@ export class SimClient implements Believer {
       headers: { "holdfast-session": session.id },
       body: undefined,
     };
-    const answer = yield* until(this.#http.attempt(sent, attemptMs));
-    if (answer?.body["code"] === "not-holder") recorder.count("not the holder");
+    const response = yield* until(this.#http.attempt(sent, attemptMs));
+    if (response?.body["code"] === "not-holder") recorder.count("not the holder");
   }
 
-  /** Settings roll through the cluster while it works; none of these may change what anybody is promised. */
+  /** Changes cluster settings under load. None of these changes may affect any guarantee. */
   *#changeSettings(): Routine {
     const { random } = this.#o;
     const body = random.pick([
@@ -994,21 +1040,21 @@ export class SimClient implements Believer {
       { defaultTtlMs: random.pick([10_000, 15_000]) },
     ]);
     const sent: HttpRequestSent = { method: "PUT", target: "/v1/cluster/settings", headers: {}, body };
-    const answer = yield* until(this.#http.attempt(sent, attemptMs));
-    if (answer?.status === 200) this.#o.recorder.count("settings changed");
+    const response = yield* until(this.#http.attempt(sent, attemptMs));
+    if (response?.status === 200) this.#o.recorder.count("settings changed");
   }
 }
 
-/** In elapsed time. */
+/** Returns the time at which the hold stops being valid, measured on the client's elapsed-time clock. */
 function deadlineOf({ session, untilMs }: Hold): number {
   return Math.min(session.lease.validUntilMs, untilMs);
 }
 
-function thingsOf({ name, mode, permits, also }: Wanted): readonly Asked[] {
+function resourcesOf({ name, mode, permits, also }: ClaimRequest): readonly ClaimTarget[] {
   return [{ name, mode, permits }, ...also];
 }
 
-function isBelieved(hold: Hold, elapsedMs: number): boolean {
+function isHoldValid(hold: Hold, elapsedMs: number): boolean {
   const { session, wanted } = hold;
   const { lease } = session;
   if (session.isOver || isOver(lease) || elapsedMs >= deadlineOf(hold)) return false;
@@ -1019,7 +1065,7 @@ function oldSequencer({ wanted, fence, sequencer }: Hold): OldSequencer {
   return { claimId: wanted.claimId, name: wanted.name, fence, text: sequencer };
 }
 
-function grantOf({ body }: HttpAnswer): LeaseGrant {
+function grantOf({ body }: SimHttpResponse): LeaseGrant {
   const {
     leaseMs,
     ttlMs,
@@ -1032,9 +1078,9 @@ function grantOf({ body }: HttpAnswer): LeaseGrant {
   return { leaseMs, ttlMs, renewAfterMs, revision, ended };
 }
 
-/** The first result of a batch, as if it had been asked alone. */
-function fromBatch(sent: HttpRequestSent, answer: HttpAnswer): HttpAnswer {
-  if (sent.target !== "/v1/batch" || answer.status !== 200) return answer;
-  const [first] = answer.body["results"] as readonly { status: number; body: HttpAnswer["body"] }[];
-  return { headers: answer.headers, status: first?.status ?? 0, body: first?.body ?? {} };
+/** Returns the first result of a batch as if it were a standalone response. */
+function fromBatch(sent: HttpRequestSent, response: SimHttpResponse): SimHttpResponse {
+  if (sent.target !== "/v1/batch" || response.status !== 200) return response;
+  const [first] = response.body["results"] as readonly { status: number; body: SimHttpResponse["body"] }[];
+  return { headers: response.headers, status: first?.status ?? 0, body: first?.body ?? {} };
 }

@@ -1,6 +1,8 @@
 /**
- * A simulated host that runs jobs with the library's `once`, by key and by number, alone or as a step of a named holder. Like `holdfast run`,
- * each job has a client of its own. Only the calls go into the history (`check/once.ts`); their locks are separate from all other workloads.
+ * A simulated host that runs jobs with the library's `once`. A job is identified by a key or a number. It
+ * runs either standalone or as one of several steps that share a named holder. As with `holdfast run`, each
+ * job has its own client. Only the `once` calls are recorded in the history (`check/once.ts`). No other
+ * workload uses the jobs' locks.
  */
 import { HoldfastError, NotAcquiredError, RefusedError } from "../../../src/clients/typescript/errors.ts";
 import { createHoldfastOn, type Holdfast } from "../../../src/clients/typescript/holdfast.ts";
@@ -8,9 +10,9 @@ import { isUnsupported } from "../../../src/clients/typescript/notes.ts";
 import type { JobCall } from "../check/history.ts";
 import type { JobLog } from "../check/writer.ts";
 import type { ClientOptions } from "./client.ts";
+import type { Observer } from "./client-host.ts";
 import { LibraryProcess, type LibraryProcessOptions } from "./library-process.ts";
 import { urlOf } from "./member.ts";
-import type { Observer } from "./program-host.ts";
 import { Violation } from "./recorder.ts";
 
 export interface JobRunnerOptions
@@ -21,10 +23,13 @@ export interface JobRunnerOptions
 
 /** How often a new key or number becomes due. */
 const periodMs = 500;
-/** Keys repeat after this many, which is fewer than a lock remembers. */
+/** Keys repeat after this many distinct values. A lock can store more keys than this. */
 const keysMax = 300;
 
-/** The named holder that concurrent steps share. It gets a new name after the last step, so that a late release cannot hit a running one. */
+/**
+ * The named holder that concurrent steps share. The holder gets a new name after the last step. This prevents
+ * a late release from affecting a running step.
+ */
 export class SharedHolder {
   readonly #steps = new Set<JobRunner>();
   #generation = 1;
@@ -34,7 +39,7 @@ export class SharedHolder {
     return `build-${this.#generation}`;
   }
 
-  /** Returns true for the last step, which should release what the name holds. */
+  /** Returns true for the last step, which should release the named holder's locks. */
   leave(step: JobRunner): boolean {
     if (!this.#steps.delete(step) || this.#steps.size > 0) return false;
     this.#generation++;
@@ -44,7 +49,7 @@ export class SharedHolder {
 
 export class JobRunner extends LibraryProcess {
   readonly #o: JobRunnerOptions;
-  /** Of the latest call. */
+  /** The history record of the latest call. */
   #log: JobLog | undefined;
   #heldClaims: readonly string[] = [];
 
@@ -93,7 +98,7 @@ export class JobRunner extends LibraryProcess {
     }
   }
 
-  /** Mostly the one that is due now, so that hosts compete for it. Otherwise an earlier one. */
+  /** Usually picks the key that is due now, so that hosts compete for it. Otherwise picks an earlier key. */
   #pickKey(): JobCall["key"] {
     const { random, scheduler } = this.#o;
     const due = Math.floor(scheduler.now / periodMs);
@@ -130,7 +135,10 @@ export class JobRunner extends LibraryProcess {
     }
   }
 
-  /** Ignores the loss of its lock, so that it may try to record its success late. */
+  /**
+   * Runs the job. The job ignores the loss of its lock, so it may try to record its success after the lock is
+   * gone.
+   */
   async #work(claimId: string, log: JobLog): Promise<void> {
     const { random, scheduler, recorder } = this.#o;
     recorder.note(this.name, `starts a job under ${claimId}`);
@@ -143,7 +151,7 @@ export class JobRunner extends LibraryProcess {
   }
 
   #handleError(error: unknown): void {
-    // Only a cluster that is too old for notes or named holders may reject a job.
+    // A job may be rejected only if the cluster's version is too old to support notes or named holders.
     if (error instanceof RefusedError && error.code !== "config-conflict")
       throw new Error(`rejected: ${JSON.stringify(error.problem)}`);
     if (!(error instanceof HoldfastError || error instanceof WorkFailed)) throw error;

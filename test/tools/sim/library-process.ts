@@ -1,15 +1,18 @@
-/** A simulated process that runs the real client library, and the faults that can hit its machine. Subclasses supply the workload. */
+/**
+ * A simulated process that runs the real client library. Also implements the faults that can hit the
+ * process's machine. Subclasses supply the workload.
+ */
 import type { ClientOptions } from "./client.ts";
+import { type HostOptions, type Observer, SimClientHost } from "./client-host.ts";
 import type { SimMember } from "./member.ts";
 import { ClientProcess } from "./process.ts";
-import { type HostOptions, type Observer, ProgramHost } from "./program-host.ts";
 
 export type LibraryProcessOptions = HostOptions & Pick<ClientOptions, "rates">;
 
 export abstract class LibraryProcess {
   readonly #o: LibraryProcessOptions;
   protected readonly process: ClientProcess;
-  protected readonly host: ProgramHost;
+  protected readonly host: SimClientHost;
   protected isStopping = false;
   #isWorking = false;
   #setBackAt = -Infinity;
@@ -17,10 +20,10 @@ export abstract class LibraryProcess {
   constructor(options: LibraryProcessOptions) {
     this.#o = options;
     this.process = new ClientProcess(options.scheduler, options.rates);
-    this.host = new ProgramHost(options, this.process, (sent) => this.observe(sent));
+    this.host = new SimClientHost(options, this.process, (sent) => this.observe(sent));
   }
 
-  /** Runs from each start of the process, and returns once `isStopping` is set. */
+  /** Runs each time the process starts, and returns once `isStopping` is set. */
   protected abstract main(): Promise<void>;
 
   protected abstract observe(...request: Parameters<Observer>): ReturnType<Observer>;
@@ -74,8 +77,8 @@ export abstract class LibraryProcess {
   }
 
   /**
-   * Never within a second of setting the wall clock back, in either order: one clock would hide what the other missed. The library reads both
-   * once a second.
+   * A suspension never occurs within one second of a backward wall clock jump, because neither clock would
+   * then reveal the suspension. The library reads both clocks once per second.
    */
   suspend(ms: number): boolean {
     if (this.#setBackAt >= this.#o.scheduler.now - 1_000 || !this.process.suspend(ms)) return false;

@@ -1,30 +1,30 @@
 /**
- * A simulated pipeline: one name, and steps that say it on machines of their own (SEMANTICS §9). They run side by side, and when all of them
- * have done their work, the last one ends the name.
+ * A simulated pipeline: one named holder shared by steps on separate machines (Guarantees §9). The steps run
+ * concurrently, and the last one to finish closes the named holder's session.
  */
 import { namedSessionId } from "../../../src/clients/typescript/named-session.ts";
 import type { SimMember } from "./member.ts";
-import { NameBook, type StepHold } from "./name-book.ts";
-import { Step, type StepOptions } from "./pipeline-step.ts";
+import { NamedHolderModel, type StepHold } from "./named-holder-model.ts";
+import { PipelineStep, type StepOptions } from "./pipeline-step.ts";
 import type { Routine } from "./process.ts";
-import type { Believer, Holding } from "./recorder.ts";
+import type { Holding, LeaseHolder } from "./recorder.ts";
 
 export interface PipelineOptions extends Omit<StepOptions, "sessionId" | "known"> {
-  /** Of each step. */
+  /** One clock rate per step. */
   readonly clockRates: readonly number[];
 }
 
-export class Pipeline implements Believer {
+export class Pipeline implements LeaseHolder {
   readonly #o: PipelineOptions;
-  readonly #known: NameBook;
-  readonly #steps: readonly Step[];
-  readonly #busy = new Set<Step>();
+  readonly #known: NamedHolderModel;
+  readonly #steps: readonly PipelineStep[];
+  readonly #busy = new Set<PipelineStep>();
   #sessionRef: string | undefined;
-  /** Pieces of work until the name is ended. */
+  /** The number of work items left before the session is closed. */
   #workLeft = 0;
-  /** True time before which no step begins: nobody renews the lease meanwhile. */
+  /** No step starts before this true time, so the lease is not renewed in the meantime. */
   #nextAt = 0;
-  /** A step gives everything back, and no other one works meanwhile. */
+  /** True while one step is closing the session. The other steps must not do any work during that time. */
   #isEnding = false;
   #isStopping = false;
   #isClosed = false;
@@ -32,10 +32,10 @@ export class Pipeline implements Believer {
   constructor(options: PipelineOptions) {
     this.#o = options;
     const { name, recorder, clockRates } = options;
-    this.#known = new NameBook(name, recorder);
-    const ofSteps = { ...options, sessionId: namedSessionId(name), known: this.#known };
-    this.#steps = clockRates.map((clockRate, number): Step => {
-      const step: Step = new Step(ofSteps, number, clockRate, {
+    this.#known = new NamedHolderModel(name, recorder);
+    const stepOptions = { ...options, sessionId: namedSessionId(name), known: this.#known };
+    this.#steps = clockRates.map((clockRate, number): PipelineStep => {
+      const step: PipelineStep = new PipelineStep(stepOptions, number, clockRate, {
         opened: (sessionRef) => (this.#sessionRef = sessionRef),
         begins: (hold, revision) => this.#begin(step, hold, revision),
         died: () => {
@@ -59,36 +59,36 @@ export class Pipeline implements Believer {
     return this.#isClosed ? [] : ["the end of a pipeline"];
   }
 
-  // ---- belief --------------------------------------------------------------------------------------------------------
+  // ---- lease validity -------------------------------------------------------------------------------------
 
-  /** All steps are one holder: what several have by one claim counts once. */
+  /** All steps count as one holder, so a claim shared by several steps is counted once. */
   holdings(name: string): readonly Holding[] {
     const claims = new Map(
-      this.#steps.flatMap(({ holds }) => holds).map(({ claimId, things }) => [claimId, things]),
+      this.#steps.flatMap(({ holds }) => holds).map(({ claimId, resources }) => [claimId, resources]),
     );
-    return [...claims.values()].flat().filter((thing) => thing.name === name);
+    return [...claims.values()].flat().filter((resource) => resource.name === name);
   }
 
   trusts(sessionRef: string): boolean {
     return sessionRef === this.#sessionRef && this.#steps.some(({ isTrusted }) => isTrusted);
   }
 
-  #begin(step: Step, hold: StepHold, revision: number): void {
+  #begin(step: PipelineStep, hold: StepHold, revision: number): void {
     const { recorder } = this.#o;
     const others = this.#steps.flatMap((other) => (other === step ? [] : other.holds));
     recorder.note(this.name, `believes ${hold.claimId} fence=${hold.fence}`);
     if (!step.holds.includes(hold)) return;
     this.#known.begins(hold, revision, others);
-    for (const { name } of hold.things) recorder.believes(this, name);
+    for (const { name } of hold.resources) recorder.holdBegan(this, name);
   }
 
-  // ---- the process ---------------------------------------------------------------------------------------------------
+  // ---- the process ----------------------------------------------------------------------------------------
 
   start(): void {
     for (const step of this.#steps) this.#startSoon(step);
   }
 
-  #startSoon(step: Step): void {
+  #startSoon(step: PipelineStep): void {
     step.process.after(this.#o.random.next() * 500, () => step.process.spawn(this.#live(step)));
   }
 
@@ -100,7 +100,7 @@ export class Pipeline implements Believer {
     this.#isStopping = true;
   }
 
-  *#live(step: Step): Routine {
+  *#live(step: PipelineStep): Routine {
     const { random, scheduler } = this.#o;
     while (!this.#isStopping) {
       const isTime = scheduler.now >= this.#nextAt;
@@ -116,7 +116,7 @@ export class Pipeline implements Believer {
     this.#isClosed = true;
   }
 
-  *#work(step: Step): Routine {
+  *#work(step: PipelineStep): Routine {
     const { random, scheduler, ttlMs } = this.#o;
     this.#workLeft--;
     this.#busy.add(step);
@@ -126,7 +126,7 @@ export class Pipeline implements Believer {
     if (this.#busy.size === 0 && random.chance(0.3)) this.#nextAt = scheduler.now + random.next() * 3 * ttlMs;
   }
 
-  *#end(step: Step): Routine {
+  *#end(step: PipelineStep): Routine {
     this.#isEnding = true;
     for (const each of this.#steps) each.forget();
     yield* step.closeName();

@@ -1,26 +1,27 @@
 /**
- * A simulated client process: coroutines that sleep and wait in virtual time, and a process around them that can be
- * paused (everything that falls due runs in one burst afterwards), suspended (the same, and its monotonic clock stands
- * still, while the wall clock runs on) and crash (nothing of it ever runs again). Either clock may run fast or slow, and
- * the wall clock may jump. Knows nothing of locks.
+ * A simulated client process, made up of coroutines that sleep and wait in virtual time. The process can be
+ * paused, suspended or crashed. After a pause, everything that became due in the meantime runs in one burst.
+ * A suspension is a pause during which the monotonic clock stops but the wall clock keeps running. After a
+ * crash, none of the coroutines runs again. Either clock may run fast or slow, and the wall clock may jump.
+ * This module contains no locking logic.
  */
 import type { ClockSample } from "../../../src/clients/typescript/elapsed.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** Gives itself up until somebody calls `resume`, once. */
+/** An asynchronous operation that calls `resume` exactly once. */
 export type Wait<T> = (resume: (value: T) => void) => void;
 
-/** A coroutine: yields waits, is resumed with what came of them. */
+/** A coroutine that yields `Wait` operations and is resumed with their results. */
 export type Routine<T = void> = Generator<Wait<unknown>, T, unknown>;
 
-/** Waits for `wait`, with its type. */
+/** Yields `wait` and returns its result with the right type. */
 export function* until<T>(wait: Wait<T>): Routine<T> {
   return (yield wait) as T;
 }
 
 /**
- * In the place of a wait so short that it would leave the time as it is, where doubles are too coarse to add it: who waits for
- * the rest of a while in a loop would do so for ever.
+ * The minimum delay, used when a delay is too small to change the current floating-point time. Without this
+ * minimum, a loop that sleeps for the remaining time would never end.
  */
 const shortestMs = 1e-6;
 
@@ -32,9 +33,12 @@ export class ClientProcess {
   #life = 0;
   #isPaused = false;
   #backlog: (() => void)[] = [];
-  /** True milliseconds for which its monotonic clock stood, and since when it stands. */
-  #stoodMs = 0;
-  #standsSince: number | undefined;
+  /**
+   * The total true time for which the monotonic clock has been stopped, and the start of the current
+   * suspension.
+   */
+  #suspendedMs = 0;
+  #suspendedSince: number | undefined;
   #wokeAt = -Infinity;
 
   constructor(scheduler: Scheduler, rates: { readonly clock: number; readonly wall: number }) {
@@ -43,48 +47,49 @@ export class ClientProcess {
     this.#wallRate = rates.wall;
   }
 
-  /** Of the faster one of its clocks: no more than this passes for it while a true millisecond does. */
+  /** The upper bound on the process's clock rate: the rate of the faster of its two clocks. */
   get fastestRate(): number {
     return Math.max(this.#clockRate, this.#wallRate);
   }
 
-  /** Both clocks, now. */
+  /** Reads both clocks. */
   sample(): ClockSample {
     const wallMs = Math.floor(this.#scheduler.now * this.#wallRate) + this.#wallOffset;
     return { monotonicMs: this.#monotonicMs(), wallMs };
   }
 
   #monotonicMs(): number {
-    return ((this.#standsSince ?? this.#scheduler.now) - this.#stoodMs) * this.#clockRate;
+    return ((this.#suspendedSince ?? this.#scheduler.now) - this.#suspendedMs) * this.#clockRate;
   }
 
   jumpWallClock(ms: number): void {
     this.#wallOffset += ms;
   }
 
-  /** Runs `input` now if this is still the same life, or when the pause ends. */
+  /** Runs `input` now or when the pause ends, unless the process has crashed since incarnation `life`. */
   run(life: number, input: () => void): void {
     if (life !== this.#life) return;
     if (this.#isPaused) this.#backlog.push(() => this.run(life, input));
     else input();
   }
 
-  /** Its monotonic clock stands, or stood at some time since then. */
+  /** Returns true if the process is suspended or has been at any point since `time`. */
   wasSuspendedSince(time: number): boolean {
-    return this.#standsSince !== undefined || this.#wokeAt > time;
+    return this.#suspendedSince !== undefined || this.#wokeAt > time;
   }
 
   get life(): number {
     return this.#life;
   }
 
-  /** After so many milliseconds of its own clock. */
+  /** Runs `input` after `ms` milliseconds on the process's monotonic clock. */
   after(ms: number, input: () => void): void {
     const life = this.#life;
     const dueMs = this.#monotonicMs() + ms;
     const expire = (): void => {
       const leftMs = dueMs - this.#monotonicMs();
-      // It slept in between, and timers go by the clock that stood.
+      // The process was suspended in the meantime. Timers use the monotonic clock, which was stopped during
+      // the suspension.
       if (leftMs > 0.001) this.#scheduler.after(leftMs / this.#clockRate, () => this.run(life, expire));
       else input();
     };
@@ -93,7 +98,7 @@ export class ClientProcess {
     this.#scheduler.after(isLost ? shortestMs : delay, () => this.run(life, expire));
   }
 
-  /** Starts a coroutine of this life. */
+  /** Starts a coroutine in the current incarnation. */
   spawn(routine: Routine): void {
     const life = this.#life;
     const step = (value: unknown): void => {
@@ -120,7 +125,7 @@ export class ClientProcess {
     this.#wake();
   }
 
-  /** False when it is paused already. */
+  /** Pauses the process. Returns false if it is already paused. */
   pause(ms: number): boolean {
     if (this.#isPaused) return false;
     this.#isPaused = true;
@@ -136,17 +141,17 @@ export class ClientProcess {
     return true;
   }
 
-  /** The lid is closed: the same, with a monotonic clock that stands still. */
+  /** Pauses the process and stops its monotonic clock, as when a laptop sleeps. */
   suspend(ms: number): boolean {
     if (!this.pause(ms)) return false;
-    this.#standsSince = this.#scheduler.now;
+    this.#suspendedSince = this.#scheduler.now;
     return true;
   }
 
   #wake(): void {
-    if (this.#standsSince === undefined) return;
-    this.#stoodMs += this.#scheduler.now - this.#standsSince;
-    this.#standsSince = undefined;
+    if (this.#suspendedSince === undefined) return;
+    this.#suspendedMs += this.#scheduler.now - this.#suspendedSince;
+    this.#suspendedSince = undefined;
     this.#wokeAt = this.#scheduler.now;
   }
 }

@@ -1,17 +1,19 @@
 /**
- * A simulated program that locks with Redis, as redlock does: one name with `SET NX PX`, or two with a script. It believes in a lock from the
- * answer until its lease is over, counted on its own clock from when it asked, less an allowance for drift. It extends, releases, dies, walks
- * away and oversleeps. What it is not told of it does not hold: it tries again with a new value.
+ * A simulated application that acquires locks through the Redis protocol, as redlock does. It takes one key
+ * with `SET NX PX`, or two keys with a script. The application considers a lock valid from the arrival of the
+ * reply until the lease ends. It measures the lease on its own clock from the request's send time, minus a
+ * drift allowance. The application extends, releases and abandons locks. It may crash, or pause until after
+ * its lease has expired. If it gets no reply, it assumes failure and retries with a new value.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import { keysSessionId } from "../../../src/core/locks/records.ts";
-import type { Grip, Resource } from "../check/resource.ts";
+import type { FencedAccess, Resource } from "../check/resource.ts";
 import type { HistoryWriter } from "../check/writer.ts";
 import type { SimMember } from "./member.ts";
 import type { SimNetwork } from "./network.ts";
 import { ClientProcess, type Routine, until } from "./process.ts";
-import { type Believer, type Holding, keyId, type Recorder, Violation } from "./recorder.ts";
-import { RedisLine } from "./redis-line.ts";
+import { type Holding, keyId, type LeaseHolder, type Recorder, Violation } from "./recorder.ts";
+import { SimRedisConnection } from "./redis-connection.ts";
 import type { Scheduler } from "./scheduler.ts";
 
 export interface RedisClientOptions {
@@ -23,25 +25,25 @@ export interface RedisClientOptions {
   readonly history: HistoryWriter;
   readonly resource: Resource;
   readonly members: readonly SimMember[];
-  /** Of locks. */
+  /** Lock names. */
   readonly names: readonly string[];
-  /** How fast its clock runs: the allowance for drift covers less than a hundredth. */
+  /** The rate of the client's clock. The drift allowance tolerates a deviation of less than 1%. */
   readonly clockRate: number;
   readonly thinkMs: number;
 }
 
-/** Names that it took together, with one value. */
+/** Keys that were acquired together with one value. */
 interface Hold {
   readonly names: readonly string[];
   readonly value: string;
   readonly leaseMs: number;
-  /** True time. */
+  /** When the hold began, in true time. */
   readonly from: number;
-  /** Of its own clock. */
+  /** The lease deadline on the client's clock. */
   untilMs: number;
 }
 
-/** Of redlock 5. */
+/** The acquire script of redlock 5. */
 export const takeAll = `
   for i, key in ipairs(KEYS) do
     if redis.call("exists", key) == 1 then
@@ -53,7 +55,7 @@ export const takeAll = `
   end
   return #KEYS`;
 
-/** The usual one, for each key. */
+/** The usual compare-and-delete script, applied to each key. */
 const releaseOwn = `
   local count = 0
   for i, key in ipairs(KEYS) do
@@ -74,15 +76,15 @@ const extendOwn = `
   end
   return #KEYS`;
 
-/** Members that it tries to reach, one after the other, before it gives up for a while. */
+/** The number of connection attempts before the client backs off. */
 const triesMax = 20;
 
 const exclusive = { mode: "exclusive", permits: 1 } as const;
 
-export class RedisClient implements Believer {
+export class RedisClient implements LeaseHolder {
   readonly #o: RedisClientOptions;
   readonly #process: ClientProcess;
-  readonly #line: RedisLine;
+  readonly #connection: SimRedisConnection;
   #values = 0;
   #hold: Hold | undefined;
   #isWorking = false;
@@ -92,50 +94,50 @@ export class RedisClient implements Believer {
     this.#o = options;
     const { name, scheduler, random, network, members, clockRate } = options;
     this.#process = new ClientProcess(scheduler, { clock: clockRate, wall: clockRate });
-    this.#line = new RedisLine({ name, process: this.#process, random, network, members });
+    this.#connection = new SimRedisConnection({ name, process: this.#process, random, network, members });
   }
 
   get name(): string {
     return this.#o.name;
   }
 
-  /** True when nothing is under way any more. */
+  /** True if no operation is in flight. */
   get isIdle(): boolean {
     return !this.#isWorking;
   }
 
   get pendingOperations(): readonly string[] {
-    return this.#isWorking ? ["an answer of Redis"] : [];
+    return this.#isWorking ? ["a Redis reply"] : [];
   }
 
-  // ---- belief --------------------------------------------------------------------------------------------------------
+  // ---- lease validity -------------------------------------------------------------------------------------
 
   #now(): number {
     return this.#process.sample().monotonicMs;
   }
 
-  #believes(hold: Hold | undefined): hold is Hold {
+  #isValid(hold: Hold | undefined): hold is Hold {
     return hold !== undefined && hold === this.#hold && this.#now() < hold.untilMs;
   }
 
   holdings(name: string): readonly Holding[] {
-    return this.#believes(this.#hold) && this.#hold.names.includes(name) ? [exclusive] : [];
+    return this.#isValid(this.#hold) && this.#hold.names.includes(name) ? [exclusive] : [];
   }
 
   trusts(id: string): boolean {
     const hold = this.#hold;
-    return this.#believes(hold) && hold.names.some((name) => keyId(name, hold.value) === id);
+    return this.#isValid(hold) && hold.names.some((name) => keyId(name, hold.value) === id);
   }
 
-  #believe(hold: Hold): void {
+  #beginHold(hold: Hold): void {
     const { recorder } = this.#o;
     this.#hold = hold;
     recorder.note(this.name, `believes ${hold.names.join(" ")} ${hold.value}`);
-    for (const name of hold.names) recorder.believes(this, name);
+    for (const name of hold.names) recorder.holdBegan(this, name);
   }
 
-  /** It acts on its hold no more. The belief may have ended before. */
-  #stopBelieving(): void {
+  /** Stops using the hold and records its lease interval. The interval may have ended earlier. */
+  #endHold(): void {
     const { scheduler, history, recorder } = this.#o;
     const hold = this.#hold;
     if (hold === undefined) return;
@@ -144,9 +146,9 @@ export class RedisClient implements Believer {
     const to = scheduler.now - lateMs / this.#process.fastestRate;
     for (const name of hold.names) {
       const claimId = keyId(name, hold.value);
-      const { fence } = recorder.toldKey(claimId);
+      const { fence } = recorder.keyGrantReported(claimId);
       const asked = { name, ...exclusive };
-      history.believed({
+      history.addLeaseInterval({
         client: this.name,
         sessionId: keysSessionId,
         claimId,
@@ -158,13 +160,16 @@ export class RedisClient implements Believer {
     }
   }
 
-  /** It was told that the hold is no more: that must not be while its lease runs. */
-  #checkOver({ names, value, untilMs }: Hold): void {
+  /** Checks that a hold is reported as ended only after its client-side lease has expired. */
+  #checkLeaseEnded({ names, value, untilMs }: Hold): void {
     if (this.#now() < untilMs)
-      throw new Violation("I10-expiry-too-early", `${this.name} is told that ${names} ${value} is over`);
+      throw new Violation(
+        "I10-expiry-too-early",
+        `${this.name} was notified that ${names} ${value} ended while its lease was still valid`,
+      );
   }
 
-  // ---- the process ---------------------------------------------------------------------------------------------------
+  // ---- the process ----------------------------------------------------------------------------------------
 
   start(): void {
     this.#process.after(this.#o.random.next() * 200, () => this.#process.spawn(this.#live()));
@@ -172,29 +177,29 @@ export class RedisClient implements Believer {
 
   crash(): void {
     this.#o.recorder.note(this.name, "crashes");
-    this.#stopBelieving();
+    this.#endHold();
     this.#isWorking = false;
-    this.#line.crash();
+    this.#connection.crash();
     this.#process.crash();
     this.#process.after(this.#o.random.next() * 1_000, () => this.#process.spawn(this.#live()));
   }
 
   handleDeath(member: SimMember): void {
-    this.#line.handleDeath(member);
+    this.#connection.handleDeath(member);
   }
 
-  /** No new work. */
+  /** Stops starting new work. */
   stopSoon(): void {
     this.#isStopping = true;
   }
 
-  // ---- work ----------------------------------------------------------------------------------------------------------
+  // ---- work -----------------------------------------------------------------------------------------------
 
   *#live(): Routine {
     const { random, thinkMs } = this.#o;
     while (!this.#isStopping) {
       this.#isWorking = true;
-      const hold = yield* this.#take();
+      const hold = yield* this.#acquire();
       if (hold !== undefined) {
         yield* this.#work(hold);
         yield* this.#leave(hold);
@@ -204,23 +209,26 @@ export class RedisClient implements Believer {
     }
   }
 
-  /** False when nobody answers. Clients greet first, so that what they ask for is not lost to a member that does not lead. */
+  /**
+   * Connects to a member. Returns false if no member replies. Sends PING first, so that real requests are not
+   * wasted on a non-leader.
+   */
   *#connect(): Routine<boolean> {
-    for (let tries = 0; !this.#line.isOpen; tries++) {
+    for (let tries = 0; !this.#connection.isOpen; tries++) {
       if (tries === triesMax) return false;
-      const answers = yield* until(this.#line.ask([["PING"]]));
-      if (answers === undefined) yield* this.#process.sleep(5 + this.#o.random.next() * 50);
+      const replies = yield* until(this.#connection.request([["PING"]]));
+      if (replies === undefined) yield* this.#process.sleep(5 + this.#o.random.next() * 50);
     }
     return true;
   }
 
-  *#take(): Routine<Hold | undefined> {
+  *#acquire(): Routine<Hold | undefined> {
     const { random, recorder, history, scheduler } = this.#o;
     if (!(yield* this.#connect())) return undefined;
     const names = this.#chooseNames();
     const value = `${this.name}-${++this.#values}`;
     const leaseMs = random.pick([150, 700, 3_000]);
-    const callings = names.map((name) =>
+    const calls = names.map((name) =>
       history.call({
         kind: "acquire",
         client: this.name,
@@ -242,24 +250,24 @@ export class RedisClient implements Believer {
         ? ["SET", first, value, "NX", "PX", String(leaseMs)]
         : ["EVAL", takeAll, String(names.length), ...names, value, String(leaseMs)];
     const fences = names.map((name) => ["FENCE", name, value]);
-    // The fences may be asked for before it is known whether there are any.
+    // The client may pipeline the FENCE commands before it knows whether the acquire succeeded.
     const isEager = random.chance(0.5);
-    const answers = yield* until(this.#line.ask([request, ...(isEager ? fences : [])]));
-    const [answer, ...early] = answers ?? [];
-    if (answer === undefined || (answer.startsWith("-") && names.length > 1)) {
-      recorder.count(answer === undefined ? "redis answer lost" : "redis script refused");
-      // Either is usual.
+    const replies = yield* until(this.#connection.request([request, ...(isEager ? fences : [])]));
+    const [reply, ...early] = replies ?? [];
+    if (reply === undefined || (reply.startsWith("-") && names.length > 1)) {
+      recorder.count(reply === undefined ? "redis answer lost" : "redis script refused");
+      // Real clients may or may not try to release here.
       if (random.chance(0.5)) yield* this.#release({ names, value });
       return undefined;
     }
-    if (answer !== "+OK" && answer !== `:${names.length}`) {
-      recorder.count(`redis refused ${answer.split(" ")[0]}`);
-      for (const calling of callings) calling.answered(refusalIn(answer), undefined);
+    if (reply !== "+OK" && reply !== `:${names.length}`) {
+      recorder.count(`redis refused ${reply.split(" ")[0]}`);
+      for (const call of calls) call.complete(parseRejection(reply), undefined);
       return undefined;
     }
-    for (const [i, calling] of callings.entries()) {
-      const { fence, grantedAt } = recorder.toldKey(keyId(names[i] as string, value));
-      calling.answered({ kind: "held", fence, claimRevision: grantedAt, permits: 1 }, undefined);
+    for (const [i, call] of calls.entries()) {
+      const { fence, grantedAt } = recorder.keyGrantReported(keyId(names[i] as string, value));
+      call.complete({ kind: "held", fence, claimRevision: grantedAt, permits: 1 }, undefined);
     }
     recorder.count(names.length === 1 ? "redis lock taken" : "redis locks taken together");
     const hold = { names, value, leaseMs, from: scheduler.now, untilMs: sentAtMs + trustedMs(leaseMs) };
@@ -267,9 +275,9 @@ export class RedisClient implements Believer {
       yield* this.#release(hold);
       return undefined;
     }
-    this.#believe(hold);
-    const told = isEager ? early : yield* until(this.#line.ask(fences));
-    if (told !== undefined) this.#checkFences(hold, told);
+    this.#beginHold(hold);
+    const fenceReplies = isEager ? early : yield* until(this.#connection.request(fences));
+    if (fenceReplies !== undefined) this.#checkFences(hold, fenceReplies);
     return hold;
   }
 
@@ -280,10 +288,11 @@ export class RedisClient implements Believer {
     return others.length > 0 && random.chance(0.25) ? [first, random.pick(others)] : [first];
   }
 
-  #checkFences(hold: Hold, told: readonly string[]): void {
-    for (const [i, answer] of told.entries()) {
-      if (!answer.startsWith(":")) this.#checkOver(hold);
-      else this.#o.recorder.toldKey(keyId(hold.names[i] as string, hold.value), Number(answer.slice(1)));
+  #checkFences(hold: Hold, fenceReplies: readonly string[]): void {
+    for (const [i, reply] of fenceReplies.entries()) {
+      if (!reply.startsWith(":")) this.#checkLeaseEnded(hold);
+      else
+        this.#o.recorder.keyGrantReported(keyId(hold.names[i] as string, hold.value), Number(reply.slice(1)));
     }
   }
 
@@ -294,36 +303,39 @@ export class RedisClient implements Believer {
       for (const name of hold.names) yield* this.#use(hold, name);
       if (random.chance(0.3)) yield* this.#extend(hold);
       yield* this.#process.sleep(Math.min(200, Math.max(1, leaveAt - this.#now())));
-    } while (this.#now() < leaveAt && this.#believes(hold));
+    } while (this.#now() < leaveAt && this.#isValid(hold));
   }
 
-  /** What the lock is for. It may oversleep its lease between the read and the write. */
+  /**
+   * Accesses the protected resource. Between the read and the write, the client may pause until after its
+   * lease has expired.
+   */
   *#use(hold: Hold, name: string): Routine {
     const { random, scheduler, resource, recorder } = this.#o;
-    if (!this.#believes(hold)) return;
-    const { fence } = recorder.toldKey(keyId(name, hold.value));
-    const grip: Grip = { client: this.name, name, mode: "exclusive", fence };
-    const onTheWay = <T>(ask: () => T): Routine<T> =>
-      until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(ask())));
-    const value = yield* onTheWay(() => resource.read(grip));
+    if (!this.#isValid(hold)) return;
+    const { fence } = recorder.keyGrantReported(keyId(name, hold.value));
+    const access: FencedAccess = { client: this.name, name, mode: "exclusive", fence };
+    const withLatency = <T>(run: () => T): Routine<T> =>
+      until<T>((resume) => scheduler.after(0.1 + random.next() * 2, () => resume(run())));
+    const value = yield* withLatency(() => resource.read(access));
     if (value === undefined) return recorder.count("stale use refused");
     if (random.chance(0.02)) this.#process.pause(random.next() * 2 * hold.leaseMs);
-    const accepted = yield* onTheWay(() => resource.write(grip, value));
+    const accepted = yield* withLatency(() => resource.write(access, value));
     recorder.count(accepted ? "redis use" : "stale use refused");
   }
 
   *#extend(hold: Hold): Routine {
-    if (!this.#believes(hold)) return;
+    if (!this.#isValid(hold)) return;
     const { names, value, leaseMs } = hold;
     const sentAtMs = this.#now();
     const request = ["EVAL", extendOwn, String(names.length), ...names, value, String(leaseMs)];
-    const [answer] = (yield* until(this.#line.ask([request]))) ?? [];
-    if (answer === `:${names.length}`) {
+    const [reply] = (yield* until(this.#connection.request([request]))) ?? [];
+    if (reply === `:${names.length}`) {
       this.#o.recorder.count("redis lease extended");
       hold.untilMs = sentAtMs + trustedMs(leaseMs);
-    } else if (answer === ":0") {
-      this.#checkOver(hold);
-      this.#stopBelieving();
+    } else if (reply === ":0") {
+      this.#checkLeaseEnded(hold);
+      this.#endHold();
     }
   }
 
@@ -335,44 +347,45 @@ export class RedisClient implements Believer {
       scheduler.after(0, () => this.crash());
       return yield* this.#process.sleep(1);
     }
-    this.#stopBelieving();
+    this.#endHold();
     if (draw < 0.12) recorder.count("redis client walked away");
     else yield* this.#release(hold);
   }
 
-  /** Once: what is not released has its lease. */
+  /** Makes one release attempt. If it fails, the lease expires on its own. */
   *#release(given: Pick<Hold, "names" | "value"> & Partial<Hold>): Routine {
     const { history, recorder } = this.#o;
     const { names, value } = given;
     if (!(yield* this.#connect())) return;
     const ids = names.map((name) => keyId(name, value));
-    const callings = ids.map((claimId) =>
+    const calls = ids.map((claimId) =>
       history.call({ kind: "release", client: this.name, sessionId: keysSessionId, claimId }),
     );
     const request = ["EVAL", releaseOwn, String(names.length), ...names, value];
-    const [answer] = (yield* until(this.#line.ask([request]))) ?? [];
-    if (answer !== `:${names.length}`) {
-      if (answer?.startsWith(":") && given.untilMs !== undefined) this.#checkOver(given as Hold);
+    const [reply] = (yield* until(this.#connection.request([request]))) ?? [];
+    if (reply !== `:${names.length}`) {
+      if (reply?.startsWith(":") && given.untilMs !== undefined) this.#checkLeaseEnded(given as Hold);
       return;
     }
     recorder.count("redis lock released");
-    for (const [i, calling] of callings.entries()) {
+    for (const [i, call] of calls.entries()) {
       const claimRevision = recorder.keys.get(ids[i] as string)?.endedAt;
-      // Undefined when one entry would have taken and released it: then it never was.
+      // Undefined if the key was acquired and released within one entry. In that case, the hold never
+      // existed.
       if (claimRevision !== undefined)
-        calling.answered({ kind: "ended", reason: "released", claimRevision }, undefined);
+        call.complete({ kind: "ended", reason: "released", claimRevision }, undefined);
     }
   }
 }
 
-/** The allowance of redlock. */
+/** Returns the lease minus redlock's drift allowance. */
 function trustedMs(leaseMs: number): number {
   return leaseMs - Math.round(leaseMs / 100) - 2;
 }
 
-/** Nobody says which of several names was not free, nor whether somebody had it or it was in a lock-delay. */
-function refusalIn(answer: string) {
-  if (answer.startsWith("-") && !answer.startsWith("-LOCKED"))
+/** The reply does not indicate which key was unavailable, or whether that key was held or in lock-delay. */
+function parseRejection(reply: string) {
+  if (reply.startsWith("-") && !reply.startsWith("-LOCKED"))
     return { kind: "denied", code: "overloaded" } as const;
   return { kind: "refused", code: "locked", reason: "unsaid", blockedBy: [] } as const;
 }

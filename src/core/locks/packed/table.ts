@@ -1,16 +1,16 @@
 /**
- * The table of claims and resources, of which a million fit into little memory. Most are packed (`claim-rows.ts`), and the others are
- * records that change.
+ * The table of claims and resources, designed to fit a million of them in little memory. Most are packed
+ * (`claim-rows.ts`); the rest are mutable records.
  *
- *   unpacked ──▶ packed     a hold that was left alone for `idleEntries`: a few are looked at between two entries
- *                           a claim that has ended, when it is remembered
- *   packed ──▶ unpacked     a hold, when a rule asks for the claim or its lock, or its session ends
+ *   unpacked ──▶ packed     a hold that has been idle for `idleEntries` (a few are checked between entries)
+ *                           an ended claim, when it is remembered
+ *   packed ──▶ unpacked     a hold, when a command accesses the claim or its lock, or its session ends
  *
- * Which holds are packed is no part of the state: members differ in it and agree in everything else.
+ * Which holds are packed is not part of the replicated state, and can differ between members.
  */
 import { SlotMap } from "../../../base/slot-map.ts";
-import { noteOwner, noteOwnerEnd } from "../owners.ts";
-import type { Claim, Forgotten, Records, Resource, Session, SessionClaims, Table } from "../records.ts";
+import { indexOwner, unindexOwner } from "../owners.ts";
+import type { Claim, ClaimTable, Forgotten, Records, Resource, Session, SessionClaims } from "../records.ts";
 import { endRevision } from "./claim-rows.ts";
 import { EndedClaims } from "./ended-claims.ts";
 import { HeldClaims } from "./held-claims.ts";
@@ -18,14 +18,20 @@ import type { KeyIndex } from "./key-index.ts";
 import { listsOf, PackedSessionClaims } from "./session-claims.ts";
 
 export interface TableOptions {
-  /** How many entries after its last change a hold may be packed. Default 10 000, more than an ordinary critical section takes. */
+  /**
+   * A hold may be packed once it has remained unchanged for this many log entries. The default, 10,000,
+   * outlasts a typical critical section.
+   */
   readonly idleEntries?: number | undefined;
 }
 
-/** Before each entry the table checks this many unpacked claims. Most entries add fewer, so every claim has its turn. */
-const lookedAt = 4;
+/**
+ * Number of unpacked claims checked before each entry. The scan eventually reaches every claim, because most
+ * entries add fewer claims than the scan checks.
+ */
+const scanBatch = 4;
 
-export class PackedTable implements Table {
+export class PackedTable implements ClaimTable {
   readonly #unpackedClaims = new SlotMap<string, Claim>();
   readonly #unpackedResources = new SlotMap<string, Resource>();
   readonly held: HeldClaims;
@@ -33,48 +39,48 @@ export class PackedTable implements Table {
   readonly claims: Records<Claim>;
   readonly resources: Records<Resource>;
   readonly #idleEntries: number;
-  /** The ids of the unpacked claims that are looked at next. */
-  #next = this.#unpackedClaims.keys();
+  /** Cursor over the IDs of the unpacked claims to check next. */
+  #scanCursor = this.#unpackedClaims.keys();
 
   constructor({ idleEntries = 10_000 }: TableOptions) {
     this.#idleEntries = idleEntries;
     this.held = new HeldClaims((session) => listsOf(session).heldRows);
     this.ended = new EndedClaims((session) => listsOf(session).endedRows);
     const { held, ended } = this;
-    this.claims = new View<Claim>(this.#unpackedClaims, [
-      { index: held.byId, copyAt: (place) => held.copyAt(place) },
-      { index: ended.byId, copyAt: (place) => ended.copyAt(place) },
+    this.claims = new RecordsView<Claim>(this.#unpackedClaims, [
+      { index: held.byId, copyAt: (position) => held.copyAt(position) },
+      { index: ended.byId, copyAt: (position) => ended.copyAt(position) },
     ]);
-    this.resources = new View<Resource>(this.#unpackedResources, [
-      { index: held.byName, copyAt: (place) => lockOf(held.copyAt(place)) },
+    this.resources = new RecordsView<Resource>(this.#unpackedResources, [
+      { index: held.byName, copyAt: (position) => lockOf(held.copyAt(position)) },
     ]);
   }
 
   claim(id: string): Claim | undefined {
     const unpacked = this.#unpackedClaims.get(id);
     if (unpacked !== undefined) return unpacked;
-    const held = this.held.byId.placeOf(id);
+    const held = this.held.byId.positionOf(id);
     if (held !== 0) return this.#unpack(held);
-    const ended = this.ended.byId.placeOf(id);
+    const ended = this.ended.byId.positionOf(id);
     return ended === 0 ? undefined : this.ended.copyAt(ended);
   }
 
   resource(name: string): Resource | undefined {
     const unpacked = this.#unpackedResources.get(name);
     if (unpacked !== undefined) return unpacked;
-    const place = this.held.byName.placeOf(name);
-    return place === 0 ? undefined : lockOf(this.#unpack(place));
+    const position = this.held.byName.positionOf(name);
+    return position === 0 ? undefined : lockOf(this.#unpack(position));
   }
 
   add(record: Claim | Resource): boolean {
     if ("kind" in record) {
       const { name } = record;
-      if (this.held.byName.placeOf(name) !== 0 || this.#unpackedResources.has(name)) return false;
+      if (this.held.byName.positionOf(name) !== 0 || this.#unpackedResources.has(name)) return false;
       this.#unpackedResources.set(name, record);
       return true;
     }
     const { id } = record;
-    const isPacked = this.held.byId.placeOf(id) !== 0 || this.ended.byId.placeOf(id) !== 0;
+    const isPacked = this.held.byId.positionOf(id) !== 0 || this.ended.byId.positionOf(id) !== 0;
     if (isPacked || this.#unpackedClaims.has(id)) return false;
     this.#unpackedClaims.set(id, record);
     if (record.state !== "ended") listsOf(record.session).unpacked.set(record.id, record);
@@ -110,7 +116,7 @@ export class PackedTable implements Table {
     if (weight <= max) return undefined;
     const { rows } = this.ended;
     const forgotten = {
-      id: rows.firstText(oldest),
+      id: rows.firstString(oldest),
       session: rows.record(oldest).session,
       revision: rows.number(oldest, endRevision),
     };
@@ -120,45 +126,45 @@ export class PackedTable implements Table {
 
   tidy(revision: number): void {
     const unpacked = this.#unpackedClaims;
-    for (let i = 0; i < lookedAt && unpacked.size > 0; i++) {
-      let next = this.#next.next();
+    for (let i = 0; i < scanBatch && unpacked.size > 0; i++) {
+      let next = this.#scanCursor.next();
       if (next.done === true) {
-        this.#next = unpacked.keys();
-        next = this.#next.next();
+        this.#scanCursor = unpacked.keys();
+        next = this.#scanCursor.next();
       }
       const claim = unpacked.get(next.value as string) as Claim;
       if (revision - claim.revision >= this.#idleEntries) this.pack(claim);
     }
   }
 
-  /** False, and nothing has changed, for a claim that must stay a record. */
+  /** Packs a hold. Returns false and changes nothing if the claim must remain unpacked. */
   pack(claim: Claim): boolean {
     if (!this.held.add(claim)) return false;
-    noteOwnerEnd(claim);
+    unindexOwner(claim);
     this.end(claim);
     this.drop(claim);
     this.drop(lockOf(claim));
     return true;
   }
 
-  #unpack(place: number): Claim {
-    const claim = this.held.take(place);
+  #unpack(position: number): Claim {
+    const claim = this.held.take(position);
     const lock = lockOf(claim);
     this.#unpackedClaims.set(claim.id, claim);
     this.#unpackedResources.set(lock.name, lock);
     listsOf(claim.session).unpacked.set(claim.id, claim);
-    noteOwner(claim);
+    indexOwner(claim);
     return claim;
   }
 }
 
-/** Packed records of one kind. */
+/** A table of packed records of a single type. */
 interface Packed<V> {
   readonly index: KeyIndex;
-  copyAt(place: number): V;
+  copyAt(position: number): V;
 }
 
-class View<V extends object> implements Records<V> {
+class RecordsView<V extends object> implements Records<V> {
   readonly #unpacked: SlotMap<string, V>;
   readonly #packed: readonly Packed<V>[];
 
@@ -175,8 +181,8 @@ class View<V extends object> implements Records<V> {
     const unpacked = this.#unpacked.get(key);
     if (unpacked !== undefined) return unpacked;
     for (const { index, copyAt } of this.#packed) {
-      const place = index.placeOf(key);
-      if (place !== 0) return copyAt(place);
+      const position = index.positionOf(key);
+      if (position !== 0) return copyAt(position);
     }
     return undefined;
   }
@@ -188,11 +194,12 @@ class View<V extends object> implements Records<V> {
   *values(isWanted: (key: string) => boolean = () => true): Generator<V, void, undefined> {
     for (const key of this.#unpacked.keys()) if (isWanted(key)) yield this.#unpacked.get(key) as V;
     for (const { index, copyAt } of this.#packed)
-      for (let place = 1; place <= index.size; place++) if (isWanted(index.keyAt(place))) yield copyAt(place);
+      for (let position = 1; position <= index.size; position++)
+        if (isWanted(index.keyAt(position))) yield copyAt(position);
   }
 }
 
-/** The lock of a claim that holds one. */
+/** Returns the lock held by a single-lock claim. */
 function lockOf({ resources }: Claim): Resource {
   return (resources[0] as Claim["resources"][number]).resource;
 }

@@ -1,4 +1,4 @@
-/** Makes what all requests of one node share. */
+/** Creates the context shared by all requests of one node. */
 import { randomBytes } from "node:crypto";
 import type { Socket } from "node:net";
 import { LinkedList } from "../../../base/linked-list.ts";
@@ -29,19 +29,20 @@ export function createContext(
     host,
     inbox,
     inFlight: new LinkedList(),
-    places: new FairShare(limits.requests),
+    requestSlots: new FairShare(limits.requests),
     connections: new WeakMap(),
     bodyBytes: 0,
     isClosing: false,
   };
   if (options.tls === undefined) return context;
   const urlOf = (who: string): string | undefined => options.urlOf(who)?.replace(/^https:/, "http:");
-  // The copy inherits everything else, also later changes.
+  // The plain-HTTP context inherits all other fields from the main context. Later changes to those fields
+  // therefore apply to both contexts.
   const plain: HttpContext = Object.create(context, { options: { value: { ...options, urlOf } } });
   return Object.assign(context, { plain });
 }
 
-/** The context for the scheme of this connection. */
+/** Returns the context that matches the connection's scheme (http or https). */
 export function contextFor(context: HttpContext, socket: Socket): HttpContext {
   return isSecure(socket) ? context : (context.plain ?? context);
 }

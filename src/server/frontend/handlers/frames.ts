@@ -1,55 +1,61 @@
 /**
- * The requests of one connection (`GET /v1/connect`): each request is a frame with a number. Its answer is a frame with the same number,
- * and is sent as soon as it is known. The requests are the same as over HTTP, and the same handlers answer them.
+ * Multiplexes requests over one connection (`GET /v1/connect`). Each request is a numbered frame. Its
+ * response carries the same number and is sent as soon as it is ready. Requests and handlers are the same as
+ * for HTTP.
  *
- *   {"n":2,"method":"POST","path":"/v1/locks/a:acquire","body":{…}}  ─▶  exchange  ─▶  {"n":2,"status":200,"body":{…}}
+ *     {"n":2,"method":"POST","path":"/v1/locks/a:acquire","body":{…}}  ─▶  exchange  ─▶  {"n":2,"status":200,"body":{…}}
  *
- * Nothing here knows what carries the frames: `websockets.ts` does.
+ * This module is independent of the transport, which is implemented in `websockets.ts`.
  */
 import { parse as parseJson } from "secure-json-parse";
 import { errorEntry } from "../../../api/errors.ts";
 import { movedCode, queuedStatus } from "../../../api/frames.ts";
-import { batchMax, type FrameAsked, frameAsked } from "../../../api/schemas.ts";
+import { batchMax, type RequestFrame, requestFrame } from "../../../api/schemas.ts";
 import type { Identified } from "../listener/authenticate.ts";
-import { answer } from "./dispatch.ts";
+import { dispatch } from "./dispatch.ts";
 import { ClientConnection, type HttpContext } from "./exchange.ts";
 import type { HandlerRequest, NodeRoute } from "./handler-request.ts";
-import { type Problem, problemBody, tooManyRequests, tooManyUnanswered } from "./render/problems.ts";
+import { type Problem, problemBody, tooManyPending, tooManyRequests } from "./render/problems.ts";
 import { audit } from "./request/audit.ts";
 import { authorize } from "./request/authorize.ts";
 import { routeOfTarget } from "./request/targets.ts";
 import { validateRequest } from "./request/validate.ts";
 
 export interface FrameCarrier {
-  /** By a clock that never goes back. */
+  /** Monotonic time. */
   nowMs(): number;
   send(text: string): void;
-  /** Runs `run` at the end of this turn of the event loop. */
+  /** Runs `run` at the end of the current event loop iteration. */
   afterTurn(run: () => void): void;
-  /** Bytes of answers that the client has not taken yet. */
+  /** Returns the number of response bytes that the client has not read yet. */
   unread(): number;
   close(code: number, reason: string): void;
 }
 
 /** The client that opened the connection. */
 export interface FrameCaller {
-  /** Called again for each request, because a token may have lost rights or been deleted. */
+  /** Called for every request, because the token may have lost permissions or been deleted. */
   readonly identify: () => Identified;
   readonly address: string;
 }
 
-/** The close code of RFC 6455 for a frame that cannot be answered, because it does not say which number the answer should have. */
+/**
+ * RFC 6455 close code for a frame without a valid request number. The server cannot respond to such a frame.
+ */
 const unreadableCode = 1008;
 
-/** Answers of one turn are sent together, up to about this many characters. */
+/**
+ * Approximate maximum frame length, in characters. Responses from one event loop iteration share a frame up
+ * to this limit.
+ */
 const frameCharacters = 1 << 18;
 
-/** The reason of a close has no room for more (RFC 6455 §5.5). */
+/** Maximum length of a close reason (RFC 6455 §5.5). */
 const reasonBytesMax = 123;
 
 const renewal = /^\{"n":-?\d+,"method":"POST","path":"\/v1\/sessions\/[^"/]+:keepalive"/;
 
-/** True for a frame that only renews a session, in the form in which our clients write it. */
+/** Returns true if the frame is a single session renewal, serialized the way our clients serialize it. */
 export function isRenewal(frame: string): boolean {
   return renewal.test(frame);
 }
@@ -58,16 +64,16 @@ export class Frames {
   readonly #context: HttpContext;
   readonly #carrier: FrameCarrier;
   readonly #from: FrameCaller;
-  /** The beginning of its request ids. */
+  /** Prefix of this connection's request IDs. */
   readonly #id: string;
-  readonly #underWay = new ClientConnection(() => this.#carrier.unread() + this.#characters);
-  readonly #unanswered = new Set<number>();
-  /** Answers of this turn. */
-  #answers: string[] = [];
-  /** The number of characters in `#answers`. */
+  readonly #inFlight = new ClientConnection(() => this.#carrier.unread() + this.#characters);
+  readonly #pending = new Set<number>();
+  /** Responses buffered during the current event loop iteration. */
+  #responses: string[] = [];
+  /** Total length of `#responses`, in characters. */
   #characters = 0;
   #isClosed = false;
-  /** The URL of the leader, if the last answer was a redirect to it. */
+  /** The leader's URL, if the last response was a redirect. */
   #leaderUrl: string | undefined;
 
   constructor(context: HttpContext, carrier: FrameCarrier, id: string, from: FrameCaller) {
@@ -77,61 +83,65 @@ export class Frames {
     this.#id = id;
   }
 
-  /** True when every request has its answer, and the answers have left. */
+  /** True if no request is pending and all responses have been sent. */
   get isIdle(): boolean {
-    return this.#unanswered.size === 0 && this.#answers.length === 0;
-  }
-
-  /** One frame: a request, or a list of them. `isTooMuch`: this node has no time for it, and refuses each of its requests. */
-  take(text: string, isTooMuch = false): void {
-    let given: unknown;
-    try {
-      given = parseJson(text);
-    } catch {
-      return this.#close(unreadableCode, "a frame is JSON: a request, or a list of them");
-    }
-    const list: readonly unknown[] = Array.isArray(given) ? given : [given];
-    if (list.length > batchMax) return this.#close(unreadableCode, `a list has at most ${batchMax} requests`);
-    for (const each of list) {
-      // The client relies on it that nothing is done after the connection was closed.
-      if (this.#isClosed) return;
-      this.#takeOne(each, isTooMuch);
-    }
-  }
-
-  /** The client is gone, and nobody waits for the answers any more. */
-  handleClose(): void {
-    this.#isClosed = true;
-    for (const exchange of this.#underWay) exchange.handleHangUp();
+    return this.#pending.size === 0 && this.#responses.length === 0;
   }
 
   /**
-   * The way to the client is lost, and the client may still be there. So its waiting claims keep their places, as long as after the death of a
-   * leader.
+   * Handles one frame, which holds a request or an array of requests. If `isOverloaded` is set, rejects each
+   * request.
+   */
+  handleFrame(text: string, isOverloaded = false): void {
+    let parsed: unknown;
+    try {
+      parsed = parseJson(text);
+    } catch {
+      return this.#close(unreadableCode, "a frame must be JSON: a request or an array of requests");
+    }
+    const list: readonly unknown[] = Array.isArray(parsed) ? parsed : [parsed];
+    if (list.length > batchMax)
+      return this.#close(unreadableCode, `a frame may contain at most ${batchMax} requests`);
+    for (const each of list) {
+      // Clients assume that no request is executed after the connection has closed.
+      if (this.#isClosed) return;
+      this.#handleRequest(each, isOverloaded);
+    }
+  }
+
+  /** Handles a client disconnect by abandoning all pending requests. */
+  handleClose(): void {
+    this.#isClosed = true;
+    for (const exchange of this.#inFlight) exchange.handleHangUp();
+  }
+
+  /**
+   * Handles a lost connection to a client that may still be alive. The client's waiting claims keep their
+   * queue positions, with the same time limit as after a leader failure.
    */
   handleCut(): void {
     this.#isClosed = true;
-    for (const exchange of this.#underWay) exchange.sendShuttingDown();
+    for (const exchange of this.#inFlight) exchange.sendShuttingDown();
   }
 
-  #takeOne(given: unknown, isTooMuch: boolean): void {
-    const { n } = (given ?? {}) as Partial<FrameAsked>;
-    if (typeof n !== "number" || !Number.isSafeInteger(n) || this.#unanswered.has(n)) {
-      const reason = "each request has an integer n that no unanswered request of the connection has";
+  #handleRequest(parsed: unknown, isOverloaded: boolean): void {
+    const { n } = (parsed ?? {}) as Partial<RequestFrame>;
+    if (typeof n !== "number" || !Number.isSafeInteger(n) || this.#pending.has(n)) {
+      const reason = "each request needs an integer n that is unique among the connection's pending requests";
       return this.#close(unreadableCode, reason);
     }
-    this.#unanswered.add(n);
-    if (isTooMuch) return this.#refuse(n, tooManyRequests);
-    const fault = validateRequest(given, frameAsked);
-    if (fault !== undefined) return this.#refuse(n, fault);
-    const asked = given as FrameAsked;
-    const found = routeOfTarget(asked.method, asked.path, this.#context.limits.urlCharacters);
-    if ("problem" in found) this.#refuse(n, found.problem);
-    else this.#handle(asked, found.match, found.query);
+    this.#pending.add(n);
+    if (isOverloaded) return this.#reject(n, tooManyRequests);
+    const validationError = validateRequest(parsed, requestFrame);
+    if (validationError !== undefined) return this.#reject(n, validationError);
+    const request = parsed as RequestFrame;
+    const found = routeOfTarget(request.method, request.path, this.#context.limits.urlCharacters);
+    if ("problem" in found) this.#reject(n, found.problem);
+    else this.#handle(request, found.match, found.query);
   }
 
   #handle(
-    { n, path: target, session, body = {} }: FrameAsked,
+    { n, path: target, session, body = {} }: RequestFrame,
     match: HandlerRequest["match"],
     query: object,
   ): void {
@@ -139,73 +149,77 @@ export class Frames {
     const { identify, address: from } = this.#from;
     const { id } = match;
     const requestId = this.#idOf(n);
-    const admitted = authorize(identify(), match);
-    const { caller, problem: refusal } = admitted;
-    if (refusal !== undefined)
-      audit(this.#context, match, { caller, from, status: errorEntry(refusal.code).status, requestId });
+    const authorization = authorize(identify(), match);
+    const { caller, problem: rejection } = authorization;
+    if (rejection !== undefined)
+      audit(this.#context, match, { caller, from, status: errorEntry(rejection.code).status, requestId });
     const startedMs = this.#carrier.nowMs();
-    const isFull = this.#underWay.size >= this.#context.limits.framesUnanswered;
+    const isFull = this.#inFlight.size >= this.#context.limits.pendingFrames;
     const problem = isFull
-      ? tooManyUnanswered
-      : answer(this.#context, {
+      ? tooManyPending
+      : dispatch(this.#context, {
           request: {
             id: requestId,
             headers: session === undefined ? {} : { "holdfast-session": session },
             query,
             body,
             caller,
-            queued: () => this.#say(`{"n":${n},"status":${queuedStatus}}`),
+            queued: () => this.#enqueue(`{"n":${n},"status":${queuedStatus}}`),
             validateRequest,
           },
           match,
           target,
-          admitted,
+          authorization,
           identify,
-          connection: this.#underWay,
+          connection: this.#inFlight,
           respond: (status, headers, text) => {
             this.#leaderUrl = status === 307 ? headers["holdfast-leader"] : undefined;
-            this.#answer(n, status, String(text), headers["location"]);
-            options.answered?.(id, status, this.#carrier.nowMs() - startedMs);
+            this.#respond(n, status, String(text), headers["location"]);
+            options.onResponse?.(id, status, this.#carrier.nowMs() - startedMs);
             audit(this.#context, match, { caller, from, status, requestId });
           },
         });
-    if (problem !== undefined) this.#refuse(n, problem, id);
+    if (problem !== undefined) this.#reject(n, problem, id);
   }
 
   #idOf(n: number): string {
     return `${this.#id}-${n.toString(36)}`;
   }
 
-  #refuse(n: number, problem: Problem, route: NodeRoute | "none" = "none"): void {
+  #reject(n: number, problem: Problem, route: NodeRoute | "none" = "none"): void {
     const { options } = this.#context;
     const body = problemBody(problem, this.#idOf(n), options);
-    options.answered?.(route, body.status, 0);
-    this.#answer(n, body.status, JSON.stringify(body));
+    options.onResponse?.(route, body.status, 0);
+    this.#respond(n, body.status, JSON.stringify(body));
   }
 
-  #answer(n: number, status: number, body: string, location?: string): void {
-    this.#unanswered.delete(n);
+  #respond(n: number, status: number, body: string, location?: string): void {
+    this.#pending.delete(n);
     const at = location === undefined ? "" : `,"location":${JSON.stringify(location)}`;
-    this.#say(`{"n":${n},"status":${status}${at},"body":${body}}`);
+    this.#enqueue(`{"n":${n},"status":${status}${at},"body":${body}}`);
   }
 
-  /** All answers of a turn leave together: a frame costs more than what is in it. */
-  #say(text: string): void {
-    this.#answers.push(text);
+  /**
+   * Buffers a response until the end of the event loop iteration, because the per-frame overhead exceeds the
+   * cost of a single response.
+   */
+  #enqueue(text: string): void {
+    this.#responses.push(text);
     this.#characters += text.length;
     if (this.#characters > frameCharacters) this.#flush();
-    else if (this.#answers.length === 1) this.#carrier.afterTurn(() => this.#flush());
+    else if (this.#responses.length === 1) this.#carrier.afterTurn(() => this.#flush());
   }
 
   #flush(): void {
-    const answers = this.#answers;
-    this.#answers = [];
+    const responses = this.#responses;
+    this.#responses = [];
     this.#characters = 0;
-    if (this.#isClosed || answers.length === 0) return;
-    this.#carrier.send(answers.length === 1 ? (answers[0] as string) : `[${answers.join(",")}]`);
+    if (this.#isClosed || responses.length === 0) return;
+    this.#carrier.send(responses.length === 1 ? (responses[0] as string) : `[${responses.join(",")}]`);
     const url = this.#leaderUrl;
-    // If the URL does not fit, the connection stays open, and each answer names the leader.
-    if (url !== undefined && this.#unanswered.size === 0 && Buffer.byteLength(url) <= reasonBytesMax)
+    // If the URL is too long for a close reason, the connection stays open and each response identifies the
+    // leader instead.
+    if (url !== undefined && this.#pending.size === 0 && Buffer.byteLength(url) <= reasonBytesMax)
       this.#close(movedCode, url);
   }
 

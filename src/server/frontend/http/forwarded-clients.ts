@@ -1,37 +1,46 @@
 /**
- * The leader answers the frames that other members pass on for their clients (`forwarding.ts`). Each client has its own `Frames`, as if it
- * were connected here. The answers of all clients take turns on the way to their member.
+ * The leader's side of client forwarding (`forwarding.ts`). Each forwarded client gets its own `Frames`, as
+ * if it were connected directly. Responses to a member's clients are sent round-robin.
  */
 
 import type { OtherMembers } from "../handlers/contract.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import { type FrameCarrier, Frames, isRenewal } from "../handlers/frames.ts";
-import { runsWithoutBug } from "../handlers/render/problems.ts";
+import { runGuarded } from "../handlers/render/problems.ts";
 import { identifyCaller, VouchedFor } from "../listener/authenticate.ts";
-import type { ForwardedAnswers, ForwardedCaller, ForwardedFrames } from "./forwarding.ts";
+import type { ForwardedCaller, ForwardedFrames, ForwardedResponses } from "./forwarding.ts";
 import type { SocketsParts } from "./websockets.ts";
 
-/** The close code of RFC 6455 for an error of the server. */
+/** RFC 6455 close code for an internal server error. */
 const internalErrorCode = 1011;
 
-type Answer = ForwardedAnswers["answers"][number];
+type ForwardedResponse = ForwardedResponses["answers"][number];
 
 interface RemoteClient {
   readonly frames: Frames;
-  /** How many of its frames came. */
-  taken: number;
-  /** Answers that have not left yet. */
-  readonly answers: Answer[];
-  /** The characters of all its answers, and of those that it has read as far as its member has said. */
-  said: number;
+  /** Number of frames received from this client. */
+  received: number;
+  /** Responses that have not been sent yet. */
+  readonly responses: ForwardedResponse[];
+  /**
+   * `produced` is the number of response characters produced for this client. `read` is the number that the
+   * client has read, as reported by the forwarding member.
+   */
+  produced: number;
   read: number;
 }
 
-/** One text to a member has about this many characters, so a short answer never waits for all the long ones of other clients. */
-const partCharacters = 1 << 18;
+/**
+ * Approximate maximum size of one message to a member. The limit keeps a short response from waiting behind
+ * other clients' entire backlog of long responses.
+ */
+const messageCharacters = 1 << 18;
 
-/** While a member does not read, it is tried again after this time. Then either it reads, or the connection ends. */
-const againMs = 50;
+/**
+ * Retry interval while a member is not reading from its connection. Eventually the member either resumes
+ * reading or the connection closes.
+ */
+const retryMs = 50;
 
 type Parts = Pick<SocketsParts, "newId">;
 
@@ -47,19 +56,19 @@ export class ForwardedClients {
     this.#parts = parts;
   }
 
-  hear(member: string, said: ForwardedFrames): void {
-    const { link } = said;
+  handleMessage(member: string, message: ForwardedFrames): void {
+    const { link } = message;
     let from = this.#links.get(member);
     if (from?.number !== link) {
       from?.end();
       from = new LinkFrom(this.#context, link, this.#parts, (text) => this.#members.send(member, text));
       this.#links.set(member, from);
     }
-    from.hear(said);
+    from.handleMessage(message);
   }
 
-  /** A connection with this member has ended. It passes its clients on anew. */
-  cut(member: string): void {
+  /** Handles the loss of the connection to a member. The member will register its clients again. */
+  handlePeerDisconnect(member: string): void {
     this.#links.get(member)?.end();
     this.#links.delete(member);
   }
@@ -71,18 +80,18 @@ class LinkFrom {
   readonly #newId: () => string;
   readonly #send: (text: string) => boolean;
   readonly #clients = new Map<number, RemoteClient>();
-  /** Functions of the clients that run at the end of this turn of the event loop. */
+  /** Client callbacks to run at the end of this event loop iteration. */
   #turn: (() => void)[] = [];
   #isTurnDue = false;
-  /** Clients with answers that have not left yet, in the order of their turns. */
-  readonly #speaking = new Set<RemoteClient>();
-  /** The characters of these answers. */
+  /** Clients with unsent responses, in round-robin order. */
+  readonly #withUnsent = new Set<RemoteClient>();
+  /** Total length of the unsent responses. */
   #characters = 0;
-  /** The next text to the member. It is kept until the member takes it. */
-  #part: string | undefined;
+  /** The next message to the member, kept until it is sent successfully. */
+  #message: string | undefined;
   #isWaiting = false;
-  /** True when the member says how much its clients have read. One of an older release does not. */
-  #tellsRead = false;
+  /** True if the member reports how much its clients have read. Members running older versions do not. */
+  #reportsRead = false;
 
   constructor(context: HttpContext, number: number, { newId }: Parts, send: (text: string) => boolean) {
     this.#context = context;
@@ -91,17 +100,19 @@ class LinkFrom {
     this.#send = send;
   }
 
-  hear({ frames, read }: ForwardedFrames): void {
-    // The member will hear who leads now, and ask there.
-    if (this.#isAway) return this.end();
-    this.#tellsRead ||= read !== undefined;
+  handleMessage({ frames, read }: ForwardedFrames): void {
+    // This node is no longer the leader. The member will discover the new leader and forward its clients'
+    // frames to that leader.
+    if (this.#isNotLeader) return this.end();
+    this.#reportsRead ||= read !== undefined;
     for (const [id, characters] of read ?? []) {
       const client = this.#clients.get(id);
       if (client !== undefined) client.read = characters;
     }
-    for (const [id, text, who] of frames) {
-      const client = this.#clients.get(id) ?? (who && this.#add(id, who));
-      // A client that was closed here may have sent more before it knew.
+    for (const [id, text, caller] of frames) {
+      const client = this.#clients.get(id) ?? (caller && this.#add(id, caller));
+      // After this node closes a client's connection, frames that the client had already sent may still
+      // arrive.
       if (client === undefined) continue;
       if (text === null) {
         this.#clients.delete(id);
@@ -109,23 +120,23 @@ class LinkFrom {
         this.#forget(client);
         continue;
       }
-      const take = (isTooMuch: boolean): void => {
-        client.taken++;
-        this.#guard(id, () => client.frames.take(text, isTooMuch));
+      const take = (isOverloaded: boolean): void => {
+        client.received++;
+        this.#guard(id, () => client.frames.handleFrame(text, isOverloaded));
       };
-      this.#context.inbox.take(isRenewal(text), { handle: () => take(false), refuse: () => take(true) });
+      this.#context.inbox.take(isRenewal(text), { handle: () => take(false), reject: () => take(true) });
     }
   }
 
   end(): void {
     for (const { frames } of this.#clients.values()) frames.handleCut();
     this.#clients.clear();
-    this.#speaking.clear();
+    this.#withUnsent.clear();
     this.#characters = 0;
-    this.#part = undefined;
+    this.#message = undefined;
   }
 
-  get #isAway(): boolean {
+  get #isNotLeader(): boolean {
     return this.#context.options.node()?.notLeading() !== undefined;
   }
 
@@ -138,36 +149,39 @@ class LinkFrom {
         this.#endTurnSoon();
       },
       unread: () => this.#unread(client),
-      send: (text) => this.#answer(client, [id, text, client.frames.isIdle ? client.taken : 0]),
+      send: (text) => this.#enqueue(client, [id, text, client.frames.isIdle ? client.received : 0]),
       close: (code, reason) => this.#close(id, client, code, reason),
     };
     const identify = () => identifyCaller(this.#context.options, { headers, socket });
     const frames = new Frames(this.#context, carrier, this.#newId(), { identify, address });
-    const client: RemoteClient = { frames, taken: 0, answers: [], said: 0, read: 0 };
+    const client: RemoteClient = { frames, received: 0, responses: [], produced: 0, read: 0 };
     this.#clients.set(id, client);
     return client;
   }
 
-  /** When the member itself does not read, none of its clients may have more answers. */
-  #unread({ answers, said, read }: RemoteClient): number {
-    if (this.#characters > 2 * this.#context.limits.answersBytes) return Infinity;
-    if (this.#tellsRead) return said - read;
-    return answers.reduce((sum, [, text]) => sum + (text?.length ?? 0), 0);
+  /**
+   * Returns the total size of the client's unread responses. If the forwarding member itself is not reading,
+   * all of that member's clients count as over the limit.
+   */
+  #unread({ responses, produced, read }: RemoteClient): number {
+    if (this.#characters > 2 * this.#context.limits.responseBytes) return Infinity;
+    if (this.#reportsRead) return produced - read;
+    return responses.reduce((sum, [, text]) => sum + (text?.length ?? 0), 0);
   }
 
-  #answer(client: RemoteClient, answer: Answer): void {
-    const characters = answer[1]?.length ?? 0;
-    client.answers.push(answer);
-    client.said += characters;
+  #enqueue(client: RemoteClient, response: ForwardedResponse): void {
+    const characters = response[1]?.length ?? 0;
+    client.responses.push(response);
+    client.produced += characters;
     this.#characters += characters;
-    this.#speaking.add(client);
+    this.#withUnsent.add(client);
     this.#endTurnSoon();
   }
 
-  /** The client is gone, and its answers need not leave any more. */
+  /** Drops the unsent responses of a disconnected client. */
   #forget(client: RemoteClient): void {
-    if (!this.#speaking.delete(client)) return;
-    for (const [, text] of client.answers) this.#characters -= text?.length ?? 0;
+    if (!this.#withUnsent.delete(client)) return;
+    for (const [, text] of client.responses) this.#characters -= text?.length ?? 0;
   }
 
   #endTurnSoon(): void {
@@ -181,52 +195,52 @@ class LinkFrom {
     this.#turn = [];
     for (const run of turn) run();
     this.#isTurnDue = false;
-    if (this.#isAway) this.end();
-    if (!this.#isWaiting) this.#sendParts();
+    if (this.#isNotLeader) this.end();
+    if (!this.#isWaiting) this.#sendMessages();
   }
 
-  #sendParts(): void {
+  #sendMessages(): void {
     for (;;) {
-      this.#part ??= this.#nextPart();
-      if (this.#part === undefined) return;
-      if (!this.#send(this.#part)) break;
-      this.#part = undefined;
+      this.#message ??= this.#nextMessage();
+      if (this.#message === undefined) return;
+      if (!this.#send(this.#message)) break;
+      this.#message = undefined;
     }
     this.#isWaiting = true;
     setTimeout(() => {
       this.#isWaiting = false;
       this.#endTurnSoon();
-    }, againMs);
+    }, retryMs);
   }
 
-  /** The oldest answer of each client in turn. */
-  #nextPart(): string | undefined {
-    const answers: Answer[] = [];
+  /** Builds the next message from each client's oldest response, round-robin. */
+  #nextMessage(): string | undefined {
+    const responses: ForwardedResponse[] = [];
     const before = this.#characters;
-    for (const client of this.#speaking) {
-      const answer = client.answers.shift() as Answer;
-      answers.push(answer);
-      this.#characters -= answer[1]?.length ?? 0;
-      this.#speaking.delete(client);
-      // This loop comes to it again after the others.
-      if (client.answers.length > 0) this.#speaking.add(client);
-      if (before - this.#characters >= partCharacters) break;
+    for (const client of this.#withUnsent) {
+      const response = client.responses.shift() as ForwardedResponse;
+      responses.push(response);
+      this.#characters -= response[1]?.length ?? 0;
+      this.#withUnsent.delete(client);
+      // Re-adding moves the client to the end of the set, where this loop reaches it again.
+      if (client.responses.length > 0) this.#withUnsent.add(client);
+      if (before - this.#characters >= messageCharacters) break;
     }
-    const part: ForwardedAnswers = { link: this.number, answers };
-    return answers.length === 0 ? undefined : JSON.stringify(part);
+    const part: ForwardedResponses = { link: this.number, answers: responses };
+    return responses.length === 0 ? undefined : JSON.stringify(part);
   }
 
   #close(id: number, client: RemoteClient, code: number, reason: string): void {
     this.#clients.delete(id);
-    this.#answer(client, [id, null, code, reason]);
+    this.#enqueue(client, [id, null, code, reason]);
   }
 
-  /** An error outside of a request ends the connection of its client, and nothing else. */
+  /** Runs per-client work so that an error outside a request closes only that client's connection. */
   #guard(id: number, run: () => void): void {
-    if (runsWithoutBug(this.#context.options, "connection", run)) return;
+    if (runGuarded(this.#context.options, "connection", run)) return;
     const client = this.#clients.get(id);
     if (client === undefined) return;
     client.frames.handleClose();
-    this.#close(id, client, internalErrorCode, "a bug in the leader");
+    this.#close(id, client, internalErrorCode, "internal error on the leader");
   }
 }

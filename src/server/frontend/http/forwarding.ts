@@ -1,24 +1,29 @@
 /**
- * Lets clients of `GET /v1/connect` stay at a node that does not lead. It passes their frames on to the leader, all over one connection, and
- * gives them the answers. When the leader changes, most clients notice nothing. `forwarded-clients.ts` is the other end.
+ * Lets clients of `GET /v1/connect` stay connected to a follower. The follower forwards their frames to the
+ * leader over a single connection and relays the responses, so most clients do not notice a leader change.
+ * The leader's side is in `forwarded-clients.ts`.
  *
- *   client ─ frame ─▶ this node ─ {link, frames: [[client, text, who], …], read: [[client, characters], …]} ─▶ leader
- *   client ◀─ frame ─ this node ◀─ {link, answers: [[client, text, done], …]} ─ leader
+ *      client ─ frame ─▶ this node ─ {link, frames: [[client, text, who], …], read: [[client, characters], …]} ─▶ leader
+ *      client ◀─ frame ─ this node ◀─ {link, answers: [[client, text, done], …]} ─ leader
  *
- * The leader itself answers sooner. So while few clients come, they are redirected to it, as all other requests are.
+ * A direct connection to the leader has lower latency. As long as the connection rate is low, new WebSocket
+ * clients are therefore redirected to the leader, just as HTTP requests are.
  */
 import type { OtherMembers } from "../handlers/contract.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import { isRenewal } from "../handlers/frames.ts";
 
-/** The facts about a client that the leader gets from the member that passes its frames on. */
+/** The client details that a forwarding member sends to the leader. */
 export interface ForwardedCaller {
   readonly address: string;
   readonly headers: { readonly authorization?: string; readonly "holdfast-token"?: string };
 }
 
-/** One text of `forwarded-clients.ts` to this end. `done`: the number of frames to which the client has its answers, while it awaits none. */
-export interface ForwardedAnswers {
+/**
+ * A message from the leader to a forwarding member. `done` is the number of the client's frames that the
+ * leader has fully responded to. It is 0 while the client has a pending request.
+ */
+export interface ForwardedResponses {
   readonly link: number;
   readonly answers: readonly (
     | readonly [client: number, text: string, done: number, reason?: undefined]
@@ -26,14 +31,17 @@ export interface ForwardedAnswers {
   )[];
 }
 
-/** One text to that end. A frame without a text: the client is gone. `who` comes with the first frame of each client. */
+/**
+ * A message from a forwarding member to the leader. A null `text` means that the client has disconnected.
+ * `who` is sent with each client's first frame.
+ */
 export interface ForwardedFrames {
   readonly link: number;
   readonly frames: readonly (readonly [client: number, text: string | null, who?: ForwardedCaller])[];
   /**
-   * How many characters of answers these clients have read since the link began. The leader makes no more answers for a client that does not
-   * read. The first text of a link has this list in any case, which tells the leader that it will be told. Members of older releases leave it
-   * out.
+   * How many response characters each client has read since the link was established. The leader stops
+   * producing responses for a client that is not reading them. The first message on a link always includes
+   * this list, to signal that reports will follow. Members running older versions omit it.
    */
   readonly read?: readonly (readonly [client: number, characters: number])[];
 }
@@ -43,47 +51,47 @@ export interface ConnectedClient {
   readonly who: ForwardedCaller;
   /** True for a client that cannot be redirected. */
   readonly mustStay?: boolean;
-  /** Takes a frame for the client. */
-  answer(text: string): void;
-  /** True when the client has read nearly all of its answers. */
+  /** Sends a response frame to the client. */
+  send(text: string): void;
+  /** Returns true if the client has read nearly all of its responses. */
   isReading(): boolean;
   close(code: number, reason: string): void;
-  /** Stops reading from it, or goes on. */
+  /** Pauses or resumes reading from the client. */
   pause(): void;
   resume(): void;
-  /** Ends its connection. It cannot be known whether its unanswered requests were carried out. */
+  /** Terminates the connection, leaving the outcome of its pending requests unknown. */
   cutOff(): void;
-  /** From now on this node answers the client by itself, beginning with these frames. */
+  /** Stops forwarding and serves the client locally, starting with these frames. */
   serveHere(frames: readonly string[]): void;
 }
 
-/** Passes the frames of one client on. */
+/** Forwards one client's frames. */
 export interface Forwarder {
-  /** A frame of the client. */
+  /** Handles a frame from the client. */
   take(text: string): void;
-  /** The client is gone. */
+  /** Handles the client's disconnect. */
   end(): void;
 }
 
-const looksEveryMs = 50;
-/** The interval while no client is passed on. An idle node must not be woken often. */
-const restsMs = 1_000;
-/** Without a leader, frames wait so long for the next one. An election is usually over by then. */
-const patienceMs = 1_500;
-const sentOnInMs = 10_000;
-/** One text to the leader has about this many characters at most. */
+const pollEveryMs = 50;
+/** Poll interval when there are no forwarded clients. It is long so that an idle node rarely wakes up. */
+const idlePollMs = 1_000;
+/** How long frames wait for a new leader. Elections usually finish within this time. */
+const leaderWaitMs = 1_500;
+const redirectWindowMs = 10_000;
+/** Approximate maximum size of one message to the leader. */
 const charactersMax = 1 << 18;
 
-/** The leader hears each time that a client has read this many characters. */
+/** Read progress is reported to the leader each time a client has read this many characters. */
 const readCharacters = 1 << 17;
 
-/** A node keeps at most this many unanswered renewals of one client. */
-const keptMax = 8;
+/** Maximum number of pending renewals kept per client for resending. */
+const resendableMax = 8;
 
-/** The node that answers clients: this one, another member, or none yet. */
-type Answering = "here" | "nobody" | { readonly member: string; readonly term: number };
+/** Which node serves clients: this node, another member, or none (not yet known). */
+type ServingNode = "here" | "none" | { readonly member: string; readonly term: number };
 
-/** One leadership of another member, as the connection to it lasts. */
+/** A forwarding link to one leader. It lasts for one term, or until the connection is lost. */
 interface Link {
   readonly number: number;
   readonly member: string;
@@ -96,78 +104,82 @@ export class Forwarding {
   readonly #context: HttpContext;
   readonly #members: OtherMembers;
   readonly #clients = new Map<number, ForwardedClient>();
-  #looking: NodeJS.Timeout | undefined;
-  #lookedMs = Number.NEGATIVE_INFINITY;
-  /** The result of the last look. */
-  #seen: Answering = "here";
+  #pollTimer: NodeJS.Timeout | undefined;
+  #polledMs = Number.NEGATIVE_INFINITY;
+  /** Result of the last poll. */
+  #serving: ServingNode = "here";
   #lastId = 0;
   #link: Link | undefined;
   #lastLink: number;
   #outbox: Frame[] = [];
   #characters = 0;
-  /** True once the leader has got a text over this link. */
-  #isBegun = false;
-  /** Clients with long answers of which the leader has not heard yet that they were read. */
+  /** True once a message has been sent over this link. */
+  #hasSent = false;
+  /** Clients with large responses whose read progress has not been reported to the leader yet. */
   readonly #readers = new Set<number>();
   #isFlushDue = false;
-  /** True when the leader reads too slowly. */
+  /** True while the leader is not reading fast enough (backpressure). */
   #isStuck = false;
-  /** When there was a leader last. */
-  #ledMs = Number.NEGATIVE_INFINITY;
-  #sentOn = 0;
-  #sentOnSinceMs = Number.NEGATIVE_INFINITY;
+  /** The last time a leader was known. */
+  #leaderSeenMs = Number.NEGATIVE_INFINITY;
+  #redirected = 0;
+  #redirectedSinceMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: HttpContext, members: OtherMembers) {
     this.#context = context;
     this.#members = members;
-    // After a restart, this node uses other numbers.
+    // Start at a random number, so that link numbers differ after a restart.
     this.#lastLink = Number.parseInt(context.host.randomHex(5), 16);
-    this.#lookAfter(looksEveryMs);
+    this.#pollAfter(pollEveryMs);
   }
 
-  #lookAfter(ms: number): void {
-    clearTimeout(this.#looking);
-    this.#looking = setTimeout(() => {
-      this.#look();
-      this.#lookAfter(this.#clients.size > 0 ? looksEveryMs : restsMs);
+  #pollAfter(ms: number): void {
+    clearTimeout(this.#pollTimer);
+    this.#pollTimer = setTimeout(() => {
+      this.#poll();
+      this.#pollAfter(this.#clients.size > 0 ? pollEveryMs : idlePollMs);
     }, ms).unref();
   }
 
-  /** This node stops. Its clients go on elsewhere, so the leader must not hear that they are gone. */
+  /**
+   * Stops forwarding at shutdown. Clients will reconnect to another node, so their disconnects must not be
+   * reported to the leader.
+   */
   close(): void {
-    clearTimeout(this.#looking);
+    clearTimeout(this.#pollTimer);
     this.#clients.clear();
   }
 
   /**
-   * False when this node should answer the client by itself, which may send it to the leader. Each call counts as a client that comes, while
-   * another node leads.
+   * Returns false if this node should serve the client itself, possibly with a redirect to the leader. When
+   * another node is the leader, each call counts as one new client toward the redirect quota.
    */
   mayStay(): boolean {
-    if (performance.now() - this.#lookedMs > 2 * looksEveryMs) this.#look();
-    return this.#seen === "nobody" || (this.#seen !== "here" && !this.#isSentOn());
+    if (performance.now() - this.#polledMs > 2 * pollEveryMs) this.#poll();
+    return this.#serving === "none" || (this.#serving !== "here" && !this.#takeRedirect());
   }
 
-  /** True for the first clients of a while. */
-  #isSentOn(): boolean {
+  /** Counts a new client, and returns true if it is within the current window's redirect quota. */
+  #takeRedirect(): boolean {
     const nowMs = performance.now();
-    if (nowMs - this.#sentOnSinceMs > sentOnInMs) {
-      this.#sentOnSinceMs = nowMs;
-      this.#sentOn = 0;
+    if (nowMs - this.#redirectedSinceMs > redirectWindowMs) {
+      this.#redirectedSinceMs = nowMs;
+      this.#redirected = 0;
     }
-    return ++this.#sentOn <= this.#members.redirectedClients;
+    return ++this.#redirected <= this.#members.redirectedClients;
   }
 
-  /** Takes a client for which `mayStay` was true. */
+  /** Starts forwarding a client for which `mayStay` returned true. */
   add(connected: ConnectedClient): Forwarder {
     const id = ++this.#lastId;
-    const client = new ForwardedClient(connected, (text, who, isPatient) =>
-      this.#send(who === undefined ? [id, text] : [id, text, who], isPatient),
+    const client = new ForwardedClient(connected, (text, who, isDeferrable) =>
+      this.#send(who === undefined ? [id, text] : [id, text, who], isDeferrable),
     );
     this.#clients.set(id, client);
-    if (this.#clients.size === 1) this.#lookAfter(looksEveryMs);
-    // The caller needs the result before the client may be told to leave.
-    if (this.#link === undefined) setImmediate(() => this.#look());
+    if (this.#clients.size === 1) this.#pollAfter(pollEveryMs);
+    // Defer the poll, because it may switch the client to local serving. The caller must receive the returned
+    // forwarder first.
+    if (this.#link === undefined) setImmediate(() => this.#poll());
     return {
       take: (text) => client.take(text),
       end: () => {
@@ -176,37 +188,39 @@ export class Forwarding {
     };
   }
 
-  #answering(): Answering {
+  #findServingNode(): ServingNode {
     const node = this.#context.options.node();
     const nowMs = performance.now();
     if (node === undefined) return "here";
     const leader = node.notLeading() === undefined ? "here" : this.#members.leader();
-    if (leader === undefined) return nowMs - this.#ledMs < patienceMs ? "nobody" : "here";
-    this.#ledMs = nowMs;
-    // An older leader accepts no passed-on frames, so its clients are redirected.
+    if (leader === undefined) return nowMs - this.#leaderSeenMs < leaderWaitMs ? "none" : "here";
+    this.#leaderSeenMs = nowMs;
+    // A leader running an older version does not accept forwarded frames, so clients are redirected to it
+    // instead.
     if (leader === "here" || !leader.takesClients) return "here";
     return { member: leader.member, term: node.term };
   }
 
-  #look(): void {
-    const answering = this.#answering();
-    this.#seen = answering;
-    this.#lookedMs = performance.now();
+  #poll(): void {
+    const serving = this.#findServingNode();
+    this.#serving = serving;
+    this.#polledMs = performance.now();
     const link = this.#link;
-    if (typeof answering === "object" && answering.member === link?.member && answering.term === link.term)
-      return this.#goOn();
+    if (typeof serving === "object" && serving.member === link?.member && serving.term === link.term)
+      return this.#resume();
     this.#unlink();
-    if (answering === "nobody") return;
-    if (answering !== "here") this.#link = { number: ++this.#lastLink, ...answering };
+    if (serving === "none") return;
+    if (serving !== "here") this.#link = { number: ++this.#lastLink, ...serving };
     for (const [id, client] of this.#clients) {
-      // Those that came while nobody led learn only now where they belong.
+      // Clients may have connected while there was no leader. Decide now whether to forward or redirect each
+      // of them.
       const isLeaving =
         this.#link === undefined ||
-        (client.isNew && client.isWaiting && !client.mustStay && this.#isSentOn());
+        (client.isNew && client.isWaiting && !client.mustStay && this.#takeRedirect());
       if (isLeaving) {
         this.#clients.delete(id);
         client.leave();
-      } else client.goOn();
+      } else client.resume();
     }
   }
 
@@ -216,36 +230,39 @@ export class Forwarding {
     this.#outbox = [];
     this.#characters = 0;
     this.#isStuck = false;
-    this.#isBegun = false;
+    this.#hasSent = false;
     this.#readers.clear();
-    for (const [id, client] of this.#clients) if (!client.mayGoOn()) this.#clients.delete(id);
+    for (const [id, client] of this.#clients) if (!client.handleLinkLost()) this.#clients.delete(id);
   }
 
-  #goOn(): void {
+  #resume(): void {
     const wasStuck = this.#isStuck;
     this.#flush();
     if (!wasStuck || this.#isStuck) return;
-    for (const client of this.#clients.values()) client.goOn();
+    for (const client of this.#clients.values()) client.resume();
   }
 
-  /** A connection with this member has ended, and frames or answers may be lost. */
-  cut(member: string): void {
+  /** Handles the loss of a connection to the member. Frames or responses may have been lost. */
+  handlePeerDisconnect(member: string): void {
     if (this.#link?.member === member) this.#unlink();
   }
 
-  hear(member: string, { link, answers }: ForwardedAnswers): void {
+  handleMessage(member: string, { link, answers: responses }: ForwardedResponses): void {
     if (this.#link?.member !== member || this.#link.number !== link) return;
-    for (const answer of answers) {
-      const client = this.#clients.get(answer[0]);
-      client?.hear(answer);
-      if (client !== undefined && client.unreported >= readCharacters) this.#readers.add(answer[0]);
+    for (const response of responses) {
+      const client = this.#clients.get(response[0]);
+      client?.handleResponse(response);
+      if (client !== undefined && client.unreported >= readCharacters) this.#readers.add(response[0]);
     }
   }
 
-  /** False when the frame must wait. `isPatient`: it may go with the next look, and others leave with it. */
-  #send(frame: Frame, isPatient = false): boolean {
+  /**
+   * Queues a frame for the leader. Returns false if the frame must be held back for now. If `isDeferrable` is
+   * set, no flush is scheduled: the frame goes out with the next poll or with other frames.
+   */
+  #send(frame: Frame, isDeferrable = false): boolean {
     if (this.#link === undefined || this.#isStuck) return false;
-    if (!isPatient && !this.#isFlushDue) {
+    if (!isDeferrable && !this.#isFlushDue) {
       this.#isFlushDue = true;
       setImmediate(() => this.#flush());
     }
@@ -261,11 +278,11 @@ export class Forwarding {
     const { number: link, member } = this.#link;
     const read = this.#read();
     if (this.#outbox.length === 0 && read.length === 0) return;
-    const isTold = !this.#isBegun || read.length > 0;
-    const passed: ForwardedFrames = { link, frames: this.#outbox, ...(isTold && { read }) };
-    this.#isStuck = !this.#members.send(member, JSON.stringify(passed));
+    const includesRead = !this.#hasSent || read.length > 0;
+    const message: ForwardedFrames = { link, frames: this.#outbox, ...(includesRead && { read }) };
+    this.#isStuck = !this.#members.send(member, JSON.stringify(message));
     if (this.#isStuck) return;
-    this.#isBegun = true;
+    this.#hasSent = true;
     for (const [id] of read) {
       this.#readers.delete(id);
       this.#clients.get(id)?.noteReported();
@@ -286,25 +303,25 @@ export class Forwarding {
   }
 }
 
-type Send = (text: string, who: ForwardedCaller | undefined, isPatient: boolean) => boolean;
+type Send = (text: string, who: ForwardedCaller | undefined, isDeferrable: boolean) => boolean;
 
-/** A client whose frames are passed on. */
+/** A client whose frames are forwarded to the leader. */
 class ForwardedClient {
   readonly #connected: ConnectedClient;
   readonly #send: Send;
-  /** The leader knows the client. */
+  /** True if the leader knows this client. */
   isKnown = false;
-  /** No frame of the client was passed on yet. */
+  /** True until the client's first frame has been forwarded. */
   isNew = true;
-  /** Frames that are not sent yet. */
+  /** Frames that have not been sent yet. */
   #waiting: string[] = [];
-  /** The number of frames that were sent over this link. */
+  /** Number of frames sent over this link. */
   #sent = 0;
-  /** The characters of all answers over this link, and of those that the leader knows to be read. */
-  #heard = 0;
+  /** Number of response characters received over this link, and the number reported to the leader as read. */
+  #received = 0;
   #reported = 0;
-  /** The unanswered ones, if they may be sent again. Undefined when another one is among them. */
-  #unanswered: string[] | undefined = [];
+  /** Pending frames, if all of them are safe to resend. Otherwise undefined. */
+  #resendable: string[] | undefined = [];
 
   constructor(connected: ConnectedClient, send: Send) {
     this.#connected = connected;
@@ -320,49 +337,53 @@ class ForwardedClient {
   }
 
   take(text: string): void {
-    if (this.isWaiting || !this.#pass(text)) {
+    if (this.isWaiting || !this.#forward(text)) {
       this.#waiting.push(text);
       this.#connected.pause();
     }
   }
 
-  #pass(text: string): boolean {
-    const isRepeatable = isRenewal(text);
-    // The leader gathers renewals for longer than a look takes to come. One with `seen` may free a lock, so it does not wait.
-    const isPatient = isRepeatable && !text.includes('"seen"');
-    if (!this.#send(text, this.isKnown ? undefined : this.#connected.who, isPatient)) return false;
+  #forward(text: string): boolean {
+    const isResendable = isRenewal(text);
+    // Renewals can wait for the next poll, because the leader's own batching delay for renewals is longer
+    // than the poll interval. A renewal with `seen` may free a lock, so it is sent immediately.
+    const isDeferrable = isResendable && !text.includes('"seen"');
+    if (!this.#send(text, this.isKnown ? undefined : this.#connected.who, isDeferrable)) return false;
     this.isKnown = true;
     this.isNew = false;
     this.#sent++;
-    // A client that never waits for its answers could make this list long.
-    if (isRepeatable && this.#unanswered !== undefined && this.#unanswered.length < keptMax)
-      this.#unanswered.push(text);
-    else this.#unanswered = undefined;
+    // Limit the list's size, in case a client keeps sending without waiting for responses.
+    if (isResendable && this.#resendable !== undefined && this.#resendable.length < resendableMax)
+      this.#resendable.push(text);
+    else this.#resendable = undefined;
     return true;
   }
 
-  hear([, text, done, reason]: ForwardedAnswers["answers"][number]): void {
+  handleResponse([, text, done, reason]: ForwardedResponses["answers"][number]): void {
     if (text === null) return this.#connected.close(done, reason ?? "");
-    if (done === this.#sent) this.#unanswered = [];
-    this.#heard += text.length;
-    this.#connected.answer(text);
+    if (done === this.#sent) this.#resendable = [];
+    this.#received += text.length;
+    this.#connected.send(text);
   }
 
   get unreported(): number {
-    return this.#heard - this.#reported;
+    return this.#received - this.#reported;
   }
 
-  /** How much the client has read, once it has read nearly all. */
+  /**
+   * Number of response characters that the client has read. Undefined until the client has read nearly all of
+   * its responses.
+   */
   get read(): number | undefined {
-    return this.#connected.isReading() ? this.#heard : undefined;
+    return this.#connected.isReading() ? this.#received : undefined;
   }
 
   noteReported(): void {
-    this.#reported = this.#heard;
+    this.#reported = this.#received;
   }
 
-  /** There is a way to the leader again. */
-  goOn(): void {
+  /** Sends the held-back frames now that the leader is reachable again. */
+  resume(): void {
     if (!this.isWaiting) return;
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -370,16 +391,19 @@ class ForwardedClient {
     for (const text of waiting) this.take(text);
   }
 
-  /** Called when the link is lost. False: nobody knows what became of its requests, and it is cut off. */
-  mayGoOn(): boolean {
-    if (this.#unanswered === undefined) {
+  /**
+   * Handles the loss of the link. If the outcome of the client's pending requests is unknown, terminates the
+   * client's connection and returns false.
+   */
+  handleLinkLost(): boolean {
+    if (this.#resendable === undefined) {
       this.#connected.cutOff();
       return false;
     }
-    this.#waiting = [...this.#unanswered, ...this.#waiting];
-    this.#unanswered = [];
+    this.#waiting = [...this.#resendable, ...this.#waiting];
+    this.#resendable = [];
     this.#sent = 0;
-    this.#heard = 0;
+    this.#received = 0;
     this.#reported = 0;
     this.isKnown = false;
     return true;

@@ -1,17 +1,18 @@
 /**
- * Asks the leader in place of a client that cannot follow a redirect: a script of a web page may not ask another address than its own. Such a
- * client sends the header `Holdfast-Pass-On`. Only what operators do is passed on, because nothing of it waits.
+ * Proxies requests to the leader for clients that cannot follow a redirect, such as a web page restricted to
+ * its own origin. These clients send the `Holdfast-Pass-On` header. Only operator routes are proxied, because
+ * they never long-poll.
  */
 import type { FastifyReply } from "fastify";
 import { routeOf } from "../../../api/routes.ts";
-import type { FrameAsked } from "../../../api/schemas.ts";
+import type { RequestFrame } from "../../../api/schemas.ts";
 import type { HttpServerOptions } from "../handlers/contract.ts";
 import type { HttpRequest } from "../handlers/exchange.ts";
 import type { NodeRoute } from "../handlers/handler-request.ts";
 import { jsonType, problemBody, problemType } from "../handlers/render/problems.ts";
 import type { ForwardedCaller, Forwarding } from "./forwarding.ts";
 
-/** The clients for whom a node asks at the same time. Others are redirected. */
+/** Maximum number of concurrent proxied requests. Further requests are redirected. */
 const proxiedMax = 64;
 
 export interface ProxiedRequest {
@@ -22,59 +23,65 @@ export interface ProxiedRequest {
   readonly address: string;
 }
 
-/** The answer of the leader. Its body is JSON. */
+/** The leader's response. The body is JSON. */
 interface ProxiedResponse {
   readonly status: number;
   readonly body: string;
 }
 
-/** Answers with what the leader says, or with `redirect` if nobody was asked. */
-export function passOn(
-  errands: LeaderProxy,
-  errand: ProxiedRequest,
+/**
+ * Relays the leader's response to the client, or responds with `redirect` if the request did not reach a
+ * leader.
+ */
+export function proxyToLeader(
+  proxy: LeaderProxy,
+  proxied: ProxiedRequest,
   reply: FastifyReply,
   redirect: { readonly status: number; readonly headers: Record<string, string>; readonly text: string },
 ): void {
   const { location: _, "holdfast-leader": __, ...headers } = redirect.headers;
-  const hungUp = errands.take(errand, (answer) => {
-    const type = (answer?.status ?? 0) < 400 ? jsonType : problemType;
-    if (answer === undefined) reply.code(redirect.status).headers(redirect.headers).send(redirect.text);
-    else reply.code(answer.status).headers(headers).type(type).send(answer.body);
+  const onDisconnect = proxy.take(proxied, (response) => {
+    const type = (response?.status ?? 0) < 400 ? jsonType : problemType;
+    if (response === undefined) reply.code(redirect.status).headers(redirect.headers).send(redirect.text);
+    else reply.code(response.status).headers(headers).type(type).send(response.body);
   });
-  reply.raw.once("close", hungUp);
+  reply.raw.once("close", onDisconnect);
 }
 
 export class LeaderProxy {
   readonly #options: HttpServerOptions;
-  readonly #passing: Forwarding;
-  #underWay = 0;
+  readonly #forwarding: Forwarding;
+  #inFlight = 0;
 
-  constructor(options: HttpServerOptions, passing: Forwarding) {
+  constructor(options: HttpServerOptions, forwarding: Forwarding) {
     this.#options = options;
-    this.#passing = passing;
+    this.#forwarding = forwarding;
   }
 
-  mayTake({ id, request }: Pick<ProxiedRequest, "id" | "request">): boolean {
-    const isAsked = request.headers["holdfast-pass-on"] !== undefined;
-    return isAsked && routeOf(id).needs === "operate" && this.#underWay < proxiedMax;
+  canProxy({ id, request }: Pick<ProxiedRequest, "id" | "request">): boolean {
+    const isRequested = request.headers["holdfast-pass-on"] !== undefined;
+    return isRequested && routeOf(id).needs === "operate" && this.#inFlight < proxiedMax;
   }
 
-  /** Calls `done` once, with `undefined` if nobody was asked. Returns a function for a client that hangs up. */
-  take(errand: ProxiedRequest, done: (answer: ProxiedResponse | undefined) => void): () => void {
-    this.#underWay++;
-    let isOver = false;
+  /**
+   * Proxies the request and calls `done` once with the response, or with undefined if the request did not
+   * reach a leader. Returns a function to call if the client disconnects.
+   */
+  take(proxied: ProxiedRequest, done: (response: ProxiedResponse | undefined) => void): () => void {
+    this.#inFlight++;
+    let hasEnded = false;
     const end = (then: () => void): void => {
-      if (isOver) return;
-      isOver = true;
-      this.#underWay--;
+      if (hasEnded) return;
+      hasEnded = true;
+      this.#inFlight--;
       forwarder.end();
       then();
     };
-    const lose = (): void => end(() => done(this.#lost(errand)));
-    const forwarder = this.#passing.add({
-      who: callerOf(errand),
+    const lose = (): void => end(() => done(this.#lost(proxied)));
+    const forwarder = this.#forwarding.add({
+      who: callerOf(proxied),
       mustStay: true,
-      answer: (text) => end(() => done(answerIn(text))),
+      send: (text) => end(() => done(parseResponse(text))),
       isReading: () => true,
       close: lose,
       cutOff: lose,
@@ -82,12 +89,13 @@ export class LeaderProxy {
       pause: () => undefined,
       resume: () => undefined,
     });
-    forwarder.take(frameOf(errand));
+    forwarder.take(frameOf(proxied));
     return () => end(() => undefined);
   }
 
   #lost({ request }: ProxiedRequest): ProxiedResponse {
-    const detail = "The leader was lost while this was under way; repeat it to learn what happened.";
+    const detail =
+      "The connection to the leader was lost mid-request, so the outcome is unknown. Retry the request.";
     const body = problemBody({ code: "indeterminate", detail }, request.id, this.#options);
     return { status: body.status, body: JSON.stringify(body) };
   }
@@ -105,11 +113,11 @@ function callerOf({ address, request }: ProxiedRequest): ForwardedCaller {
 }
 
 function frameOf({ method, target, request }: ProxiedRequest): string {
-  const frame: FrameAsked = { n: 1, method, path: target, body: request.body as Record<string, unknown> };
+  const frame: RequestFrame = { n: 1, method, path: target, body: request.body as Record<string, unknown> };
   return JSON.stringify(frame);
 }
 
-function answerIn(text: string): ProxiedResponse | undefined {
+function parseResponse(text: string): ProxiedResponse | undefined {
   const { status, body } = JSON.parse(text) as { readonly status: number; readonly body: unknown };
   // The leader has just changed.
   return status === 307 ? undefined : { status, body: JSON.stringify(body) };

@@ -1,22 +1,29 @@
 /**
- * All open connections of the port. Closes those that take too long (`timeouts.ts`), and the largest ones when all take too much memory.
+ * Tracks all open connections on the port. Closes those that time out (`timeouts.ts`). When total memory use
+ * is too high, also closes the connections that use the most memory.
  */
 import type { Socket } from "node:net";
 import type { PortTls } from "../../certs/reloader.ts";
-import { isBarred } from "./authenticate.ts";
+import { violatesTlsPolicy } from "./authenticate.ts";
 import type { ListenerLimits } from "./limits.ts";
 import { type Activity, ProgressTimeout } from "./timeouts.ts";
 
-const looksEveryMs = 100;
-/** With many connections a look takes long. Then there are fewer of them, so that they take at most this part of the time. */
-const lookingShare = 1 / 100;
-const looksEveryMsMax = 1_000;
+const checkEveryMs = 100;
+/**
+ * Maximum fraction of time spent checking connections. With many connections, each check takes longer, so
+ * checks run less often.
+ */
+const checkTimeShare = 1 / 100;
+const checkEveryMsMax = 1_000;
 
 interface Connection {
   readonly socket: Socket;
-  readonly patience: ProgressTimeout;
+  readonly timeout: ProgressTimeout;
   readonly activity: () => Activity;
-  /** Undefined for HTTP, which answers a client without TLS by itself. */
+  /**
+   * Undefined for HTTP connections, because the HTTP server sends its own error response to clients that do
+   * not use TLS.
+   */
   readonly isBarred: (() => boolean) | undefined;
 }
 
@@ -24,51 +31,51 @@ export class Connections {
   readonly #tls: PortTls | undefined;
   readonly #limits: ListenerLimits;
   readonly #open = new Set<Connection>();
-  #looking: NodeJS.Timeout | undefined;
+  #timer: NodeJS.Timeout | undefined;
 
   constructor(tls: PortTls | undefined, limits: ListenerLimits) {
     this.#tls = tls;
     this.#limits = limits;
   }
 
-  /** `activity` tells what the connection does at the moment. */
+  /** Tracks a connection. `activity` reports its current state. */
   add(socket: Socket, { isHttp }: { readonly isHttp: boolean }, activity: () => Activity): void {
-    const barred = isHttp ? undefined : () => isBarred({ tls: this.#tls }, socket);
-    const connection = { socket, patience: new ProgressTimeout(this.#limits), activity, isBarred: barred };
+    const barred = isHttp ? undefined : () => violatesTlsPolicy({ tls: this.#tls }, socket);
+    const connection = { socket, timeout: new ProgressTimeout(this.#limits), activity, isBarred: barred };
     this.#open.add(connection);
-    if (this.#looking === undefined) this.#lookAfter(looksEveryMs);
+    if (this.#timer === undefined) this.#checkAfter(checkEveryMs);
     socket.once("close", () => this.#open.delete(connection));
   }
 
   closeAll(): void {
-    clearTimeout(this.#looking);
+    clearTimeout(this.#timer);
     for (const { socket } of this.#open) socket.destroy();
   }
 
-  #lookAfter(ms: number): void {
-    this.#looking = setTimeout(() => {
-      this.#looking = undefined;
-      // An idle node must not be woken for nothing.
+  #checkAfter(ms: number): void {
+    this.#timer = setTimeout(() => {
+      this.#timer = undefined;
+      // Stop the timer, so that an idle node does not wake up needlessly.
       if (this.#open.size === 0) return;
       const begunMs = performance.now();
-      this.#look(begunMs);
-      const pauseMs = (performance.now() - begunMs) / lookingShare;
-      this.#lookAfter(Math.min(Math.max(looksEveryMs, pauseMs), looksEveryMsMax));
+      this.#check(begunMs);
+      const pauseMs = (performance.now() - begunMs) / checkTimeShare;
+      this.#checkAfter(Math.min(Math.max(checkEveryMs, pauseMs), checkEveryMsMax));
     }, ms).unref();
   }
 
-  #look(nowMs: number): void {
+  #check(nowMs: number): void {
     const sizes: { readonly bytes: number; readonly socket: Socket }[] = [];
     let keptBytes = 0;
-    for (const { socket, patience, activity, isBarred: barred } of this.#open) {
+    for (const { socket, timeout, activity, isBarred: barred } of this.#open) {
       const now = activity();
-      if (patience.isOver(now, nowMs) || barred?.()) socket.destroy();
+      if (timeout.hasExpired(now, nowMs) || barred?.()) socket.destroy();
       const bytes = socket.writableLength + now.keptBytes;
       keptBytes += bytes;
       if (bytes > 0) sizes.push({ bytes, socket });
     }
     if (keptBytes <= this.#limits.keptBytes) return;
-    // The clients that take the most are those that do not read, or ask for too much at once.
+    // The largest consumers are clients that do not read their responses or that pipeline too many requests.
     for (const { bytes, socket } of sizes.sort((a, b) => b.bytes - a.bytes)) {
       socket.destroy();
       keptBytes -= bytes;

@@ -1,6 +1,6 @@
 /**
- * The parts of a browser that the page uses. TypeScript's own types for them would apply to the whole program. Then a file of the server
- * that uses `document` would compile.
+ * Types for the subset of the DOM that the page uses. TypeScript's DOM library is not used, because it would
+ * apply to the whole project. A mistaken use of `document` in server code would then compile without errors.
  */
 
 export interface DomNode {
@@ -15,7 +15,7 @@ export interface DomNode {
 export interface DomElement extends DomNode {
   readonly localName: string;
   readonly id: string;
-  /** The text of an input field. */
+  /** The value of an input field. */
   value: string;
   getAttribute(name: string): string | null;
   getAttributeNames(): readonly string[];

@@ -1,72 +1,82 @@
 /**
- * Answers the requests of Redis clients. The callers take turns, and the requests of each keep their order. Those that wait are decided
- * together, each on the result of those before it. If they change anything, one entry has the new state of the keys. Otherwise a majority
- * confirms that the state is the newest. The next requests gather meanwhile.
+ * Executes Redis key commands in batches. Callers are served round-robin, and each caller's requests stay in
+ * order. The requests in a batch are evaluated in sequence, and each sees the effects of the previous ones.
+ * If the batch changes anything, the new key state is proposed as one log entry. Otherwise a quorum confirms
+ * that the state is current. While a batch is in flight, new requests accumulate for the next one.
  */
 import { InvariantError } from "../../../base/assert.ts";
-import type { KeyFate } from "../../../core/locks/commands.ts";
+import type { KeyChange } from "../../../core/locks/commands.ts";
 import type { HoldfastNode, View } from "../../node/contract.ts";
 import { FairShare, RoundRobinQueue } from "../listener/fair-share.ts";
-import { ErrorReply, type Reply } from "./reply.ts";
-import { Space } from "./space.ts";
+import { ErrorReply, type RedisReply } from "./reply.ts";
+import { BatchKeySpace } from "./space.ts";
 
 export interface KeysRequest {
-  /** Who has the share and the turns that this request uses. */
+  /** The fairness key for scheduling and memory accounting. */
   readonly caller: string;
-  /** Computes the reply. May be called again on a newer state, and only the last call counts. Throws NotYet. */
-  readonly decide: (space: Space) => Reply;
-  /** The bytes that the request keeps in memory until it is answered. */
+  /**
+   * Computes the reply. May be called again on newer state, in which case only the last call counts. May
+   * throw NeedsCommit.
+   */
+  readonly decide: (space: BatchKeySpace) => RedisReply;
+  /** Memory that the request uses until its reply is sent. */
   readonly bytes: number;
-  /** `reply` is undefined when the result is unknown, or when another node leads. */
-  readonly answer: (reply: Reply | undefined) => void;
-  /** Called when all requests that were decided together have their answers. */
+  /** Delivers the reply, which is undefined if the outcome is unknown or this node is not the leader. */
+  readonly onReply: (reply: RedisReply | undefined) => void;
+  /** Called after all replies of the batch have been delivered. */
   readonly flush: () => void;
-  /** Closes the connection at once. Called when `answer` or `flush` has thrown. */
+  /** Closes the connection immediately. Called if `onReply` or `flush` throws. */
   readonly drop: () => void;
 }
 
-/** Thrown when a request needs a result that exists only after the requests before it are written. */
-export class NotYet extends Error {}
+/** Thrown if a request needs a result that exists only after the preceding requests have been committed. */
+export class NeedsCommit extends Error {}
 
 export interface KeysHost {
   node(): HoldfastNode | undefined;
   wallMs(): number;
-  /** The bytes that all requests together may keep in memory. Each caller has a share of them. */
+  /** Memory limit for all pending requests, shared fairly between callers. */
   readonly bytesMax: number;
-  /** With 0 milliseconds, `run` is called after all events that wait now. */
+  /** With a delay of 0, `run` is called after all currently pending events. */
   after(ms: number, run: () => void): void;
-  /** Called when a request has run into a bug. */
+  /** Called when a request triggers a bug. */
   failed(error: unknown): void;
 }
 
-/** The most requests in one entry. */
+/** Maximum number of requests per log entry. */
 const requestsMax = 1_000;
-/** Requests are decided together until this time is over, because the leader does nothing else meanwhile. */
+/** Time limit for evaluating one batch, because evaluation blocks the leader. */
 const turnMs = 10;
-/** Clients send their next request after an answer. This pause lets it share an entry with the requests that wait already. */
+/**
+ * Delay before the next batch starts. The delay gives clients time to send follow-up requests after a reply.
+ * Those requests then share a log entry with the requests already queued.
+ */
 const gatherMs = 2;
-/** How often requests are decided again, when HTTP clients or ended leases have changed the locks meanwhile. */
+/**
+ * Maximum number of attempts per batch. A batch is retried if an HTTP client or a lease expiry changed its
+ * locks concurrently.
+ */
 const triesMax = 20;
 
 const tooMany = new ErrorReply("TRYAGAIN overloaded (queue)");
 
 interface Decided {
   readonly requests: readonly KeysRequest[];
-  readonly replies: readonly Reply[];
-  readonly changes: readonly KeyFate[] | undefined;
+  readonly replies: readonly RedisReply[];
+  readonly changes: readonly KeyChange[] | undefined;
 }
 
 export class Keys {
   readonly #host: KeysHost;
   readonly #waiting = new RoundRobinQueue<KeysRequest>();
-  /** Requests that had their turn and must be decided again. They come before those that wait. */
-  #again: KeysRequest[] = [];
-  /** The bytes of all requests that have no answer. */
+  /** Requests that must be evaluated again. They take priority over queued requests. */
+  #retries: KeysRequest[] = [];
+  /** Memory used by all pending requests. */
   readonly #bytes: FairShare;
-  /** The next entry begins when this many requests wait. Infinity while an entry is under way. */
-  #wanted = 1;
-  /** The most requests in the next entry. Lower after an entry was refused. */
-  #most = requestsMax;
+  /** The next batch starts when this many requests are queued. Infinity while a batch is in flight. */
+  #startThreshold = 1;
+  /** Maximum size of the next batch. Reduced after an entry is rejected. */
+  #batchMax = requestsMax;
 
   constructor(host: KeysHost) {
     this.#host = host;
@@ -74,33 +84,36 @@ export class Keys {
   }
 
   get #size(): number {
-    return this.#again.length + this.#waiting.size;
+    return this.#retries.length + this.#waiting.size;
   }
 
-  ask(request: KeysRequest): void {
+  submit(request: KeysRequest): void {
     const { caller, bytes } = request;
-    if (!this.#bytes.take(caller, bytes)) return request.answer(tooMany);
+    if (!this.#bytes.take(caller, bytes)) return request.onReply(tooMany);
     this.#waiting.add(caller, request);
-    if (this.#size >= this.#wanted) this.#begin();
+    if (this.#size >= this.#startThreshold) this.#begin();
   }
 
   #begin(): void {
-    if (this.#wanted === Infinity) return;
-    this.#wanted = Infinity;
+    if (this.#startThreshold === Infinity) return;
+    this.#startThreshold = Infinity;
     this.#host.after(0, () => this.#next());
   }
 
   #next(): void {
-    if (this.#size > 0) this.#decide(this.#most, 1);
-    else this.#wanted = 1;
+    if (this.#size > 0) this.#decide(this.#batchMax, 1);
+    else this.#startThreshold = 1;
   }
 
-  /** One by one, so that a caller whose turn comes need not wait for many that were taken before. */
+  /**
+   * Dequeues one request at a time. Dequeuing many in advance would make a newly arrived caller wait behind
+   * all of them.
+   */
   #take(): KeysRequest | undefined {
-    return this.#again.shift() ?? this.#waiting.next();
+    return this.#retries.shift() ?? this.#waiting.next();
   }
 
-  /** Decides the next requests, at most `count` of them. */
+  /** Evaluates and commits a batch of up to `count` requests. */
   #decide(count: number, tries: number): void {
     const node = this.#host.node();
     const view = node?.leaderView();
@@ -113,7 +126,7 @@ export class Keys {
     if (decided.changes !== undefined) return this.#write(node, decided, tries);
     node.read((reply) => {
       if (reply.kind !== "confirmed") return this.#finish(requests);
-      this.#again.unshift(...requests);
+      this.#retries.unshift(...requests);
       const confirmed = this.#decideOn(reply.view, requests.length);
       if (confirmed.changes === undefined) this.#finish(confirmed.requests, confirmed.replies);
       else this.#write(node, confirmed, tries);
@@ -122,9 +135,9 @@ export class Keys {
 
   #decideOn(view: View, count: number): Decided {
     const startMs = this.#host.wallMs();
-    const space = new Space(view, startMs);
+    const space = new BatchKeySpace(view, startMs);
     const requests: KeysRequest[] = [];
-    const replies: Reply[] = [];
+    const replies: RedisReply[] = [];
     while (requests.length < count) {
       if (requests.length > 0 && (space.isFull || this.#host.wallMs() - startMs > turnMs)) break;
       const request = this.#take();
@@ -132,14 +145,14 @@ export class Keys {
       try {
         replies.push(request.decide(space));
       } catch (error) {
-        if (error instanceof NotYet) {
-          this.#again.unshift(request);
+        if (error instanceof NeedsCommit) {
+          this.#retries.unshift(request);
           break;
         }
         if (error instanceof InvariantError) throw error;
-        // A request that runs into a bug must not end the process of one leader after another.
+        // Contain the bug. Otherwise one request could crash each new leader in turn.
         this.#host.failed(error);
-        replies.push(new ErrorReply("ERR internal fault: see the log of the leader"));
+        replies.push(new ErrorReply("ERR internal error: see the leader's log"));
       }
       requests.push(request);
     }
@@ -158,29 +171,35 @@ export class Keys {
       if (requests.length === 1 && !isMoved)
         return this.#finish(
           requests,
-          new ErrorReply("TRYAGAIN contended, too many claims, or too large a change"),
+          new ErrorReply("TRYAGAIN contention, too many claims, or the change is too large"),
         );
-      this.#again.unshift(...requests);
+      this.#retries.unshift(...requests);
       if (isMoved) return this.#decide(requests.length, tries + 1);
-      // One request may be the cause. Smaller entries separate it from the others.
-      this.#most = Math.ceil(requests.length / 2);
+      // A single request may be the cause, so halve the batch size to isolate it.
+      this.#batchMax = Math.ceil(requests.length / 2);
       this.#next();
     });
   }
 
-  /** `replies`: one refusal for all requests, or a reply for each. Undefined when the result is unknown, or when another node leads. */
-  #finish(requests: readonly KeysRequest[], replies?: ErrorReply | readonly Reply[]): void {
-    for (const { caller, bytes } of requests) this.#bytes.giveBack(caller, bytes);
-    this.#most = Math.min(requestsMax, 2 * this.#most);
-    this.#wanted = Math.min(this.#most, this.#size + requests.length);
-    if (this.#wanted > 1) this.#host.after(gatherMs, () => this.#begin());
+  /**
+   * Completes a batch. `replies` is either a single error that applies to all requests, or one reply per
+   * request. `replies` is undefined if the outcome is unknown or this node is not the leader.
+   */
+  #finish(requests: readonly KeysRequest[], replies?: ErrorReply | readonly RedisReply[]): void {
+    for (const { caller, bytes } of requests) this.#bytes.release(caller, bytes);
+    this.#batchMax = Math.min(requestsMax, 2 * this.#batchMax);
+    this.#startThreshold = Math.min(this.#batchMax, this.#size + requests.length);
+    if (this.#startThreshold > 1) this.#host.after(gatherMs, () => this.#begin());
     for (const [i, request] of requests.entries())
-      this.#guard(request, () => request.answer(replies instanceof ErrorReply ? replies : replies?.[i]));
+      this.#guard(request, () => request.onReply(replies instanceof ErrorReply ? replies : replies?.[i]));
     for (const request of requests) this.#guard(request, request.flush);
-    if (this.#size >= this.#wanted) this.#begin();
+    if (this.#size >= this.#startThreshold) this.#begin();
   }
 
-  /** An error in the answer to one request ends its connection. It must not end the process of one leader after another. */
+  /**
+   * An error while replying closes only that connection. Otherwise one client could crash each new leader in
+   * turn.
+   */
   #guard({ drop }: KeysRequest, run: () => void): void {
     try {
       run();

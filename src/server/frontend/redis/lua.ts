@@ -1,6 +1,8 @@
 /**
- * Compiles the part of Lua that lock scripts of Redis use: assignments, `if`, `for` over numbers and lists, calls, lists, comparisons.
- * Without `while`, functions and recursion, each script ends. Anything else in a script is refused by name when it is compiled. Pure.
+ * Compiles the subset of Lua that Redis lock scripts use: assignments, `if`, numeric and list `for` loops,
+ * calls, lists and comparisons. There are no `while` loops, function definitions or recursion, so every
+ * script terminates. Any other construct is rejected at compile time with an error that names the construct.
+ * Pure.
  */
 import { ErrorReply, Status } from "./reply.ts";
 import {
@@ -12,22 +14,25 @@ import {
   itemsOf,
   type LuaValue,
   listIn,
-  meaningless,
   type ScriptCall,
   setItem,
-  textIn,
+  throwTypeError,
+  toLuaString,
   toNumber,
   unaryOperators,
 } from "./script.ts";
 
 export type Script = (call: ScriptCall) => LuaValue;
 
-/** This compiler does not understand the script. */
-export class CompileFault extends Error {
-  override readonly name = "CompileFault";
+/** The script is invalid or uses unsupported syntax. */
+export class LuaCompileError extends Error {
+  override readonly name = "LuaCompileError";
 }
 
-/** Throws CompileFault. The script may throw a refusal, which is its answer. */
+/**
+ * Compiles a script, or throws LuaCompileError. The compiled script may throw an ErrorReply, which becomes
+ * its reply.
+ */
 export function compileScript(source: string): Script {
   const body = new Compiler(source).script();
   return (call) => body({ call, variables: [[...call.keys], [...call.args]] })?.[0];
@@ -35,28 +40,32 @@ export function compileScript(source: string): Script {
 
 const depthMax = 50;
 /**
- * A round of a loop counts as one step for this many tokens in the loop, and as one at least. `unpack` counts as one for this many items.
+ * Number of loop body tokens that count as one step; each iteration costs at least one step. For `unpack`,
+ * the number of items that count as one step.
  */
 const stepTokens = 50;
-/** When texts are compared or joined, this many bytes count as one step. */
+/** Number of bytes that count as one step when strings are compared or concatenated. */
 const stepBytes = 3_200;
 
-/** One run of a script. */
+/** The state of one script execution. */
 interface Frame {
   readonly call: ScriptCall;
-  /** The values of the variables, at the positions that the compiler gave them. */
+  /** Variable values, at the indexes assigned by the compiler. */
   readonly variables: LuaValue[];
 }
 
 type Expression<Value = LuaValue> = (frame: Frame) => Value;
-/** A part of an expression that changes the value before it. */
+/** A suffix of an expression, applied to the value on its left. */
 type Step = (value: LuaValue, frame: Frame) => LuaValue;
-/** Gives the values that the script returns. Undefined while the script goes on. */
+/** Evaluates to the script's return values, or to undefined if execution continues. */
 type Statement = Expression<readonly LuaValue[] | undefined>;
 
-// ---- tokens -----------------------------------------------------------------------------------------------------------
+// ---- tokens -----------------------------------------------------------------------------------------------
 
-/** Blanks and comments; a name, a number, a text or a sign; anything else, as a text with an escape like `\\n`. */
+/**
+ * Matches whitespace or a comment; a name, number, string or symbol (group 1); or anything unsupported, such
+ * as a string with an escape like `\\n` (group 2).
+ */
 const tokenPattern =
   /[\s;]+|--\[\[[\s\S]*?\]\]|--(?!\[\[).*|([A-Za-z_]\w*|\.?\d(?:[eE][-+]|[\w.])*|"(?:[^"\\\n]|\\\W)*"|'(?:[^'\\\n]|\\\W)*'|\.\.\.?|[=~<>]=|-(?!-)|[+*/#<>=(){}[\],.])|(["'].*?\\\w|[\s\S])/g;
 const namePattern =
@@ -65,21 +74,21 @@ const scriptEnd = "the end of the script";
 /** The tokens that end a block or a list of values. */
 const ends: ReadonlySet<string> = new Set(["end", "else", "elseif", "return", ")", "}", scriptEnd]);
 
-function notUnderstood(text: string): CompileFault {
-  return new CompileFault(`'${text}' is not understood here`);
+function unsupported(text: string): LuaCompileError {
+  return new LuaCompileError(`'${text}' is not supported here`);
 }
 
 class Compiler {
-  /** The tokens as they are written: a text has its quotes. */
+  /** Tokens exactly as written in the source; string literals keep their quotes. */
   readonly #tokens: string[] = [];
   #at = 0;
   #depth = 0;
-  /** The names of the variables that are visible now, at their positions. A script cannot replace the first two. */
+  /** Names of the variables in scope, by index. A script cannot assign to the first two. */
   readonly #variables = ["KEYS", "ARGV"];
 
   constructor(source: string) {
-    for (const [, token, strange] of source.matchAll(tokenPattern)) {
-      if (strange !== undefined) throw notUnderstood(strange);
+    for (const [, token, invalid] of source.matchAll(tokenPattern)) {
+      if (invalid !== undefined) throw unsupported(invalid);
       if (token !== undefined) this.#tokens.push(token);
     }
     this.#tokens.push(scriptEnd);
@@ -89,50 +98,50 @@ class Compiler {
     return this.#tokens[this.#at] as string;
   }
 
-  #takes(token: string): boolean {
+  #accept(token: string): boolean {
     const isNext = this.#next === token;
     if (isNext) this.#at++;
     return isNext;
   }
 
   #expect(token: string): void {
-    if (!this.#takes(token)) throw new CompileFault(`'${token}' expected near '${this.#next}'`);
+    if (!this.#accept(token)) throw new LuaCompileError(`'${token}' expected near '${this.#next}'`);
   }
 
-  /** Checks that `end` follows, and gives the part that was read before it. */
+  /** Consumes the closing token `end`, and returns the already parsed `part`. */
   #closed<T>(part: T, end: string): T {
     this.#expect(end);
     return part;
   }
 
   #name(): string {
-    if (!namePattern.test(this.#next)) throw new CompileFault(`a name expected near '${this.#next}'`);
+    if (!namePattern.test(this.#next)) throw new LuaCompileError(`name expected near '${this.#next}'`);
     return this.#tokens[this.#at++] as string;
   }
 
-  /** Deep nesting would overflow the stack. */
+  /** Limits the nesting depth, to prevent a stack overflow. */
   #deeper<T>(read: () => T): T {
-    if (++this.#depth > depthMax) throw new CompileFault("it is nested too deeply");
+    if (++this.#depth > depthMax) throw new LuaCompileError("the script is nested too deeply");
     const result = read();
     this.#depth--;
     return result;
   }
 
-  // ---- statements -----------------------------------------------------------------------------------------------------
+  // ---- statements -----------------------------------------------------------------------------------------
 
   script(): Statement {
     const body = this.#block();
-    if (this.#next !== scriptEnd) throw notUnderstood(this.#next);
+    if (this.#next !== scriptEnd) throw unsupported(this.#next);
     return body;
   }
 
-  /** `names`: the variables that exist at its beginning. */
+  /** Parses a block. `names` are the variables declared at its start. */
   #block(names: readonly string[] = []): Statement {
     const outer = this.#variables.length;
     this.#variables.push(...names);
     const statements: Statement[] = [];
     while (!ends.has(this.#next)) statements.push(this.#deeper(() => this.#statement()));
-    if (this.#takes("return")) statements.push(this.#values());
+    if (this.#accept("return")) statements.push(this.#values());
     this.#variables.length = outer;
     return (frame) => {
       for (const statement of statements) {
@@ -144,38 +153,38 @@ class Compiler {
   }
 
   #statement(): Statement {
-    if (this.#takes("if")) return this.#if();
-    if (this.#takes("for")) return this.#for();
-    if (this.#takes("do")) return this.#closed(this.#block(), "end");
-    if (this.#takes("local")) return this.#local();
-    if (!namePattern.test(this.#next)) throw notUnderstood(this.#next);
+    if (this.#accept("if")) return this.#if();
+    if (this.#accept("for")) return this.#for();
+    if (this.#accept("do")) return this.#closed(this.#block(), "end");
+    if (this.#accept("local")) return this.#local();
+    if (!namePattern.test(this.#next)) throw unsupported(this.#next);
     return this.#callOrAssignment();
   }
 
   #if(): Statement {
     const branches: (readonly [Expression, Statement])[] = [];
     do branches.push([this.#closed(this.#expression(), "then"), this.#block()]);
-    while (this.#takes("elseif"));
-    if (this.#takes("else")) branches.push([() => true, this.#block()]);
+    while (this.#accept("elseif"));
+    if (this.#accept("else")) branches.push([() => true, this.#block()]);
     this.#expect("end");
     return (frame) => branches.find(([condition]) => isTrue(condition(frame)))?.[1](frame);
   }
 
   #for(): Statement {
     const names = this.#names();
-    const rounds = this.#takes("=") ? countOf : itemsOf;
+    const rounds = this.#accept("=") ? countOf : itemsOf;
     if (rounds === itemsOf) this.#expect("in");
-    if (rounds === itemsOf && !this.#takes("ipairs"))
-      throw new CompileFault(`'${this.#next}' is not understood after 'in', only ipairs`);
+    if (rounds === itemsOf && !this.#accept("ipairs"))
+      throw new LuaCompileError(`'${this.#next}' is not supported after 'in'; use ipairs`);
     const given = this.#closed(this.#values(), "do");
-    const place = this.#variables.length;
+    const slot = this.#variables.length;
     const start = this.#at;
     const body = this.#closed(this.#block(names), "end");
     const steps = Math.max(1, (this.#at - start) / stepTokens);
     return (frame) => {
       for (const values of rounds(given(frame))) {
         frame.call.work(steps);
-        for (const i of names.keys()) frame.variables[place + i] = values[i];
+        for (const i of names.keys()) frame.variables[slot + i] = values[i];
         const returned = body(frame);
         if (returned !== undefined) return returned;
       }
@@ -184,54 +193,57 @@ class Compiler {
   }
 
   #local(): Statement {
-    if (this.#next === "function") throw notUnderstood("function");
+    if (this.#next === "function") throw unsupported("function");
     const names = this.#names();
-    // The expression for the first value of a variable cannot use this variable.
-    const values = this.#takes("=") ? this.#values() : () => [];
-    const place = this.#variables.push(...names) - names.length;
+    // Parse the initializers first, because a variable is not in scope in its own initializer.
+    const values = this.#accept("=") ? this.#values() : () => [];
+    const slot = this.#variables.push(...names) - names.length;
     return (frame) => {
       const given = values(frame);
-      for (const i of names.keys()) frame.variables[place + i] = given[i];
+      for (const i of names.keys()) frame.variables[slot + i] = given[i];
       return undefined;
     };
   }
 
   #names(): readonly string[] {
     const names = [this.#name()];
-    while (this.#takes(",")) names.push(this.#name());
+    while (this.#accept(",")) names.push(this.#name());
     return names;
   }
 
-  /** Reads a call, or an assignment to a variable or to an item of its list. */
+  /** Parses a call, or an assignment to a variable or list element. */
   #callOrAssignment(): Statement {
     const name = this.#next;
-    const place = this.#variables.lastIndexOf(name);
+    const slot = this.#variables.lastIndexOf(name);
     const after = this.#tokens[this.#at + 1];
-    if (place < 0 || (after !== "=" && after !== "[")) {
+    if (slot < 0 || (after !== "=" && after !== "[")) {
       const call = this.#expression(Infinity);
-      if (this.#tokens[this.#at - 1] !== ")") throw notUnderstood(this.#next);
+      if (this.#tokens[this.#at - 1] !== ")") throw unsupported(this.#next);
       return (frame) => void call(frame);
     }
     this.#at++;
-    const key = this.#takes("[") ? this.#closed(this.#expression(), "]") : undefined;
+    const key = this.#accept("[") ? this.#closed(this.#expression(), "]") : undefined;
     this.#expect("=");
     const value = this.#expression();
-    if (key !== undefined) return (frame) => setItem(frame.variables[place], key(frame), value(frame));
-    if (place < 2) throw new CompileFault(`'${name}' is no variable of the script: write 'local' before it`);
-    return (frame) => void (frame.variables[place] = value(frame));
+    if (key !== undefined) return (frame) => setItem(frame.variables[slot], key(frame), value(frame));
+    if (slot < 2) throw new LuaCompileError(`cannot assign to '${name}': declare it with 'local'`);
+    return (frame) => void (frame.variables[slot] = value(frame));
   }
 
-  // ---- expressions ----------------------------------------------------------------------------------------------------
+  // ---- expressions ----------------------------------------------------------------------------------------
 
-  /** Reads values with commas between them. `unpack(list)` gives all items if it is the last value, and else only the first. */
+  /**
+   * Parses a comma-separated list of values. As the last value, `unpack(list)` expands to all items.
+   * Elsewhere it yields only the first item.
+   */
   #values(): Expression<LuaValue[]> {
     const parts: Expression[] = [];
     let rest: Expression | undefined;
     let isLast = ends.has(this.#next);
     while (!isLast) {
-      const isUnpacked = this.#takes("unpack");
+      const isUnpacked = this.#accept("unpack");
       const value = isUnpacked ? this.#operand() : this.#expression();
-      isLast = !this.#takes(",") || ends.has(this.#next);
+      isLast = !this.#accept(",") || ends.has(this.#next);
       if (isUnpacked && isLast) rest = value;
       else parts.push(isUnpacked ? (frame) => listIn(value(frame))[0] : value);
     }
@@ -244,7 +256,10 @@ class Compiler {
     };
   }
 
-  /** `least`: the lowest precedence of its operators. With `Infinity` it has no operators, only items and calls. */
+  /**
+   * Parses an expression whose operators have a precedence of at least `least`. With `Infinity`, accepts only
+   * indexing and calls.
+   */
   #expression(least = 1): Expression {
     return this.#deeper(() => {
       const first = this.#operand();
@@ -255,21 +270,21 @@ class Compiler {
     });
   }
 
-  /** Reads what is done to the value before it: taking an item, a call, or an operator with its right side. */
+  /** Parses an expression suffix: an index, a call, or a binary operator with its right operand. */
   #step(least: number): Step | undefined {
-    if (this.#takes(".")) {
+    if (this.#accept(".")) {
       const name = this.#name();
       return (value) => itemAt(value, name);
     }
-    if (this.#takes("[")) {
+    if (this.#accept("[")) {
       const key = this.#closed(this.#expression(), "]");
       return (value, frame) => itemAt(value, key(frame));
     }
-    if (this.#takes("(")) {
+    if (this.#accept("(")) {
       const given = this.#closed(this.#values(), ")");
       return (value, frame) => {
         frame.call.work(1);
-        return typeof value === "function" ? value(given(frame), frame.call) : meaningless("call", value);
+        return typeof value === "function" ? value(given(frame), frame.call) : throwTypeError("call", value);
       };
     }
     const [binds, operator] = binaryOperators.get(this.#next) ?? [0, undefined];
@@ -285,8 +300,8 @@ class Compiler {
   }
 
   #operand(): Expression {
-    if (this.#takes("(")) return this.#closed(this.#expression(), ")");
-    if (this.#takes("{")) return this.#closed(this.#table(), "}");
+    if (this.#accept("(")) return this.#closed(this.#expression(), ")");
+    if (this.#accept("{")) return this.#closed(this.#table(), "}");
     const token = this.#next;
     const operator = unaryOperators.get(token);
     const literal = /^["']/.test(token) ? token.slice(1, -1).replace(/\\(\W)/g, "$1") : toNumber(token);
@@ -297,23 +312,26 @@ class Compiler {
     return (frame) => operator(operand(frame));
   }
 
-  /** A list. `{ok = text}` is a status and `{err = text}` an error; no other table has fields. */
+  /**
+   * Parses a table constructor. `{ok = text}` is a status and `{err = text}` is an error; all other tables
+   * must be lists.
+   */
   #table(): Expression {
     if (this.#tokens[this.#at + 1] !== "=") return this.#values();
     const name = this.#name();
-    if (name !== "ok" && name !== "err") throw notUnderstood(name);
+    if (name !== "ok" && name !== "err") throw unsupported(name);
     this.#expect("=");
     const text = this.#expression();
     const Table = name === "ok" ? Status : ErrorReply;
-    return (frame) => new Table(textIn(text(frame)));
+    return (frame) => new Table(toLuaString(text(frame)));
   }
 
   #variable(): Expression {
     let name = this.#name();
-    const place = this.#variables.lastIndexOf(name);
-    if (place >= 0) return ({ variables }) => variables[place];
-    if (/^(redis|table|math)$/.test(name) && this.#takes(".")) name += `.${this.#name()}`;
-    if (!globals.has(name)) throw notUnderstood(name);
+    const slot = this.#variables.lastIndexOf(name);
+    if (slot >= 0) return ({ variables }) => variables[slot];
+    if (/^(redis|table|math)$/.test(name) && this.#accept(".")) name += `.${this.#name()}`;
+    if (!globals.has(name)) throw unsupported(name);
     return () => globals.get(name);
   }
 }

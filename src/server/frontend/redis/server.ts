@@ -1,64 +1,70 @@
 /**
- * Serves Redis clients on the port of the HTTP server. A client may connect to any node: one that does not lead passes the bytes on to the
- * leader, unread. When the leader changes, all connections are closed, and the clients connect again.
+ * Serves Redis clients on the HTTP server's port. A client may connect to any node: a follower proxies the
+ * bytes to the leader without parsing them. On a leader change all connections are closed, and clients
+ * reconnect.
  *
- *   client ─▶ node that does not lead ─ "+" and all bytes as they come ─▶ leader ─▶ connection.ts
+ *    client ─▶ follower ─ "+", then the raw bytes ─▶ leader ─▶ connection.ts
  */
 import { connect, type Socket } from "node:net";
 import { connect as connectSecurely } from "node:tls";
 import { InvariantError } from "../../../base/assert.ts";
 import { keysVersion } from "../../../core/locks/versions.ts";
 import { clientContext } from "../../certs/client-context.ts";
-import { type GateOptions, identifyCaller, isBarred, type Sender } from "../listener/authenticate.ts";
+import {
+  type GateOptions,
+  identifyCaller,
+  type Sender,
+  violatesTlsPolicy,
+} from "../listener/authenticate.ts";
 import { limitsFor } from "../listener/limits.ts";
 import type { OtherProtocol } from "../listener/listener.ts";
 import type { Activity } from "../listener/timeouts.ts";
-import { Connection, type Surroundings, secureOnly } from "./connection.ts";
+import { RedisConnection, type RedisConnectionHost, secureOnly } from "./connection.ts";
 import { Keys } from "./keys.ts";
 import { isHealthCheck } from "./resp.ts";
 import { Scripts } from "./scripts.ts";
 
 export interface RedisOptions extends GateOptions {
   readonly name: string;
-  /** The URL of a member for clients, by its name. */
+  /** Returns a member's client URL, given its name. */
   urlOf(name: string): string | undefined;
   /** Called when a command or script is not supported. */
-  refused(what: string, why: string): void;
-  /** Called when a request had no right to do something. */
-  denied(why: string, from: Sender): void;
-  /** Called when the connection between a client and the leader could not be made, or broke. */
-  cut(leader: string, why: string): void;
-  /** Called when a request has run into a bug. */
+  onUnsupported(what: string, why: string): void;
+  /** Called when a request is denied for lack of permissions. */
+  onDenied(why: string, from: Sender): void;
+  /** Called when a proxied connection to the leader fails or breaks. */
+  onProxyError(leader: string, why: string): void;
+  /** Called when a request triggers a bug. */
   failed(error: unknown): void;
 }
 
 /**
- * The first byte of a connection that another member passes on. It must not be passed on again, because members may disagree about who
- * leads.
+ * First byte of a connection proxied by another member. Such a connection is never proxied again. Otherwise
+ * members that disagree about the leader could form a proxy loop.
  */
 const plus = 0x2b;
-const looksEveryMs = 50;
-/** How long a client waits for a leader. */
-const patienceMs = 5_000;
+const checkEveryMs = 50;
+/** How long a client's connection is held while there is no leader. */
+const leaderWaitMs = 5_000;
 
-interface Open {
+interface OpenConnection {
   readonly socket: Socket;
-  readonly isPassedOn: boolean;
+  readonly isProxied: boolean;
   /** Undefined while there is no leader. */
   leader: string | undefined;
-  /** Present when this node answers the client itself. */
-  connection?: Connection;
+  /** Set if this node serves the client itself. */
+  connection?: RedisConnection;
   isLeaving: boolean;
 }
 
 export class RedisServer implements OtherProtocol {
-  readonly noRoom = "-ERR max number of clients reached\r\n";
+  readonly connectionLimitReply = "-ERR max number of clients reached\r\n";
   readonly #options: RedisOptions;
   readonly #limits = limitsFor();
   readonly #keys: Keys;
   readonly #scripts: Scripts;
-  readonly #open = new Set<Open>();
-  #looking: NodeJS.Timeout | undefined;
+  readonly #open = new Set<OpenConnection>();
+  #timer: NodeJS.Timeout | undefined;
 
   constructor(options: RedisOptions) {
     this.#options = options;
@@ -69,106 +75,106 @@ export class RedisServer implements OtherProtocol {
       after: (ms, run) => void (ms === 0 ? setImmediate(run) : setTimeout(run, ms)),
       failed: options.failed,
     });
-    this.#scripts = new Scripts((sha, why) => options.refused(`script ${sha}`, why));
+    this.#scripts = new Scripts((sha, why) => options.onUnsupported(`script ${sha}`, why));
   }
 
-  /** Requests begin with `*`, except the checks of proxies. */
+  /** Redis requests start with `*`, except for the inline health checks of proxies. */
   takes(firstBytes: Buffer): boolean {
     return firstBytes[0] === 0x2a || firstBytes[0] === plus || isHealthCheck(firstBytes);
   }
 
-  /** The first bytes of `socket` must have arrived. */
+  /** Serves a connection. Its first bytes must already have arrived. */
   serve(socket: Socket): () => Activity {
     socket.on("error", () => socket.destroy());
-    const first = isBarred(this.#options, socket) ? undefined : (socket.read(1) as Buffer);
-    const isPassedOn = first?.[0] === plus;
-    const open: Open = { socket, isPassedOn, leader: undefined, isLeaving: false };
+    const first = violatesTlsPolicy(this.#options, socket) ? undefined : (socket.read(1) as Buffer);
+    const isProxied = first?.[0] === plus;
+    const open: OpenConnection = { socket, isProxied, leader: undefined, isLeaving: false };
     if (first === undefined) this.#end(open, `-${secureOnly.text}\r\n`);
     else {
-      if (!isPassedOn) socket.unshift(first);
+      if (!isProxied) socket.unshift(first);
       this.#open.add(open);
       socket.on("close", () => this.#open.delete(open));
       socket.setNoDelay(true).setKeepAlive(true, 60_000);
-      socket.setTimeout(patienceMs, () =>
-        this.#end(open, "-TRYAGAIN nobody leads, or a node runs an older release\r\n"),
+      socket.setTimeout(leaderWaitMs, () =>
+        this.#end(open, "-TRYAGAIN no leader, or a node is running an older release\r\n"),
       );
-      this.#looking ??= setInterval(() => this.#look(), looksEveryMs).unref();
-      this.#lead(open);
+      this.#timer ??= setInterval(() => this.#checkLeader(), checkEveryMs).unref();
+      this.#route(open);
     }
     return () => activityOf(open);
   }
 
   close(): void {
-    clearInterval(this.#looking);
+    clearInterval(this.#timer);
     for (const open of this.#open) this.#end(open);
   }
 
-  /** Ends the connection once the client has read its answers. */
-  #end(open: Open, text = ""): void {
+  /** Closes the connection after its pending replies have been sent. */
+  #end(open: OpenConnection, text = ""): void {
     if (open.isLeaving) return;
     open.isLeaving = true;
     if (text !== "") open.socket.write(text);
     open.socket.destroySoon();
   }
 
-  /** The name of the member that can answer now. */
+  /** The name of the leader, if one is ready to serve requests. */
   get #leader(): string | undefined {
     const node = this.#options.node();
-    const away = node?.notLeading();
-    return away === undefined ? (node?.isServing ? this.#options.name : undefined) : away.leader;
+    const notLeading = node?.notLeading();
+    return notLeading === undefined ? (node?.isServing ? this.#options.name : undefined) : notLeading.leader;
   }
 
-  #look(): void {
+  #checkLeader(): void {
     const leader = this.#leader;
     for (const open of this.#open) {
-      if (open.leader === undefined) this.#lead(open);
+      if (open.leader === undefined) this.#route(open);
       else if (open.leader !== leader) this.#end(open);
     }
   }
 
-  #lead(open: Open): void {
-    const { socket, isPassedOn } = open;
+  #route(open: OpenConnection): void {
+    const { socket, isProxied } = open;
     const { name, urlOf } = this.#options;
     const leader = this.#leader;
     const url = leader === undefined ? undefined : urlOf(leader);
-    // The leader of a new cluster can serve keys only when all members have told it their version.
+    // A new cluster's leader can serve keys only after all members have reported their version.
     const { version = keysVersion } = this.#options.node()?.leaderView()?.state ?? {};
     if (leader === undefined || url === undefined || version < keysVersion) return;
     open.leader = leader;
     socket.setTimeout(0);
-    const place = addressIn(url);
-    if (leader === name) this.#answer(open, place);
-    else if (isPassedOn) socket.destroy();
-    else this.#passOn(open, place);
+    const address = addressIn(url);
+    if (leader === name) this.#serveLocally(open, address);
+    else if (isProxied) socket.destroy();
+    else this.#proxy(open, address);
   }
 
-  #passOn(open: Open, place: Pick<Surroundings, "host" | "port">): void {
+  #proxy(open: OpenConnection, address: Pick<RedisConnectionHost, "host" | "port">): void {
     const { socket } = open;
-    const { tls, cut } = this.#options;
-    const there =
+    const { tls, onProxyError: cut } = this.#options;
+    const upstream =
       tls === undefined
-        ? connect(place)
-        : connectSecurely({ ...place, secureContext: clientContext(tls.certificates.current) });
-    there.setNoDelay(true).write(Buffer.of(plus));
-    there.on("error", ({ message }) => cut(`${place.host}:${place.port}`, message));
-    there.on("close", () => this.#end(open));
-    socket.on("close", () => there.destroy());
-    socket.pipe(there).pipe(socket);
+        ? connect(address)
+        : connectSecurely({ ...address, secureContext: clientContext(tls.certificates.current) });
+    upstream.setNoDelay(true).write(Buffer.of(plus));
+    upstream.on("error", ({ message }) => cut(`${address.host}:${address.port}`, message));
+    upstream.on("close", () => this.#end(open));
+    socket.on("close", () => upstream.destroy());
+    socket.pipe(upstream).pipe(socket);
   }
 
-  #answer(open: Open, place: Pick<Surroundings, "host" | "port">): void {
+  #serveLocally(open: OpenConnection, address: Pick<RedisConnectionHost, "host" | "port">): void {
     const { socket } = open;
-    const { access, node, denied, refused } = this.#options;
-    const signed = (token: string | undefined): Sender => ({
+    const { access, node, onDenied: denied, onUnsupported: refused } = this.#options;
+    const senderOf = (token: string | undefined): Sender => ({
       headers: token === undefined ? {} : { "holdfast-token": token },
       socket,
     });
-    const around: Surroundings = {
+    const host: RedisConnectionHost = {
       keys: this.#keys,
       scripts: this.#scripts,
-      identify: (token) => identifyCaller(this.#options, signed(token)),
+      identify: (token) => identifyCaller(this.#options, senderOf(token)),
       hasTokens: () => access?.() !== undefined,
-      ...place,
+      ...address,
       others: () =>
         (node()?.status().members ?? []).flatMap(({ name }) => {
           const url = name === this.#options.name ? undefined : this.#options.urlOf(name);
@@ -176,9 +182,9 @@ export class RedisServer implements OtherProtocol {
         }),
       followers: () => (node()?.status().configuration.quorum ?? 1) - 1,
       unread: () => socket.writableLength,
-      unreadMax: this.#limits.answersBytes,
-      denied: (why, token) => denied(why, signed(token)),
-      refused: (command) => refused(`command ${command.slice(0, 64)}`, "unknown"),
+      unreadMax: this.#limits.responseBytes,
+      onDenied: (why, token) => denied(why, senderOf(token)),
+      onUnsupported: (command) => refused(`command ${command.slice(0, 64)}`, "unknown"),
     };
     const flow = (): void =>
       void (connection.isFull || socket.writableNeedDrain ? socket.pause() : socket.resume());
@@ -186,7 +192,7 @@ export class RedisServer implements OtherProtocol {
       socket.write(text, "latin1");
       flow();
     };
-    const connection = new Connection(around, write, () => this.#end(open));
+    const connection = new RedisConnection(host, write, () => this.#end(open));
     open.connection = connection;
     socket.on("drain", flow);
     socket.on("data", (bytes) => {
@@ -207,12 +213,13 @@ function addressIn(url: string): { readonly host: string; readonly port: number 
   return { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) };
 }
 
-function activityOf({ socket, connection, isLeaving }: Open): Activity {
+function activityOf({ socket, connection, isLeaving }: OpenConnection): Activity {
   const keptBytes = connection?.keptBytes ?? 0;
   if (isLeaving || socket.writableNeedDrain)
     return { kind: isLeaving ? "leaving" : "unread", progress: socket.writableLength, keptBytes };
-  // Another member watches over a connection that is passed on to it, and a client that waits for a leader has a limit of its own.
+  // No timeout here: the leader supervises proxied connections, and a client waiting for a leader has its own
+  // timeout.
   if (connection === undefined) return { kind: "at-ease", progress: 0, keptBytes };
-  const kind = connection.isAsking ? "asking" : connection.hasAnyRight ? "at-ease" : "idle";
+  const kind = connection.hasPartialRequest ? "asking" : connection.hasAnyRight ? "at-ease" : "idle";
   return { kind, progress: connection.requests, keptBytes };
 }

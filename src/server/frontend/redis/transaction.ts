@@ -1,53 +1,54 @@
 /**
- * Requests that wait for EXEC, and the keys that must not change before it. Both have limits, because they stay in memory for as long as
- * their client likes.
+ * MULTI/EXEC transactions and WATCH. Both are size-limited, because a client can keep them in memory
+ * indefinitely.
  */
 import type { KeySpace } from "./commands.ts";
-import { answerBytesMax, bytesIn, ErrorReply, ok, type Reply, replyOf } from "./reply.ts";
-import type { Space } from "./space.ts";
+import { bytesIn, ErrorReply, ok, type RedisReply, replyBytesMax, replyOf } from "./reply.ts";
+import type { BatchKeySpace } from "./space.ts";
 
-/** Computes the reply when all waiting requests are decided together (`keys.ts`). */
-export type Step = (space: Space) => Reply;
+/** Computes a reply when the request's batch is evaluated (`keys.ts`). */
+export type Step = (space: BatchKeySpace) => RedisReply;
 
 const transactionBytesMax = 1_048_576;
 const watchedMax = 1_024;
-/** The memory that a request takes besides its words. */
+/** Memory overhead per request, in addition to its arguments. */
 const requestOverhead = 500;
 
-/** What a request takes in memory. Each character is a byte. */
+/** Estimates a request's memory use, at one byte per character. */
 export function bytesOf(request: readonly string[]): number {
   return request.reduce((sum, word) => sum + word.length + 16, requestOverhead);
 }
 
-/** The words of a request that can be values: those behind its key, or behind all keys of a script. */
+/** Returns the arguments that may be values: those after the key or, for a script, after the last key. */
 export function valuesIn(request: readonly string[]): readonly string[] {
   const isScript = /^EVAL(SHA)?$/i.test(request[0] ?? "");
   return request.slice(isScript ? 3 + Number(request[2]) : 2);
 }
 
 const tooLong = new ErrorReply(
-  `ERR done, but the answers of one transaction have at most ${answerBytesMax} bytes`,
+  `ERR command executed, but the transaction's replies exceed ${replyBytesMax} bytes`,
 );
 
 export class Transaction {
   #bytes = 0;
-  #parts: (Step | Reply)[] = [];
+  #parts: (Step | RedisReply)[] = [];
   #values: string[] = [];
-  #isRefused = false;
+  #isAborted = false;
 
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** `read` turns the request into a part of the transaction. After a refusal EXEC does nothing, so no part is kept. */
-  add(request: readonly string[], read: () => Step | Reply): ErrorReply | undefined {
+  /**
+   * Queues a request, which `read` converts into a step or reply. An error in the request drops all queued
+   * steps, because EXEC will abort.
+   */
+  add(request: readonly string[], read: () => Step | RedisReply): ErrorReply | undefined {
     this.#bytes += bytesOf(request);
-    const isRoom = this.#bytes <= transactionBytesMax;
-    const part = isRoom
-      ? read()
-      : new ErrorReply(`ERR a transaction has at most ${transactionBytesMax} bytes`);
+    const fits = this.#bytes <= transactionBytesMax;
+    const part = fits ? read() : new ErrorReply(`ERR transaction exceeds ${transactionBytesMax} bytes`);
     if (part instanceof ErrorReply) {
-      this.#isRefused = true;
+      this.#isAborted = true;
       this.#parts = [];
       this.#values = [];
       this.#bytes = 0;
@@ -58,23 +59,23 @@ export class Transaction {
     return undefined;
   }
 
-  /** The reply to EXEC. */
+  /** Handles EXEC. Returns the step that runs the transaction, or an error if the transaction was aborted. */
   execute(watched: Watched): Step | ErrorReply {
-    if (this.#isRefused) return new ErrorReply("EXECABORT Transaction discarded because of previous errors.");
+    if (this.#isAborted) return new ErrorReply("EXECABORT Transaction discarded because of previous errors.");
     return (space) => {
-      space.asker = { ...space.asker, values: this.#values };
+      space.requester = { ...space.requester, values: this.#values };
       if (watched.hasChanged(space)) return null;
       let bytes = 0;
       return this.#parts.map((part) => {
         const reply = typeof part === "function" ? part(space) : part;
         bytes += bytesIn(reply);
-        return bytes > answerBytesMax ? tooLong : reply;
+        return bytes > replyBytesMax ? tooLong : reply;
       });
     };
   }
 }
 
-/** The keys that a client watches, with their values at that time. */
+/** The keys that a client watches, with their values at the time of WATCH. */
 export class Watched {
   readonly #keys = new Map<string, string | ErrorReply>();
   #bytes = 0;
@@ -83,14 +84,17 @@ export class Watched {
     return this.#bytes;
   }
 
-  /** Refuses keys that cannot be seen, and too many. Then EXEC does nothing, also if the client ignores the refusal. */
-  add(space: KeySpace, keys: readonly string[]): Reply {
+  /**
+   * Adds keys to the watch set. Returns an error if a key is unreadable or there are too many keys. In that
+   * case EXEC aborts, even if the client ignores the error.
+   */
+  add(space: KeySpace, keys: readonly string[]): RedisReply {
     for (const key of keys) {
-      const isRoom = this.#keys.size < watchedMax || this.#keys.has(key);
-      const value = isRoom
-        ? valueOf(space, key)
-        : new ErrorReply(`ERR a connection watches at most ${watchedMax} keys`);
-      this.#keys.set(isRoom ? key : "", value);
+      const fits = this.#keys.size < watchedMax || this.#keys.has(key);
+      const value = fits
+        ? fingerprintOf(space, key)
+        : new ErrorReply(`ERR a connection can watch at most ${watchedMax} keys`);
+      this.#keys.set(fits ? key : "", value);
     }
     this.#bytes = 0;
     for (const [key, value] of this.#keys)
@@ -100,15 +104,15 @@ export class Watched {
 
   hasChanged(space: KeySpace): boolean {
     return [...this.#keys].some(
-      ([key, value]) => value instanceof ErrorReply || valueOf(space, key) !== value,
+      ([key, value]) => value instanceof ErrorReply || fingerprintOf(space, key) !== value,
     );
   }
 }
 
-/** A text that changes when the value of the key changes, whatever kind of value it is. */
-function valueOf(space: KeySpace, key: string): string | ErrorReply {
+/** Returns a fingerprint that changes whenever the key's value changes, for any value type. */
+function fingerprintOf(space: KeySpace, key: string): string | ErrorReply {
   const reply = replyOf(() => {
-    const { kind, value } = space.look(key);
+    const { kind, value } = space.get(key);
     return JSON.stringify([kind, typeof value === "object" ? [...value] : value]);
   });
   return reply instanceof ErrorReply ? reply : String(reply);

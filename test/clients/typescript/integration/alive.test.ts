@@ -1,6 +1,6 @@
-/** How long the library keeps a program alive that has forgotten `close`: as long as it holds something. */
+/** If an application never calls `close`, the client keeps the process alive only while a lock is held. */
 import { afterEach, expect, it } from "vitest";
-import { endAll, type Running, startFile } from "../../../cli/process.ts";
+import { endAll, type RunningProcess, startFile } from "../../../cli/process.ts";
 import { root } from "../../../support/root.ts";
 import { withServerForEach } from "./server.ts";
 
@@ -8,7 +8,7 @@ const setup = withServerForEach();
 
 afterEach(() => endAll());
 
-function program(work: string, options: string): Running {
+function program(work: string, options: string): RunningProcess {
   const code = `import { createHoldfast } from "holdfast";
     const holdfast = createHoldfast(${options});
     ${work}
@@ -18,17 +18,17 @@ function program(work: string, options: string): Running {
 }
 
 it.each([
-  ["with the thread that renews", "{}"],
-  ["without it", "{ maxStallMs: 0 }"],
-  ["under a name", '{ as: "release 42" }'],
-])("a program ends when it has given everything back, %s", async (_, options) => {
+  ["with the renewal thread", "{}"],
+  ["without the renewal thread", "{ maxStallMs: 0 }"],
+  ["as a named holder", '{ as: "release 42" }'],
+])("the process exits once all locks are released, %s", async (_, options) => {
   const ran = await program('await holdfast.withLock("a", () => undefined);', options).ended;
   expect(ran).toMatchObject({ code: 0, stdout: "done\n" });
 });
 
-it("a program stays as long as it holds a lock, and keeps it", async () => {
+it("the process stays alive and keeps its lock while the lock is held", async () => {
   const running = program('await holdfast.lock("a");', "{ ttlMs: 3000 }");
-  await running.said("stdout", /done/);
+  await running.waitForOutput("stdout", /done/);
   const ended = running.ended.then(() => "ended");
   const later = new Promise((resolve) => setTimeout(resolve, 4_000, "lives"));
 

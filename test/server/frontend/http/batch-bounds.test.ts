@@ -1,8 +1,11 @@
-/** What one batch may make a node remember and say: each session once, and of ended holds no more than one session's. */
+/**
+ * Tests the bounds on a batch's memory use and response size. A batch allows one keepalive per session and
+ * reports at most one session's worth of ended holds.
+ */
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Json, type Running, startServer, until } from "./harness.ts";
+import { type Json, type ServerFixture, startServer, until } from "./harness.ts";
 
-let server: Running;
+let server: ServerFixture;
 
 beforeAll(async () => {
   server = await startServer({ http: { batchBytes: 1_048_576 } });
@@ -16,8 +19,11 @@ async function batch(operations: readonly object[]): Promise<readonly { status: 
   return body["results"] as { status: number; body: Json }[];
 }
 
-/** A session that was told of nothing yet, with that many holds that their max-hold ended. */
-async function sessionWithEnds(count: number): Promise<string> {
+/**
+ * Opens a session with `count` ended holds. Each hold reached its max-hold limit, but its end has not been
+ * reported yet.
+ */
+async function sessionWithEndedHolds(count: number): Promise<string> {
   const sessionId = await server.openSession({ ttlMs: 600_000 });
   for (let from = 0; from < count; from += 250) {
     const numbers = Array.from({ length: Math.min(250, count - from) }, (_, i) => from + i);
@@ -33,7 +39,7 @@ async function sessionWithEnds(count: number): Promise<string> {
   return sessionId;
 }
 
-it("renews a session once, and says so of the second time", async () => {
+it("rejects a second keepalive for the same session in one batch", async () => {
   const sessionId = await server.openSession();
 
   const [first, second] = await batch([
@@ -45,8 +51,8 @@ it("renews a session once, and says so of the second time", async () => {
   expect(second).toMatchObject({ status: 422, body: { errors: [{ path: "/sessionId" }] } });
 });
 
-it("tells each session's ends whole or not at all, and asks to repeat what did not fit", async () => {
-  const sessions = [await sessionWithEnds(6_000), await sessionWithEnds(6_000)];
+it("a batch reports all or none of a session's ended holds, and marks keepalives that do not fit as retryable", async () => {
+  const sessions = [await sessionWithEndedHolds(6_000), await sessionWithEndedHolds(6_000)];
 
   const [first, second] = await batch(sessions.map((sessionId) => ({ op: "keepalive", sessionId })));
   const alone = await server.request("POST", `/v1/sessions/${sessions[1]}:keepalive`);

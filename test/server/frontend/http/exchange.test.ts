@@ -3,7 +3,7 @@ import { createContext } from "../../../../src/server/frontend/handlers/context.
 import { ClientConnection, Exchange } from "../../../../src/server/frontend/handlers/exchange.ts";
 import { optionsFor, stubNode } from "./harness.ts";
 
-it("answers 500 when the body of an answer cannot be written", () => {
+it("responds with 500 if the response body cannot be serialized", () => {
   const errors: unknown[] = [];
   const node = stubNode();
   const context = createContext(optionsFor(node, { internalError: (error) => void errors.push(error) }));
@@ -24,7 +24,7 @@ it("answers 500 when the body of an answer cannot be written", () => {
   const exchange = new Exchange(context, from, { node, target: "/", param: "" });
   const tooLong = new RangeError("Invalid string length");
 
-  exchange.answer(200, {
+  exchange.respond(200, {
     toJSON: () => {
       throw tooLong;
     },

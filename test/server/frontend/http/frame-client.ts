@@ -1,8 +1,8 @@
-/** A WebSocket client of `GET /v1/connect` for tests: what it is sent is kept, in order. */
+/** A WebSocket test client for `GET /v1/connect`. Records every frame it receives, in order. */
 import { WebSocket } from "ws";
 import { until } from "./harness.ts";
 
-export interface Framed {
+export interface ReceivedResponse {
   readonly n: number;
   readonly status: number;
   readonly location?: string;
@@ -11,19 +11,19 @@ export interface Framed {
 
 export interface FrameClient {
   readonly socket: WebSocket;
-  /** Each frame as it came: one answer, or a list. */
-  readonly frames: readonly (Framed | readonly Framed[])[];
-  /** Code and reason, when it is closed. */
+  /** Received frames, each a single response or a list of responses. */
+  readonly frames: readonly (ReceivedResponse | readonly ReceivedResponse[])[];
+  /** Returns the close code and reason, or undefined while the connection is open. */
   readonly closed: () => readonly [number, string] | undefined;
   send(frame: unknown): void;
-  /** The answer with this number, when it is there. */
-  answer(n: number): Promise<Framed>;
-  ask(method: string, path: string, body?: object, session?: string): Promise<Framed>;
+  /** Waits for the final response to request `n`. */
+  responseTo(n: number): Promise<ReceivedResponse>;
+  request(method: string, path: string, body?: object, session?: string): Promise<ReceivedResponse>;
 }
 
 export async function openFrames(url: string, headers: Record<string, string> = {}): Promise<FrameClient> {
   const socket = new WebSocket(`${url.replace("http", "ws")}/v1/connect`, "holdfast.1", { headers });
-  const frames: (Framed | readonly Framed[])[] = [];
+  const frames: (ReceivedResponse | readonly ReceivedResponse[])[] = [];
   let closed: readonly [number, string] | undefined;
   socket.on("message", (bytes) => frames.push(JSON.parse(bytes.toString())));
   socket.on("close", (code, reason) => (closed = [code, reason.toString()]));
@@ -32,11 +32,13 @@ export async function openFrames(url: string, headers: Record<string, string> = 
   let count = 0;
   const send = (frame: unknown): void =>
     socket.send(typeof frame === "string" || Buffer.isBuffer(frame) ? frame : JSON.stringify(frame));
-  const answer = async (n: number): Promise<Framed> => {
-    const find = (): Framed | undefined => frames.flat().find((each) => each.n === n && each.status !== 102);
+  const responseTo = async (n: number): Promise<ReceivedResponse> => {
+    const find = (): ReceivedResponse | undefined =>
+      frames.flat().find((each) => each.n === n && each.status !== 102);
     await until(() => find() !== undefined || closed !== undefined);
     const found = find();
-    if (found === undefined) throw new Error(`closed without an answer to ${n}: ${closed}`);
+    if (found === undefined)
+      throw new Error(`connection closed without a response to request ${n}: ${closed}`);
     return found;
   };
   return {
@@ -44,11 +46,11 @@ export async function openFrames(url: string, headers: Record<string, string> = 
     frames,
     closed: () => closed,
     send,
-    answer,
-    ask(method, path, body, session) {
+    responseTo,
+    request(method, path, body, session) {
       const n = --count;
       send({ n, method, path, body, session });
-      return answer(n);
+      return responseTo(n);
     },
   };
 }

@@ -1,17 +1,17 @@
-/** The status page as a server answers it: what is in the HTML, for whom, and what a browser may do with it. */
+/** Tests the server-rendered status page: its content, access control and browser security headers. */
 import { createHash } from "node:crypto";
 import { describe, expect, it } from "vitest";
-import type { Role } from "../../../../src/api/access.ts";
+import type { AccessRole } from "../../../../src/api/access.ts";
 import { tokenBytes, tokenOf } from "../../../../src/api/tokens.ts";
-import { followerOf, memberOf, type Served, serve, startServer, stubNode } from "./harness.ts";
+import { followerOf, memberOf, type ServedNode, serve, startServer, stubNode } from "./harness.ts";
 
-async function pageOf({ url }: Pick<Served, "url">, headers: Readonly<Record<string, string>> = {}) {
+async function pageOf({ url }: Pick<ServedNode, "url">, headers: Readonly<Record<string, string>> = {}) {
   const response = await fetch(url, { headers });
   return { status: response.status, headers: response.headers, html: await response.text() };
 }
 
-describe("the page at /", () => {
-  it("shows who leads, the members, and what is held, without a script", async () => {
+describe("the status page", () => {
+  it("shows the leader, members and held locks without JavaScript", async () => {
     const server = await startServer();
     const sessionId = await server.openSession({ label: "billing@web-3" });
     await server.request("POST", "/v1/locks/orders/42:acquire", { sessionId });
@@ -19,13 +19,13 @@ describe("the page at /", () => {
     const { status, headers, html } = await pageOf(server);
 
     expect([status, headers.get("content-type")]).toEqual([200, "text/html; charset=utf-8"]);
-    expect(html).toContain("n1 is the only member, and leads.");
+    expect(html).toContain("Healthy: single-member cluster. Leader: n1.");
     expect(html).toContain('<a href="#lock=orders%2F42" class="name"><bdi>orders/42</bdi></a>');
     expect(html).toContain("<bdi>billing@web-3</bdi>");
     await server.close();
   });
 
-  it("shows names and labels as text, whatever is in them", async () => {
+  it("escapes HTML in names and labels", async () => {
     const server = await startServer();
     const label = `"><script>alert(1)</script>`;
     const name = `<img src=x onerror="alert('1')">`;
@@ -42,7 +42,7 @@ describe("the page at /", () => {
     await server.close();
   });
 
-  it("lets a browser run nothing but its own files, and be framed by nobody", async () => {
+  it("sets a CSP that allows only its own scripts and forbids framing", async () => {
     const served = await serve(stubNode());
 
     for (const path of ["/", "/page/main.js", "/page/style.css", "/page/icon.svg"]) {
@@ -59,7 +59,7 @@ describe("the page at /", () => {
     await served.server.close();
   });
 
-  it("has every module that its script imports, and no other file", async () => {
+  it("serves every module that its script imports, and no other file", async () => {
     const served = await serve(stubNode());
     const found = new Set(["main.js"]);
     for (const name of found) {
@@ -83,15 +83,15 @@ describe("the page at /", () => {
   });
 });
 
-describe("a closed cluster", () => {
+describe("the status page of a secured cluster", () => {
   const token = tokenOf(new Uint8Array(tokenBytes).fill(7));
-  let anonymous: Role = "none";
+  let anonymous: AccessRole = "none";
   const access = {
     adminHash: () => createHash("sha256").update(token).digest("hex"),
     anonymous: () => anonymous,
   };
 
-  it("shows each caller what it may see, and the page to all", async () => {
+  it("loads for everyone but shows only what the caller may read", async () => {
     const audited: unknown[] = [];
     const audit = (entry: unknown): void => void audited.push(entry);
     const server = await startServer({ http: { access: () => access, audit } });
@@ -101,7 +101,7 @@ describe("a closed cluster", () => {
     const seen = async (headers = {}) => {
       const { status, html } = await pageOf(server, headers);
       const has = (text: string): boolean => html.includes(text);
-      return [status, has('data-needs="token"'), has("is the only member"), has("secret-name")];
+      return [status, has('data-needs="token"'), has("single-member cluster"), has("secret-name")];
     };
 
     expect(await seen()).toEqual([200, true, false, false]);
@@ -115,43 +115,43 @@ describe("a closed cluster", () => {
   });
 });
 
-describe("a node in trouble", () => {
-  it("says that it takes no part in a cluster yet, and why", async () => {
+describe("the status page of an unhealthy node", () => {
+  it("explains why the node is not part of a cluster yet", async () => {
     const served = await serve(undefined);
 
     const { status, html } = await pageOf(served);
 
     expect(status).toBe(200);
-    expect(html).toContain("n1 takes no part in a cluster yet: waiting for n2, n3.");
+    expect(html).toContain("Node n1 has not joined a cluster yet: waiting for n2, n3.");
     await served.server.close();
   });
 
-  it("says in plain words that there is no majority, and shows what it knows", async () => {
+  it("reports loss of quorum and still shows the local state", async () => {
     const members = [memberOf("n1"), memberOf("n2", { state: "down" }), memberOf("n3", { state: "down" })];
     const status = () => ({ ...followerOf(undefined), members });
     const served = await serve(stubNode({ status }));
 
     const { html } = await pageOf(served);
 
-    expect(html).toContain("No majority: nobody can take, keep or give back a lock here.");
-    expect(html).toContain("Nothing is held.");
+    expect(html).toContain("Quorum lost: this node cannot grant, renew or release locks.");
+    expect(html).toContain("No locks are held.");
     await served.server.close();
   });
 
-  it("does not look as if all locks were lost when it has started and knows none yet", async () => {
+  it("shows the lock count as unknown, not zero, just after startup", async () => {
     const reply = { kind: "not-leader", leader: undefined } as const;
     const status = () => ({ ...followerOf(undefined), quietMs: undefined });
-    const served = await serve(stubNode({ status, read: (answer) => answer(reply) }));
+    const served = await serve(stubNode({ status, read: (respond) => respond(reply) }));
 
     const { html } = await pageOf(served);
 
-    expect(html).toContain("it cannot say yet which locks there are");
+    expect(html).toContain("it cannot list locks yet");
     expect(html).toContain("<dt>locks</dt><dd>?</dd>");
     expect(html).not.toContain("<dd>0</dd>");
     await served.server.close();
   });
 
-  it("does not wait for an answer that needs a majority", async () => {
+  it("renders without waiting for a quorum read", async () => {
     const status = () => ({ ...followerOf("n1"), quietMs: undefined });
     const served = await serve(stubNode({ status, read: () => undefined }));
 
@@ -159,7 +159,7 @@ describe("a node in trouble", () => {
 
     expect(code).toBe(200);
     expect(html).toContain("n1</b> follower");
-    expect(html).toContain("This node cannot say it at the moment.");
+    expect(html).toContain("This node did not respond in time.");
     await served.server.close();
   });
 });

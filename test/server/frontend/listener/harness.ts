@@ -1,4 +1,4 @@
-/** A node of one member with all doors on one port: HTTP, frames and Redis, closed to callers without a token. */
+/** Starts a single-member cluster that serves HTTP, WebSocket and Redis on one port and requires a token. */
 import { createHash } from "node:crypto";
 import { connect, type Socket } from "node:net";
 import { tokenBytes, tokenOf } from "../../../../src/api/tokens.ts";
@@ -6,76 +6,76 @@ import type { HttpServerOptions } from "../../../../src/server/frontend/handlers
 import type { ListenerLimits } from "../../../../src/server/frontend/listener/limits.ts";
 import { RedisServer } from "../../../../src/server/frontend/redis/server.ts";
 import { redisOptions } from "../../../../src/server/redis-options.ts";
-import { optionsFor, type Running, startServer } from "../http/harness.ts";
+import { optionsFor, type ServerFixture, startServer } from "../http/harness.ts";
 
 export const token = tokenOf(new Uint8Array(tokenBytes).fill(7));
 
-export interface Doors extends Running {
-  /** The node's ends of the connections of Redis clients, the newest last. */
+export interface ListenerFixture extends ServerFixture {
+  /** The server-side sockets of Redis clients, newest last. */
   readonly served: readonly Socket[];
 }
 
-export async function startDoors({
+export async function startListenerFixture({
   limits = {},
   http = {},
   adminHash = (hash) => hash,
 }: {
   readonly limits?: Partial<ListenerLimits>;
   readonly http?: Partial<HttpServerOptions>;
-  /** The hash of the first token, as the node knows it at the moment. */
+  /** Maps the admin token's hash to the hash that the node currently accepts. */
   readonly adminHash?: (hash: string) => string | undefined;
-} = {}): Promise<Doors> {
+} = {}): Promise<ListenerFixture> {
   const hash = createHash("sha256").update(token).digest("hex");
   const access = { adminHash: () => adminHash(hash), anonymous: () => "none" as const };
   const more = { access: () => access, ...http };
   const served: Socket[] = [];
-  const member: { running?: Running } = {};
+  const member: { running?: ServerFixture } = {};
   const clients = {
     ...optionsFor(undefined, more),
     node: () => member.running?.node,
     urlOf: () => member.running?.url,
   };
-  const door = new RedisServer(redisOptions(clients, () => undefined));
+  const redis = new RedisServer(redisOptions(clients, () => undefined));
   const others = {
-    noRoom: door.noRoom,
-    takes: (firstBytes: Buffer) => door.takes(firstBytes),
-    close: () => door.close(),
+    connectionLimitReply: redis.connectionLimitReply,
+    takes: (firstBytes: Buffer) => redis.takes(firstBytes),
+    close: () => redis.close(),
     serve(socket: Socket) {
       served.push(socket);
-      return door.serve(socket);
+      return redis.serve(socket);
     },
   };
   member.running = await startServer({ limits, http: { ...more, others } });
   return { ...member.running, served };
 }
 
-/** The bytes of a Redis request. */
-export function encoded(...words: readonly string[]): string {
-  return [`*${words.length}`, ...words.flatMap((word) => [`$${word.length}`, word]), ""].join("\r\n");
+/** Encodes a Redis request. */
+export function encoded(...args: readonly string[]): string {
+  return [`*${args.length}`, ...args.flatMap((arg) => [`$${arg.length}`, arg]), ""].join("\r\n");
 }
 
-export interface Said {
+export interface RecordedSocket {
   readonly socket: Socket;
-  /** Everything that the node has said. */
+  /** Returns everything received from the node so far. */
   text(): string;
   readonly isClosed: boolean;
 }
 
-export function say(socket: Socket, text: string): Said {
-  let said = "";
+export function sendAndRecord(socket: Socket, text: string): RecordedSocket {
+  let received = "";
   let isClosed = false;
   socket.on("error", () => undefined).on("close", () => (isClosed = true));
-  socket.on("data", (bytes) => (said += bytes.toString("latin1")));
+  socket.on("data", (bytes) => (received += bytes.toString("latin1")));
   socket.write(text, "latin1");
   return {
     socket,
-    text: () => said,
+    text: () => received,
     get isClosed() {
       return isClosed;
     },
   };
 }
 
-export function dial({ server }: Pick<Running, "server">): Socket {
+export function dial({ server }: Pick<ServerFixture, "server">): Socket {
   return connect(server.port, "127.0.0.1");
 }

@@ -1,4 +1,4 @@
-/** What the page says of the members: first whether anybody gets a lock. */
+/** Tests the status page's health summary. The summary first states whether locks can be granted. */
 import { describe, expect, it } from "vitest";
 import type { ClusterView, MemberView } from "../../../../src/api/types.ts";
 import { healthOf } from "../../../../src/server/frontend/page/health.ts";
@@ -28,79 +28,79 @@ function clusterOf(
 const [n1, n2, n3] = [memberOf("n1"), memberOf("n2"), memberOf("n3")];
 const down = { state: "down" } as const;
 
-describe("the state of the members in words", () => {
-  it("is good when all are there", () => {
+describe("the cluster health summary", () => {
+  it("reports good health when all members are reachable", () => {
     expect(healthOf(clusterOf("n1", [n1, n2, n3]))).toEqual({
       level: "good",
-      title: "All 3 members are there, and n1 leads.",
+      title: "Healthy: 3 of 3 members reachable. Leader: n1.",
       advice: [],
     });
-    expect(healthOf(clusterOf("n1", [n1], 1)).title).toBe("n1 is the only member, and leads.");
+    expect(healthOf(clusterOf("n1", [n1], 1)).title).toBe("Healthy: single-member cluster. Leader: n1.");
   });
 
-  it("says how many more may fail", () => {
+  it("reports how many more members can fail", () => {
     const one = healthOf(clusterOf("n1", [n1, memberOf("n2", down), n3]));
     const five = healthOf(clusterOf("n1", [n1, memberOf("n2", down), n3, memberOf("n4"), memberOf("n5")], 3));
 
     expect([one.level, one.title]).toEqual([
       "weak",
-      "n2 cannot be reached from n1. The others go on, and n1 leads.",
+      "Degraded: n2 unreachable from n1. The cluster is still available. Leader: n1.",
     ]);
-    expect(one.advice[0]).toContain("if one more member fails, nobody gets a lock");
-    expect(five.advice[0]).toContain("1 more may fail");
+    expect(one.advice[0]).toContain("If one more member fails, quorum is lost and no locks can be granted");
+    expect(five.advice[0]).toContain("can tolerate 1 more failure");
   });
 
-  it("is bad without a majority, also while the old leader does not know yet", () => {
+  it("reports bad health without a quorum, even before the old leader steps down", () => {
     const members = [n1, memberOf("n2", down), memberOf("n3", down)];
 
     for (const leader of [undefined, "n1"]) {
       const { level, title, advice } = healthOf(clusterOf(leader, members));
 
-      expect([level, title]).toEqual(["bad", "No majority: nobody can take, keep or give back a lock here."]);
+      expect([level, title]).toEqual(["bad", "Quorum lost: this node cannot grant, renew or release locks."]);
       expect(advice[0]).toBe(
-        "n1 reaches 1 of 3 members, itself included; 2 are needed. Out of reach: n2 and n3.",
+        "n1 can reach 1 of 3 members, including itself; a quorum needs 2. Unreachable: n2 and n3.",
       );
-      expect(advice.join(" ")).toContain("who cannot renew them");
-      expect(advice.join(" ")).toContain("look at http://n2:7400 and http://n3:7400");
+      expect(advice.join(" ")).toContain("keep their locks but cannot renew them");
+      expect(advice.join(" ")).toContain("Check http://n2:7400 and http://n3:7400");
     }
   });
 
-  it("tells an election from a lost majority", () => {
+  it("distinguishes an election from a lost quorum", () => {
     expect(healthOf(clusterOf(undefined, [n1, n2, memberOf("n3", down)])).level).toBe("weak");
   });
 
-  it("does not count learners", () => {
+  it("ignores learners", () => {
     const learner = memberOf("n4", { ...down, role: "learner" });
 
     expect(healthOf(clusterOf("n1", [n1, n2, n3, learner], 2, "catching-up")).level).toBe("good");
   });
 
-  describe("while a member is replaced", () => {
+  describe("while a member is being replaced", () => {
     const learner = memberOf("n4", { role: "learner" });
     const leaving = memberOf("n3", { leaving: true });
     const gone = memberOf("n3", { ...down, leaving: true });
 
-    it("counts the vote of the one that leaves", () => {
+    it("counts the leaving member's vote", () => {
       const members = [n1, memberOf("n2", down), leaving, learner];
 
       expect(healthOf(clusterOf("n1", members, 2, "catching-up")).title).toBe(
-        "n2 cannot be reached from n1. The others go on, and n1 leads.",
+        "Degraded: n2 unreachable from n1. The cluster is still available. Leader: n1.",
       );
     });
 
-    it("misses the one that leaves, and does not ask to start it again", () => {
+    it("reports an unreachable leaving member without advising a restart", () => {
       const { level, title, advice } = healthOf(clusterOf("n1", [n1, n2, gone, learner], 2, "catching-up"));
 
       expect([level, title]).toEqual([
         "weak",
-        "n3 cannot be reached from n1. The others go on, and n1 leads.",
+        "Degraded: n3 unreachable from n1. The cluster is still available. Leader: n1.",
       ]);
       expect(advice).toEqual([
-        "The change of members that is under way takes out n3: if one more member fails, nobody gets a lock.",
+        "The membership change in progress will remove n3. If one more member fails, quorum is lost and no locks can be granted.",
       ]);
     });
 
-    it("promises no majority of the old members, which the view does not name", () => {
+    it("does not claim to have a quorum during joint consensus, because the page cannot see the old configuration", () => {
       const joined = memberOf("n4");
 
       expect(healthOf(clusterOf("n1", [n1, n2, leaving, joined], 2, "joint")).level).toBe("good");
@@ -110,16 +110,18 @@ describe("the state of the members in words", () => {
         );
 
         expect(level).toBe("weak");
-        expect(title).toContain("n2 and n3 cannot be reached from n1 while the members change");
-        expect([title, ...advice].join(" ")).not.toMatch(/go on|majority is there|may fail/);
+        expect(title).toContain("n2 and n3 unreachable from n1 during a membership change");
+        expect([title, ...advice].join(" ")).not.toMatch(
+          /still available|may still have a quorum|quorum is reachable|can tolerate/,
+        );
       }
     });
 
-    it("is bad when the new members have no majority", () => {
+    it("reports bad health when the new configuration has no quorum", () => {
       const members = [n1, memberOf("n2", down), leaving, memberOf("n4", down)];
 
       expect(healthOf(clusterOf("n1", members, 2, "joint")).advice[0]).toBe(
-        "n1 reaches 1 of 3 members, itself included; 2 are needed. Out of reach: n2 and n4.",
+        "n1 can reach 1 of 3 members, including itself; a quorum needs 2. Unreachable: n2 and n4.",
       );
     });
   });

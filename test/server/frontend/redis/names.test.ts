@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { lockNameFault } from "../../../../src/api/names.ts";
+import { lockNameErrorOf } from "../../../../src/api/names.ts";
 import { trimName } from "../../../../src/base/trim-name.ts";
 import { lockNameOf, storedNameOf } from "../../../../src/server/frontend/redis/names.ts";
 import { Bench } from "../../../core/locks/bench.ts";
@@ -20,12 +20,12 @@ it.each([
   ["a\nb", "a%0Ab"],
   ["\n\u0308", "%0A%CC%88"],
   ["", "%"],
-])("the key %j is the lock %j", (key, name) => {
+])("the Redis key %j maps to the lock %j", (key, name) => {
   expect(lockNameOf(latin(key), 0)).toBe(name);
   expect(lockNameOf(latin(key), 3)).toBe(`db3/${name}`);
 });
 
-it("bytes that are no text are written as bytes", () => {
+it("percent-encodes key bytes that are not valid UTF-8", () => {
   expect(lockNameOf("\x85\xff", 0)).toBe("%85%FF");
   expect(lockNameOf(latin("\x85"), 0)).toBe("%C2%85");
 });
@@ -34,30 +34,30 @@ it.each([
   ["job ", "job%20"],
   ["  a / b", "%20 a%20/%20b"],
   ["\u00a0a b", "%C2%A0a b"],
-])("the key %j is stored as %j, which trimming does not change", (key, name) => {
+])("the key %j is stored as %j, which is unaffected by whitespace trimming", (key, name) => {
   const bench = new Bench();
-  bench.raise();
+  bench.raiseVersion();
 
   expect(storedNameOf(lockNameOf(latin(key), 0), bench.state)).toBe(name);
 });
 
-it("a key that was stored with its whitespace keeps that lock until it is gone", () => {
+it("a pre-upgrade key with unescaped whitespace keeps its old lock name until it expires", () => {
   const bench = new Bench();
   const stored = () => storedNameOf("job ", bench.state);
   const before = stored();
   const value = [["value", "x"]] as const;
   bench.do({ kind: "change-keys", keys: [{ name: before, seen: 0, fate: "new", value, leaseMs: 5_000 }] });
 
-  bench.raise();
+  bench.raiseVersion();
   const during = stored();
-  bench.pass(5_000);
+  bench.advance(5_000);
 
   expect([before, during, stored()]).toEqual(["job ", "job ", "job%20"]);
 });
 
-it("every key has a lock, and no two have the same", () => {
+it("every Redis key maps to a distinct valid lock name", () => {
   const bench = new Bench();
-  bench.raise();
+  bench.raiseVersion();
   const byte = fc.oneof(
     fc.constantFrom(..."%/._\\a0EF\x85\xc2\xc3\xbc\u00cc\u0088\n 2"),
     fc.integer({ min: 0, max: 255 }).map((code) => String.fromCharCode(code)),
@@ -68,7 +68,7 @@ it("every key has a lock, and no two have the same", () => {
     fc.property(key, (one) => {
       const name = storedNameOf(lockNameOf(one, 0), bench.state);
       expect(trimName(name)).toBe(name);
-      expect(lockNameFault(name)).toBeUndefined();
+      expect(lockNameErrorOf(name)).toBeUndefined();
       expect(keys.get(name) ?? one).toBe(one);
       keys.set(name, one);
     }),

@@ -1,4 +1,7 @@
-/** Scripts without commands: what they come to is the language's own doing. `recorded/scripts.json` has the answers of Redis 7.0 to them. */
+/**
+ * Scripts that call no Redis commands and therefore test only Lua semantics. The replies from Redis 7.0 are
+ * in `recorded/scripts.json`.
+ */
 export const snippets: readonly string[] = [
   "return 1",
   "return 3.99",

@@ -1,28 +1,34 @@
 /**
- * One keep-alive connection with one request under way at a time, on `node:net`: as little of a client as can be, so
- * that what is measured is the server. Also the text of requests. Retries nothing and follows nothing.
+ * A minimal HTTP client and request encoder, built on `node:net`. It is minimal so that the benchmark
+ * measures the server and not the client. The client uses one keep-alive connection with one request in
+ * flight. It never retries or follows redirects.
  */
 import { connect, type Socket } from "node:net";
 import { type HttpResponse, ResponseParser } from "../http-response.ts";
 
-export interface Answered {
+export interface ResponseCallbacks {
   readonly response: (response: HttpResponse) => void;
-  /** The connection broke, or what came was no response; called at most once, and no response follows. */
+  /**
+   * Called at most once, if the connection fails or receives an invalid response. No response is delivered
+   * afterward.
+   */
   readonly broken: (error: Error) => void;
 }
 
 export class Connection {
   readonly #socket: Socket;
   readonly #parser = new ResponseParser();
-  #answered: Answered | undefined;
+  #pending: ResponseCallbacks | undefined;
   #broken: Error | undefined;
 
-  /** `endpoint` is `host:port`. What is sent before the connection stands leaves as soon as it does. */
+  /**
+   * `endpoint` is `host:port`. A request sent before the connection is established is buffered until then.
+   */
   constructor(endpoint: string) {
     const colon = endpoint.lastIndexOf(":");
     this.#socket = connect({ host: endpoint.slice(0, colon), port: Number(endpoint.slice(colon + 1)) });
     this.#socket.setNoDelay(true);
-    this.#socket.on("data", (chunk) => this.#take(chunk));
+    this.#socket.on("data", (chunk) => this.#handleData(chunk));
     this.#socket.on("error", (error) => this.#break(error));
     this.#socket.on("close", () => this.#break(new Error("the connection was closed")));
   }
@@ -31,28 +37,28 @@ export class Connection {
     return this.#broken !== undefined;
   }
 
-  /** `request` is the whole request, ASCII only. The answer to the one before must have come. */
-  send(request: string, answered: Answered): void {
-    if (this.#broken !== undefined) return answered.broken(this.#broken);
-    if (this.#answered !== undefined) throw new Error("a request is under way on this connection");
-    this.#answered = answered;
+  /** `request` is the complete request, in ASCII. The previous response must have been received. */
+  send(request: string, callbacks: ResponseCallbacks): void {
+    if (this.#broken !== undefined) return callbacks.broken(this.#broken);
+    if (this.#pending !== undefined) throw new Error("a request is already in flight on this connection");
+    this.#pending = callbacks;
     this.#socket.write(request, "latin1");
   }
 
-  /** Nothing is called any more. */
+  /** Closes the connection without calling the pending callbacks. */
   destroy(): void {
-    this.#answered = undefined;
-    this.#broken ??= new Error("destroyed here");
+    this.#pending = undefined;
+    this.#broken ??= new Error("the connection was destroyed by the client");
     this.#socket.destroy();
   }
 
-  #take(chunk: Buffer): void {
+  #handleData(chunk: Buffer): void {
     try {
       for (const response of this.#parser.push(chunk)) {
-        const answered = this.#answered;
-        this.#answered = undefined;
-        if (answered === undefined) throw new Error(`an answer that nobody asked for: ${response.head}`);
-        answered.response(response);
+        const callbacks = this.#pending;
+        this.#pending = undefined;
+        if (callbacks === undefined) throw new Error(`unsolicited response: ${response.head}`);
+        callbacks.response(response);
       }
     } catch (error) {
       this.#break(error instanceof Error ? error : new Error(String(error)));
@@ -63,22 +69,22 @@ export class Connection {
     if (this.#broken !== undefined) return;
     this.#broken = error;
     this.#socket.destroy();
-    const answered = this.#answered;
-    this.#answered = undefined;
-    answered?.broken(error);
+    const callbacks = this.#pending;
+    this.#pending = undefined;
+    callbacks?.broken(error);
   }
 }
 
 export interface Request {
   readonly method: "POST" | "DELETE";
   readonly path: string;
-  /** Session id for the header `Holdfast-Session`. */
+  /** The session ID for the `Holdfast-Session` header. */
   readonly session?: string;
-  /** JSON, ASCII only. */
+  /** The JSON body, which must contain only ASCII characters. */
   readonly body?: string;
 }
 
-export function requestText({ method, path, session, body }: Request, endpoint: string): string {
+export function encodeHttpRequest({ method, path, session, body }: Request, endpoint: string): string {
   const credentials = session === undefined ? "" : `Holdfast-Session: ${session}\r\n`;
   const content =
     body === undefined ? "" : `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n`;

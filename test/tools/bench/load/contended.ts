@@ -1,22 +1,22 @@
 /**
- * W2 and W3: each client asks for the same lock, or for a permit of the same semaphore, and gives it back as soon as it has it. Any
- * overlap ends the run.
+ * W2 and W3: every client acquires the same lock, or a permit of the same semaphore, and releases it
+ * immediately. Any violation of mutual exclusion fails the run.
  */
 import type { ContendedSpec, LoadEvent } from "../spec.ts";
 import { Contention } from "./contention.ts";
 import type { Library, LibraryClient } from "./library.ts";
-import { measure, type Window } from "./window.ts";
+import { type MeasurementWindow, measure } from "./window.ts";
 
 const ttlMs = 60_000;
 
-/** Rejects with the first overlap, and when a call of the library does. */
+/** Rejects on the first violation of mutual exclusion, or if a library call fails. */
 export async function runContended(
   spec: ContendedSpec,
   { createHoldfast }: Library,
   emit: (event: LoadEvent) => void,
 ): Promise<void> {
   const { clients: count, permits, connections } = spec;
-  const window: Window = { isMeasuring: false, isOver: false };
+  const window: MeasurementWindow = { isMeasuring: false, isOver: false };
   const contention = new Contention(count, permits);
   const create = () => createHoldfast({ endpoints: [`http://${spec.endpoint}`], ttlMs });
   const clients = Array.from({ length: connections === "each" ? count : 1 }, create);
@@ -28,7 +28,7 @@ export async function runContended(
     ...contention.result(performance.now()),
     ...each,
   }));
-  // A client that fails must not have to wait for the end of the window to be heard.
+  // Report a client failure immediately, not at the end of the window.
   await Promise.race([loops, measured]);
   const result = await measured;
   await loops;
@@ -40,7 +40,7 @@ interface Contender {
   readonly client: LibraryClient;
   readonly index: number;
   readonly spec: ContendedSpec;
-  readonly window: Window;
+  readonly window: MeasurementWindow;
   readonly contention: Contention;
 }
 
@@ -49,15 +49,16 @@ async function contend({ client, index, spec, window, contention }: Contender): 
   const name = `${prefix}/wanted`;
   const moment = () => ({ nowMs: performance.now(), isCounted: window.isMeasuring });
   while (!window.isOver) {
-    contention.asks(index, performance.now());
+    contention.recordRequest(index, performance.now());
     const lock = await (permits === undefined
       ? client.lock(name)
       : client.semaphore(name).acquire({ capacity: permits }));
-    contention.isGranted(index, lock.fence, moment());
-    // Without a turn of the event loop in between, nobody who is granted it as well would ever be seen.
+    contention.recordGrant(index, lock.fence, moment());
+    // Yield to the event loop while holding the lock. Otherwise a second concurrent holder could never be
+    // observed.
     await new Promise((resolve) => setImmediate(resolve));
-    contention.releases(performance.now());
+    contention.recordReleaseStart(performance.now());
     await lock.release();
-    contention.hasReleased(index, moment());
+    contention.recordReleaseEnd(index, moment());
   }
 }

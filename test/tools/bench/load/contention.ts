@@ -1,14 +1,15 @@
 /**
- * What happens to one lock or semaphore that many want, by the clock of the process that all of them are in. Throws when more have it than
- * may, and when a fence does not rise: a figure of a lock that two had at once is worth nothing. Pure.
+ * Tracks the grants of one contended lock or semaphore. All clients run in one process and share its clock.
+ * Throws if there are too many holders or a fencing token does not increase. Benchmark results for a broken
+ * lock would be meaningless. This module does no I/O.
  */
 import type { ContendedResult } from "../spec.ts";
 import { distribution } from "../stats.ts";
 
 interface Client {
   isWaiting: boolean;
-  /** The last time. */
-  askedMs: number;
+  /** When the client last requested the lock. */
+  requestedMs: number;
   grants: number;
   fence: number;
 }
@@ -16,7 +17,7 @@ interface Client {
 export class Contention {
   readonly #permits: number | undefined;
   readonly #clients: readonly Client[];
-  /** Of the window. */
+  /** Latencies measured within the window. */
   readonly #waits: number[] = [];
   readonly #pairs: number[] = [];
   readonly #handOffs: number[] = [];
@@ -25,25 +26,25 @@ export class Contention {
   #fence = 0;
   #releasedMs: number | undefined;
 
-  /** `permits` as in ContendedSpec. */
+  /** See `ContendedSpec.permits`. */
   constructor(clients: number, permits?: number) {
     this.#permits = permits;
     this.#clients = Array.from({ length: clients }, () => ({
       isWaiting: false,
-      askedMs: 0,
+      requestedMs: 0,
       grants: 0,
       fence: 0,
     }));
   }
 
-  asks(index: number, nowMs: number): void {
+  recordRequest(index: number, nowMs: number): void {
     const client = this.#client(index);
     client.isWaiting = true;
-    client.askedMs = nowMs;
+    client.requestedMs = nowMs;
   }
 
-  /** `isCounted`: the window is open. */
-  isGranted(index: number, fence: number, { nowMs, isCounted }: Moment): void {
+  /** `isCounted` is true while the window is open. */
+  recordGrant(index: number, fence: number, { nowMs, isCounted }: Moment): void {
     const client = this.#client(index);
     client.isWaiting = false;
     const allowed = this.#permits ?? 1;
@@ -51,36 +52,38 @@ export class Contention {
     this.#holdersMax = Math.max(this.#holdersMax, this.#holders);
     if (this.#holders > allowed)
       throw new Error(
-        `client ${index} was granted what ${allowed} may have, and now ${this.#holders} have it`,
+        `after the grant to client ${index} there are ${this.#holders} holders, but the limit is ${allowed}`,
       );
-    // Two grants of a semaphore may arrive in another order than they were made in; those of one client do not.
+    // Semaphore grants to different clients may arrive out of order, but grants to the same client may not.
     const before = this.#permits === undefined ? this.#fence : client.fence;
     if (fence <= before) throw new Error(`client ${index} was granted fence ${fence} after ${before}`);
     client.fence = fence;
     this.#fence = fence;
     if (!isCounted) return;
     client.grants++;
-    this.#waits.push(nowMs - client.askedMs);
+    this.#waits.push(nowMs - client.requestedMs);
     if (this.#releasedMs !== undefined) this.#handOffs.push(nowMs - this.#releasedMs);
   }
 
-  /** It calls `release`: from now on the next one may have it. */
-  releases(nowMs: number): void {
+  /** Records that the holder called `release`. From this point on, the next client may receive a grant. */
+  recordReleaseStart(nowMs: number): void {
     this.#holders--;
     this.#releasedMs = nowMs;
   }
 
-  /** That was answered. */
-  hasReleased(index: number, { nowMs, isCounted }: Moment): void {
-    if (isCounted) this.#pairs.push(nowMs - this.#client(index).askedMs);
+  /** Records the response to a release. */
+  recordReleaseEnd(index: number, { nowMs, isCounted }: Moment): void {
+    if (isCounted) this.#pairs.push(nowMs - this.#client(index).requestedMs);
   }
 
-  /** Call it when the window closes. Throws when nothing went from hand to hand in it. */
+  /** Must be called when the window closes. Throws if no hand-off completed within the window. */
   result(nowMs: number): Omit<ContendedResult, "elapsedMs" | "cpuMicros"> {
     if ([this.#waits, this.#pairs, this.#handOffs].some(({ length }) => length === 0))
-      throw new Error("nothing went from hand to hand within the window");
+      throw new Error("no hand-off completed within the window");
     const grants = this.#clients.map((client) => client.grants);
-    const open = this.#clients.flatMap(({ isWaiting, askedMs }) => (isWaiting ? [nowMs - askedMs] : []));
+    const open = this.#clients.flatMap(({ isWaiting, requestedMs }) =>
+      isWaiting ? [nowMs - requestedMs] : [],
+    );
     const acquireMs = distribution(this.#waits);
     return {
       pairs: this.#pairs.length,
@@ -96,13 +99,13 @@ export class Contention {
 
   #client(index: number): Client {
     const client = this.#clients[index];
-    if (client === undefined) throw new RangeError(`there is no client ${index}`);
+    if (client === undefined) throw new RangeError(`client ${index} does not exist`);
     return client;
   }
 }
 
 export interface Moment {
   readonly nowMs: number;
-  /** The window is open. */
+  /** True while the measurement window is open. */
   readonly isCounted: boolean;
 }

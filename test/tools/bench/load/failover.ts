@@ -1,15 +1,15 @@
 /**
- * W4: clients that keep acquiring and releasing while a node is killed or hangs. Each attempt is limited; after a
- * failure the client pauses and asks another node; a redirect is followed within the attempt, but not back to the
- * address that has just let an attempt time out. Requests are repeated under the same ids. Writes down when each
- * acquire was answered; what is made of that is the bench's.
+ * W4: clients that keep acquiring and releasing locks while a node is killed or hangs. Each attempt has a
+ * timeout. After a failure, the client pauses and tries another node. An attempt follows redirects, except to
+ * an address that just timed out. Retries reuse the same IDs. The clients record the time of each successful
+ * acquire, and the main process analyzes those times.
  */
 import { type HttpResponse, headerOf } from "../http-response.ts";
 import { type FailoverSpec, hostClockMs, type LoadEvent, pause } from "../spec.ts";
-import { Connection, type Request, requestText } from "./connection.ts";
-import { type Answer, Script } from "./requests.ts";
+import { Connection, encodeHttpRequest, type Request } from "./connection.ts";
+import { type BenchResponse, ClientScript } from "./requests.ts";
 
-/** Rejects with the first wrong answer. */
+/** Rejects on the first invalid response. */
 export async function runFailover(spec: FailoverSpec, emit: (event: LoadEvent) => void): Promise<void> {
   const clients = Array.from({ length: spec.clients }, (_, i) => new Client(spec, i));
   await Promise.all(clients.map((client) => client.open()));
@@ -35,24 +35,27 @@ class Client {
   readonly acquired: number[] = [];
   failedAttempts = 0;
   readonly #spec: FailoverSpec;
-  readonly #script: Script;
+  readonly #script: ClientScript;
   readonly #connections = new Map<string, Connection>();
   #endpoint: string;
-  /** Let the last attempt time out: nobody's word sends this client there for a while. */
+  /**
+   * The endpoint on which the last attempt timed out. The client avoids this endpoint until `untilMs`, even
+   * if redirected to it.
+   */
   #hung: { readonly endpoint: string; readonly untilMs: number } | undefined;
   #isStopped = false;
   #renewAtMs = 0;
 
   constructor(spec: FailoverSpec, index: number) {
     this.#spec = spec;
-    this.#script = new Script(spec.prefix, index);
+    this.#script = new ClientScript(spec.prefix, index);
     this.#endpoint = spec.endpoints[0] ?? "";
   }
 
   async open(): Promise<void> {
     const sent = performance.now();
-    const answer = await this.#insist(this.#script.open());
-    if (answer !== undefined) this.#renewAtMs = sent + this.#script.checkOpened(answer);
+    const response = await this.#retry(this.#script.open());
+    if (response !== undefined) this.#renewAtMs = sent + this.#script.checkOpened(response);
   }
 
   stop(): void {
@@ -63,11 +66,11 @@ class Client {
   async loop(): Promise<void> {
     while (!this.#isStopped) {
       if (performance.now() >= this.#renewAtMs) await this.#renew();
-      const held = await this.#insist(this.#script.acquire(), this.#script.acquireAgain());
+      const held = await this.#retry(this.#script.acquire(), this.#script.acquireAgain());
       if (held === undefined) return;
       this.#script.checkAcquired(held);
       this.acquired.push(Math.round(hostClockMs() * 10) / 10);
-      const released = await this.#insist(this.#script.release());
+      const released = await this.#retry(this.#script.release());
       if (released === undefined) return;
       this.#script.checkReleased(released);
     }
@@ -75,25 +78,25 @@ class Client {
 
   async #renew(): Promise<void> {
     const sent = performance.now();
-    const answer = await this.#insist(this.#script.renew());
-    if (answer !== undefined) this.#renewAtMs = sent + this.#script.checkRenewed(answer);
+    const response = await this.#retry(this.#script.renew());
+    if (response !== undefined) this.#renewAtMs = sent + this.#script.checkRenewed(response);
   }
 
-  /** Until somebody answers; undefined when the run is over first. */
-  async #insist(request: Request, again: Request = request): Promise<Answer | undefined> {
-    for (let asked = request; !this.#isStopped; asked = again) {
-      const answer = await this.#attempt(asked);
-      if (answer !== undefined) return answer;
+  /** Retries until a node responds. Returns undefined if the run stops first. */
+  async #retry(request: Request, retryRequest: Request = request): Promise<BenchResponse | undefined> {
+    for (let next = request; !this.#isStopped; next = retryRequest) {
+      const response = await this.#attempt(next);
+      if (response !== undefined) return response;
       this.failedAttempts++;
       await pause(this.#spec.pauseMs);
     }
     return undefined;
   }
 
-  async #attempt(request: Request): Promise<Answer | undefined> {
+  async #attempt(request: Request): Promise<BenchResponse | undefined> {
     const until = performance.now() + this.#spec.attemptMs;
     for (let hops = 0; hops < 3; hops++) {
-      const response = await this.#ask(request, until);
+      const response = await this.#send(request, until);
       if (response === "timeout") {
         this.#hung = { endpoint: this.#endpoint, untilMs: performance.now() + 4 * this.#spec.attemptMs };
         break;
@@ -104,7 +107,7 @@ class Client {
       if (leader === undefined || this.#isHung(leader)) break;
       this.#endpoint = leader;
     }
-    this.#askAnother();
+    this.#switchEndpoint();
     return undefined;
   }
 
@@ -112,7 +115,7 @@ class Client {
     return this.#hung?.endpoint === endpoint && performance.now() < this.#hung.untilMs;
   }
 
-  #askAnother(): void {
+  #switchEndpoint(): void {
     const { endpoints } = this.#spec;
     const from = endpoints.indexOf(this.#endpoint);
     for (let step = 1; step <= endpoints.length; step++) {
@@ -123,7 +126,7 @@ class Client {
     }
   }
 
-  #ask(request: Request, untilMs: number): Promise<HttpResponse | "timeout" | "broken"> {
+  #send(request: Request, untilMs: number): Promise<HttpResponse | "timeout" | "broken"> {
     const endpoint = this.#endpoint;
     const connection = this.#connection(endpoint);
     return new Promise((resolve) => {
@@ -138,7 +141,7 @@ class Client {
         clearTimeout(timer);
         resolve(result);
       };
-      connection.send(requestText(request, endpoint), { response: end, broken: () => end("broken") });
+      connection.send(encodeHttpRequest(request, endpoint), { response: end, broken: () => end("broken") });
     });
   }
 

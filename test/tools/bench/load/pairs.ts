@@ -1,28 +1,33 @@
 /**
- * W1a: each client opens a session, then acquires and releases its own lock, one request after the other, until the
- * window closes. Latencies count that begin and end within the window. Any wrong answer ends the run.
+ * W1a: each client opens a session, then acquires and releases its own lock in a closed loop. The loop ends
+ * when the window closes. Only cycles that start and end within the window are counted. Any invalid response
+ * fails the run.
  */
 import type { LoadEvent, PairsSpec } from "../spec.ts";
 import { distribution } from "../stats.ts";
-import { Connection, type Request, requestText } from "./connection.ts";
+import { Connection, encodeHttpRequest, type Request } from "./connection.ts";
 import { libraryCallers } from "./library.ts";
 import { redisCallers } from "./redis.ts";
-import { type Answer, Script } from "./requests.ts";
-import { measure, type Window } from "./window.ts";
+import { type BenchResponse, ClientScript } from "./requests.ts";
+import { type MeasurementWindow, measure } from "./window.ts";
 
-/** One way of asking the server; one request at a time. */
+/** A transport that sends one request at a time. */
 interface Caller {
-  call(request: Request, answered: (answer: Answer) => void, failed: (error: Error) => void): void;
+  call(
+    request: Request,
+    onResponse: (response: BenchResponse) => void,
+    onError: (error: Error) => void,
+  ): void;
   close(): void;
 }
 
-/** What all clients of a run share. */
-export interface Run extends Window {
+/** State shared by all clients of a run. */
+export interface Run extends MeasurementWindow {
   readonly acquires: number[];
   readonly pairs: number[];
 }
 
-/** Rejects with the first wrong answer. */
+/** Rejects on the first invalid response. */
 export async function runPairs(spec: PairsSpec, emit: (event: LoadEvent) => void): Promise<void> {
   const run: Run = { acquires: [], pairs: [], isMeasuring: false, isOver: false };
   const clients =
@@ -34,7 +39,7 @@ export async function runPairs(spec: PairsSpec, emit: (event: LoadEvent) => void
   await Promise.all(clients.map((client) => client.open()));
   const loops = Promise.all(clients.map((client) => client.loop()));
   const measured = measure(spec, run, emit);
-  // A client that fails must not have to wait for the end of the window to be heard.
+  // Report a client failure immediately, not at the end of the window.
   await Promise.race([loops, measured]);
   const { elapsedMs, cpuMicros } = await measured;
   await loops;
@@ -53,37 +58,40 @@ export async function runPairs(spec: PairsSpec, emit: (event: LoadEvent) => void
 
 class Client {
   readonly #run: Run;
-  readonly #script: Script;
+  readonly #script: ClientScript;
   readonly #caller: Caller;
-  /** From the beginning of one pair to that of the next; 0 without a pace. */
+  /** The interval between the starts of consecutive cycles, or 0 if the rate is unlimited. */
   readonly #everyMs: number;
   #renewAtMs = 0;
 
   constructor(run: Run, spec: PairsSpec, index: number) {
     this.#everyMs = spec.pairsPerSecond === undefined ? 0 : (1_000 * spec.clients) / spec.pairsPerSecond;
     this.#run = run;
-    this.#script = new Script(spec.prefix, index);
+    this.#script = new ClientScript(spec.prefix, index);
     this.#caller = spec.via === "net" ? netCaller(spec.endpoint) : fetchCaller(spec.endpoint);
   }
 
   async open(): Promise<void> {
     const sent = performance.now();
-    const answer = await this.#ask(this.#script.open());
-    this.#renewAtMs = sent + this.#script.checkOpened(answer);
+    const response = await this.#send(this.#script.open());
+    this.#renewAtMs = sent + this.#script.checkOpened(response);
   }
 
   async close(): Promise<void> {
-    await this.#ask(this.#script.close());
+    await this.#send(this.#script.close());
     this.#caller.close();
   }
 
-  #ask(request: Request): Promise<Answer> {
+  #send(request: Request): Promise<BenchResponse> {
     return new Promise((resolve, reject) => {
       this.#caller.call(request, resolve, reject);
     });
   }
 
-  /** Callbacks and not promises: at these rates the difference is the generator's and would be taken for ours. */
+  /**
+   * Uses callbacks, not promises: at these rates the promise overhead would be measurable, and would be
+   * attributed to the server.
+   */
   loop(): Promise<void> {
     return new Promise((resolve, reject) => {
       const script = this.#script;
@@ -91,7 +99,7 @@ class Client {
       let begun = 0;
       let acquired = 0;
       let isCounted = false;
-      // So that the clients do not all begin at the same time.
+      // Stagger the clients so that they do not all start at the same time.
       let dueMs = performance.now() + Math.random() * this.#everyMs;
       const next = () => {
         const early = this.#everyMs === 0 ? 0 : dueMs - performance.now();
@@ -104,23 +112,23 @@ class Client {
         begun = performance.now();
         this.#caller.call(request, checked(onAcquired), reject);
       };
-      const onAcquired = (answer: Answer) => {
+      const onAcquired = (response: BenchResponse) => {
         acquired = performance.now();
-        script.checkAcquired(answer);
+        script.checkAcquired(response);
         this.#caller.call(script.release(), checked(onReleased), reject);
       };
-      const onReleased = (answer: Answer) => {
+      const onReleased = (response: BenchResponse) => {
         const released = performance.now();
-        script.checkReleased(answer);
+        script.checkReleased(response);
         if (isCounted && run.isMeasuring) {
           run.acquires.push(acquired - begun);
           run.pairs.push(released - begun);
         }
         next();
       };
-      const checked = (step: (answer: Answer) => void) => (answer: Answer) => {
+      const checked = (step: (response: BenchResponse) => void) => (response: BenchResponse) => {
         try {
-          step(answer);
+          step(response);
         } catch (error) {
           reject(error);
         }
@@ -131,21 +139,21 @@ class Client {
 
   async #renew(): Promise<void> {
     const sent = performance.now();
-    this.#renewAtMs = sent + this.#script.checkRenewed(await this.#ask(this.#script.renew()));
+    this.#renewAtMs = sent + this.#script.checkRenewed(await this.#send(this.#script.renew()));
   }
 }
 
 function netCaller(endpoint: string): Caller {
   const connection = new Connection(endpoint);
   return {
-    call: (request, answered, failed) =>
-      connection.send(requestText(request, endpoint), { response: answered, broken: failed }),
+    call: (request, onResponse, onError) =>
+      connection.send(encodeHttpRequest(request, endpoint), { response: onResponse, broken: onError }),
     close: () => connection.destroy(),
   };
 }
 
 function fetchCaller(endpoint: string): Caller {
-  const ask = async ({ method, path, session, body }: Request): Promise<Answer> => {
+  const send = async ({ method, path, session, body }: Request): Promise<BenchResponse> => {
     const response = await fetch(`http://${endpoint}${path}`, {
       method,
       redirect: "manual",
@@ -157,5 +165,8 @@ function fetchCaller(endpoint: string): Caller {
     });
     return { status: response.status, body: await response.text() };
   };
-  return { call: (request, answered, failed) => void ask(request).then(answered, failed), close: () => {} };
+  return {
+    call: (request, onResponse, onError) => void send(request).then(onResponse, onError),
+    close: () => {},
+  };
 }

@@ -1,6 +1,7 @@
 /**
- * The same work as a Redis client asks for it: `SET … NX PX`, then the script that gives back what is still its own. Each client has a connection,
- * or all share one, as the callers of a program do.
+ * Runs W1a as a Redis client would: `SET … NX PX`, then the compare-and-delete release script. Clients either
+ * have their own connections or all share one. A shared connection models concurrent callers in a single
+ * application.
  */
 import { createHash } from "node:crypto";
 import { connect, type Socket } from "node:net";
@@ -10,37 +11,37 @@ import type { Run } from "./pairs.ts";
 const release =
   'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end';
 
-/** Its answers are lines: no request here has another one. */
-class Line {
+/** A minimal Redis connection. Supports only single-line replies, which is all that this workload needs. */
+class RedisConnection {
   readonly #socket: Socket;
-  #text = "";
-  readonly #asked: ((line: string) => void)[] = [];
-  #waiting = "";
+  #buffered = "";
+  readonly #pending: ((line: string) => void)[] = [];
+  #outgoing = "";
 
   constructor(endpoint: string) {
     const [host = "", port] = endpoint.split(":");
     this.#socket = connect({ host, port: Number(port), noDelay: true });
     this.#socket.setEncoding("latin1").on("data", (text: string) => {
-      const lines = (this.#text + text).split("\r\n");
-      this.#text = lines.pop() ?? "";
-      for (const line of lines) this.#asked.shift()?.(line);
+      const lines = (this.#buffered + text).split("\r\n");
+      this.#buffered = lines.pop() ?? "";
+      for (const line of lines) this.#pending.shift()?.(line);
     });
     this.#socket.on("close", () =>
-      this.#asked.splice(0).forEach((answer) => answer("the connection was closed")),
+      this.#pending.splice(0).forEach((resolve) => resolve("the connection was closed")),
     );
   }
 
-  /** What is asked in one turn leaves in one write, as real clients do it. */
-  ask(...words: readonly string[]): Promise<string> {
+  /** Pipelines the commands issued in the same tick into one write, as real clients do. */
+  call(...args: readonly string[]): Promise<string> {
     if (this.#socket.destroyed) return Promise.resolve("the connection was closed");
-    if (this.#waiting === "") queueMicrotask(() => this.#send());
-    this.#waiting += `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
-    return new Promise((resolve) => void this.#asked.push(resolve));
+    if (this.#outgoing === "") queueMicrotask(() => this.#send());
+    this.#outgoing += `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join("")}`;
+    return new Promise((resolve) => void this.#pending.push(resolve));
   }
 
   #send(): void {
-    this.#socket.write(this.#waiting, "latin1");
-    this.#waiting = "";
+    this.#socket.write(this.#outgoing, "latin1");
+    this.#outgoing = "";
   }
 
   close(): void {
@@ -57,22 +58,23 @@ export function redisCallers(
   close(): Promise<void>;
 }[] {
   const sha = createHash("sha1").update(release).digest("hex");
-  const shared = spec.via === "redis-shared" ? new Line(spec.endpoint) : undefined;
+  const shared = spec.via === "redis-shared" ? new RedisConnection(spec.endpoint) : undefined;
   return Array.from({ length: spec.clients }, (_, index) => {
-    const line = shared ?? new Line(spec.endpoint);
+    const line = shared ?? new RedisConnection(spec.endpoint);
     const name = `${spec.prefix}/${index}`;
     return {
-      // The node knows the script from then on.
-      open: async () => void (await line.ask("EVAL", release, "1", name, "")),
+      // Load the script, so that `EVALSHA` works.
+      open: async () => void (await line.call("EVAL", release, "1", name, "")),
       async loop() {
         for (let round = 0; !run.isOver; round++) {
           const token = `${index}-${round}`;
           const isCounted = run.isMeasuring;
           const begun = performance.now();
-          const taken = await line.ask("SET", name, token, "NX", "PX", "60000");
+          const setReply = await line.call("SET", name, token, "NX", "PX", "60000");
           const acquired = performance.now();
-          const freed = await line.ask("EVALSHA", sha, "1", name, token);
-          if (taken !== "+OK" || freed !== ":1") throw new Error(`${name}: ${taken}, then ${freed}`);
+          const releaseReply = await line.call("EVALSHA", sha, "1", name, token);
+          if (setReply !== "+OK" || releaseReply !== ":1")
+            throw new Error(`${name}: ${setReply}, then ${releaseReply}`);
           if (!isCounted || !run.isMeasuring) continue;
           run.acquires.push(acquired - begun);
           run.pairs.push(performance.now() - begun);

@@ -1,8 +1,11 @@
-/** The window of a load process: what ends within it counts. Its edges are told to the bench, which looks at the servers then. */
+/**
+ * The measurement window of a load process. Only operations that complete within the window are counted. The
+ * window's start and end are reported to the main process, which samples the servers at those points.
+ */
 import { hostClockMs, type LoadEvent, type LoadSpec, pause } from "../spec.ts";
 
-/** As it stands now. Whoever works looks at it, and stops when it is over. */
-export interface Window {
+/** The current state of the window. Clients check it and stop once it has ended. */
+export interface MeasurementWindow {
   isMeasuring: boolean;
   isOver: boolean;
 }
@@ -13,10 +16,10 @@ export interface Measured {
   readonly cpuMicros: number;
 }
 
-/** Resolves when it has closed. */
+/** Resolves when the window has closed. */
 export async function measure(
   { warmupMs, windowMs }: Pick<LoadSpec, "warmupMs" | "windowMs">,
-  window: Window,
+  window: MeasurementWindow,
   emit: (event: LoadEvent) => void,
 ): Promise<Measured> {
   await pause(warmupMs);

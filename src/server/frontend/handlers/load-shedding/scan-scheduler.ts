@@ -1,43 +1,44 @@
 /**
- * Searches through all locks or sessions, one at a time. After each there is a pause as long as it took, so lists take at most half of the
- * leader's time, however many clients ask for them. Callers take turns.
+ * Runs full scans of locks or sessions one at a time. Listing uses at most half of the leader's time,
+ * regardless of the number of clients. To ensure this, each scan is followed by a pause of equal length.
+ * Callers are served round-robin.
  */
 
 import type { View } from "../../../node/contract.ts";
 import { ownerOf, RoundRobinQueue } from "../../listener/fair-share.ts";
 import type { Exchange, HttpContext, HttpHost, ReadQuery } from "../exchange.ts";
-import { tooManyUnanswered } from "../render/problems.ts";
+import { tooManyPending } from "../render/problems.ts";
 
-/** There is no pause after shorter searches, so a client with few locks never waits. */
+/** Scans shorter than this need no pause, so listing a small number of locks is never delayed. */
 const shortMs = 0.5;
 
 export class ScanScheduler {
   readonly #nowMs: () => number;
   readonly #after: HttpHost["after"];
   readonly #waiting = new RoundRobinQueue<() => void>();
-  /** True while a search runs, and in the pause after it. */
+  /** True during a scan and the pause that follows it. */
   #isBusy = false;
 
-  /** `nowMs`: a clock that never goes back. */
+  /** `nowMs` must be monotonic. */
   constructor(nowMs: () => number, after: HttpHost["after"]) {
     this.#nowMs = nowMs;
     this.#after = after;
   }
 
-  /** Runs the search at once, or when it is the turn of its caller. It must not throw. */
-  take(caller: string, search: () => void): void {
-    this.#waiting.add(caller, search);
-    if (!this.#isBusy) this.#goOn();
+  /** Runs the scan immediately, or queues it until the caller's turn. `scan` must not throw. */
+  take(caller: string, scan: () => void): void {
+    this.#waiting.add(caller, scan);
+    if (!this.#isBusy) this.#runQueued();
   }
 
-  #goOn(): void {
+  #runQueued(): void {
     this.#isBusy = true;
     const beganMs = this.#nowMs();
     while (this.#waiting.size > 0) {
       this.#waiting.next()?.();
       const tookMs = this.#nowMs() - beganMs;
       if (tookMs > shortMs) {
-        this.#after(tookMs, () => this.#goOn());
+        this.#after(tookMs, () => this.#runQueued());
         return;
       }
     }
@@ -45,31 +46,31 @@ export class ScanScheduler {
   }
 }
 
-/** One for each server. */
-const turns = new WeakMap<HttpContext["connections"], ScanScheduler>();
+/** One scheduler per server. */
+const schedulers = new WeakMap<HttpContext["connections"], ScanScheduler>();
 
 /**
- * Calls `search` at once with `view`, which a read has shown. If `search` must wait for others, it gets the state that this node has at its
- * turn. That state has everything that was confirmed for the read.
+ * Runs `scan` after a read. An immediate scan receives `view`, the result of that read. A queued scan
+ * receives the state as of the time it runs. That state includes everything that the read confirmed.
  */
-export function searchInTurn(exchange: Exchange, view: View, search: (view: View) => void): void {
+export function scheduleScan(exchange: Exchange, view: View, scan: (view: View) => void): void {
   const { connection, context, node, request } = exchange;
   const { connections, host, limits } = context;
-  // Others wait for the searches before theirs.
-  if (connection.searches >= limits.requestsPerConnection) return exchange.problem(tooManyUnanswered);
+  // Limit the queued scans per connection, because they delay other callers.
+  if (connection.searches >= limits.requestsPerConnection) return exchange.problem(tooManyPending);
   connection.searches++;
-  const all = turns.get(connections) ?? new ScanScheduler(() => performance.now(), host.after);
-  turns.set(connections, all);
+  const scheduler = schedulers.get(connections) ?? new ScanScheduler(() => performance.now(), host.after);
+  schedulers.set(connections, scheduler);
   const isStale = (request.query as ReadQuery).consistency === "stale";
   let hasWaited = false;
-  all.take(ownerOf(request.caller), () => {
+  scheduler.take(ownerOf(request.caller), () => {
     connection.searches--;
     exchange.guard(() => {
       if (exchange.isOver) return;
-      if (!hasWaited) search(view);
-      // This reads the state again, because the answer says how old it is.
-      else if (isStale) exchange.read(search, () => true);
-      else search(node.leaderView() ?? node.staleView());
+      if (!hasWaited) scan(view);
+      // Read the state again, because the response must report the state's current staleness.
+      else if (isStale) exchange.read(scan, () => true);
+      else scan(node.leaderView() ?? node.staleView());
     });
   });
   hasWaited = true;

@@ -1,32 +1,36 @@
 /**
- * Decides whether a caller may ask for a route, and for a name. `listener/authenticate.ts` says who the caller is and what it may do.
+ * Decides whether a caller may access a route and a resource name. `listener/authenticate.ts` determines the
+ * caller's identity and permissions.
  */
-import { allNames, type Caller, hasRole, type Role } from "../../../../api/access.ts";
+import { type AccessRole, allNames, type Caller, hasRole } from "../../../../api/access.ts";
 import { decodePathPart } from "../../../../api/names.ts";
-import { routeAnswers } from "../../../../api/route-responses.ts";
+import { routeResponses } from "../../../../api/route-responses.ts";
 import { type RouteId, type RouteMatch, routeOf } from "../../../../api/routes.ts";
 import {
+  accessDenialOf,
   expiredToken,
   hasExpired,
   type Identified,
-  lackOf,
   unknownToken,
 } from "../../listener/authenticate.ts";
 import type { Exchange } from "../exchange.ts";
 import { type Problem, ProblemError } from "../render/problems.ts";
 
-const justLearned: Problem = {
+const tokensJustSynced: Problem = {
   code: "no-leader",
-  detail: "This node has only now learned of all tokens; try again.",
+  detail: "This node has only just finished syncing the cluster's tokens. Retry the request.",
 };
 
-/** What is known of a caller before its request is read. */
+/** The authorization result, determined before the request body is read. */
 export interface Authorization {
-  /** A caller that was not identified has no rights. */
+  /** An unidentified caller has no permissions. */
   readonly caller: Caller;
-  /** Why it may not ask for this route. */
+  /** The reason why the caller is denied access to this route, if any. */
   readonly problem: Problem | undefined;
-  /** True when the caller seems to lack a right. The request is refused once a confirmed read shows that this is so (`refuseConfirmed`). */
+  /**
+   * True if the caller appears to lack a permission. The request is rejected only after a confirmed read
+   * (`rejectAfterConfirmedRead`).
+   */
   readonly isDoubtful: boolean;
 }
 
@@ -37,51 +41,52 @@ export function authorize(
   if ("problem" in identified)
     return { caller: { grants: [] }, problem: identified.problem, isDoubtful: false };
   const { caller } = identified;
-  const { problem, isDoubtful = false } = refusalOf(caller, match) ?? {};
+  const { problem, isDoubtful = false } = routeRejectionOf(caller, match) ?? {};
   return { caller, problem: isDoubtful ? undefined : problem, isDoubtful };
 }
 
-/** Why a caller may not ask for a route. */
-export interface Refusal {
+/** The reason why a caller is denied access to a route. */
+export interface RouteRejection {
   readonly problem: Problem;
-  /** True when the refusal depends on what this node knows of a token, which may be out of date. */
+  /** True if the rejection depends on this node's copy of the token, which may be stale. */
   readonly isDoubtful: boolean;
 }
 
-export function refusalOf(
+export function routeRejectionOf(
   caller: Caller,
   match: Extract<RouteMatch, { kind: "route" }>,
-): Refusal | undefined {
-  const { by } = routeAnswers[match.id];
-  const isClusters = by === "read" || by === "write";
+): RouteRejection | undefined {
+  const { by } = routeResponses[match.id];
+  const needsCluster = by === "read" || by === "write";
   const { isUnsure = false, realm } = caller;
-  const lacking = shortfall(caller, match);
-  if (lacking === undefined && !(isUnsure && isClusters)) return undefined;
-  const problem = isUnsure && realm === undefined ? unknownToken : (lacking ?? justLearned);
-  return { problem, isDoubtful: isClusters && (isUnsure || realm !== undefined) };
+  const lacking = missingPermission(caller, match);
+  if (lacking === undefined && !(isUnsure && needsCluster)) return undefined;
+  const problem = isUnsure && realm === undefined ? unknownToken : (lacking ?? tokensJustSynced);
+  return { problem, isDoubtful: needsCluster && (isUnsure || realm !== undefined) };
 }
 
 /**
- * Decides a doubtful refusal. It is final once a majority has confirmed that this node leads and knows all tokens.
- * Otherwise the leader decides.
+ * Resolves a rejection that may be based on stale token data. Only the leader is sure to know all tokens. The
+ * rejection therefore becomes final once a quorum confirms this node's leadership. If this node is not the
+ * leader, the request is redirected.
  */
-export function refuseConfirmed(
+export function rejectAfterConfirmedRead(
   exchange: Exchange,
   identify: () => Identified,
   match: Extract<RouteMatch, { kind: "route" }>,
 ): void {
   exchange.readConfirmed(() => {
     const identified = identify();
-    const refusal = "problem" in identified ? identified : refusalOf(identified.caller, match);
-    exchange.problem(refusal?.problem ?? justLearned);
+    const rejection = "problem" in identified ? identified : routeRejectionOf(identified.caller, match);
+    exchange.problem(rejection?.problem ?? tokensJustSynced);
   });
 }
 
 /**
- * The caller of a request that was held open, as it is now. Undefined when it may not ask for this any more, for example because its token was
- * deleted. Then the request is refused.
+ * Re-identifies the caller of a long-running request. Rejects the request and returns undefined if the caller
+ * is no longer authorized. For example, the caller's token may have been deleted.
  */
-export function callerNow(
+export function reauthorize(
   exchange: Exchange,
   {
     identify,
@@ -94,31 +99,34 @@ export function callerNow(
   const identified = identify();
   if ("caller" in identified) {
     const { caller } = identified;
-    const isExpired = hasExpired(caller) && !forHolders.has(match.id);
+    const isExpired = hasExpired(caller) && !holderRoutes.has(match.id);
     if (!isExpired && hasRole(caller, routeOf(match.id).needs)) return caller;
   }
-  refuseConfirmed(exchange, identify, match);
+  rejectAfterConfirmedRead(exchange, identify, match);
   return undefined;
 }
 
-/** Undefined when the caller may ask for this route. Names in a body are judged where they are read (`demandRole`). */
-function shortfall(
+/**
+ * Returns an error if the caller lacks the role for this route. Names in the body are checked when they are
+ * parsed (`demandRole`).
+ */
+function missingPermission(
   caller: Caller,
   { id, param }: Extract<RouteMatch, { kind: "route" }>,
 ): Problem | undefined {
   const { needs, path, isOfAll = false } = routeOf(id);
   if (needs === "none") return undefined;
-  if (hasExpired(caller) && !forHolders.has(id)) return expiredToken;
+  if (hasExpired(caller) && !holderRoutes.has(id)) return expiredToken;
   const isNamed = path.includes("{name}");
-  // The handler finds the names of a claim.
+  // For claim routes, the handler checks the claim's resource names.
   const isOfClaim = path.startsWith("/v1/claims/");
   if (isOfAll || needs === "admin" || (needs === "operate" && !isNamed && !isOfClaim))
-    return lackOf(caller, needs, allNames);
-  return lackOf(caller, needs, isNamed ? (decodePathPart(param) ?? "") : undefined);
+    return accessDenialOf(caller, needs, allNames);
+  return accessDenialOf(caller, needs, isNamed ? (decodePathPart(param) ?? "") : undefined);
 }
 
-/** Allowed with an expired token, so that nobody loses a lock because of a date. */
-const forHolders: ReadonlySet<RouteId> = new Set([
+/** Routes that accept an expired token, so that token expiry never causes a holder to lose its lock. */
+const holderRoutes: ReadonlySet<RouteId> = new Set([
   "whoami",
   "get-session",
   "keep-alive",
@@ -133,17 +141,21 @@ const forHolders: ReadonlySet<RouteId> = new Set([
   "batch",
 ]);
 
-/** Throws a ProblemError unless the caller may still acquire this name, which it holds. It may do so with an expired token. */
+/**
+ * Throws a ProblemError unless the caller still has the `acquire` role for a resource that it holds. Accepts
+ * an expired token.
+ */
 export function demandOfHolder(caller: Caller, name: string): void {
-  const lacking = lackOf(caller, "acquire", name);
+  const lacking = accessDenialOf(caller, "acquire", name);
   if (lacking !== undefined) throw new ProblemError(lacking);
 }
 
 /**
- * Throws a ProblemError unless the caller has this role, for this name if there is one. An expired token has no role for a name: a request
- * with a name asks for something new.
+ * Throws a ProblemError unless the caller has the role (for `name`, if given). A request with a `name` starts
+ * a new operation, so it is also rejected for an expired token.
  */
-export function demandRole(caller: Caller, needed: Role, name?: string): void {
-  const lacking = name !== undefined && hasExpired(caller) ? expiredToken : lackOf(caller, needed, name);
+export function demandRole(caller: Caller, needed: AccessRole, name?: string): void {
+  const lacking =
+    name !== undefined && hasExpired(caller) ? expiredToken : accessDenialOf(caller, needed, name);
   if (lacking !== undefined) throw new ProblemError(lacking);
 }

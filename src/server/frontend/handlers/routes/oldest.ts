@@ -1,14 +1,17 @@
-/** GET /v1/oldest: the locks and semaphores that are held longest, waited for longest, and closed after a lost holder. */
-import { rightTo } from "../../../../api/access.ts";
+/**
+ * GET /v1/oldest: lists the locks and semaphores with the oldest holds and the oldest waiters. Also lists the
+ * resources in lock-delay after the loss of a holder.
+ */
+import { createRoleFilter } from "../../../../api/access.ts";
 import type { LockView, OldestView, SemaphoreView } from "../../../../api/types.ts";
 import { present } from "../../../../base/assert.ts";
-import { closedResources, oldestHolds, oldestWaits } from "../../../../core/locks/oldest.ts";
-import type { Claim, Resource, Wanted } from "../../../../core/locks/records.ts";
-import { refusalIn } from "../../../../core/locks/resources.ts";
+import { delayedResources, oldestHolds, oldestWaits } from "../../../../core/locks/oldest.ts";
+import type { Claim, ClaimSelector, Resource } from "../../../../core/locks/records.ts";
+import { resourceRejectionOf } from "../../../../core/locks/resources.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange, HttpContext, ReadQuery } from "../exchange.ts";
-import { type AnswerBudget, showWithinRoom } from "../load-shedding/response-budget.ts";
-import { searchInTurn } from "../load-shedding/scan-scheduler.ts";
+import { type ResponseBudget, renderWithinBudget } from "../load-shedding/response-budget.ts";
+import { scheduleScan } from "../load-shedding/scan-scheduler.ts";
 import { invalid } from "../render/problems.ts";
 import { summaryOf } from "../render/resource-views.ts";
 
@@ -16,79 +19,82 @@ const limitDefault = 20;
 const limitMax = 100;
 
 /**
- * With very many locks a search takes long, and status pages ask often. So an answer is used again for this time, but a read that is not
- * stale uses it only while the revision is the same.
+ * Cache lifetime of a response. Scanning many locks is slow, and status pages poll often. A linearizable read
+ * uses a cached response only if the revision is unchanged.
  */
 const freshMs = 1_000;
-const keptMax = 20;
+const cacheEntriesMax = 20;
 
-interface Kept {
+interface CacheEntry {
   readonly atMs: number;
-  readonly answer: OldestView;
+  readonly response: OldestView;
 }
 
-/** The last answers, by the rights of the caller and the length of the lists. */
-const kept = new WeakMap<HttpContext["connections"], Map<string, Kept>>();
+/** Cached responses, keyed by the caller's permissions and the list length. */
+const caches = new WeakMap<HttpContext["connections"], Map<string, CacheEntry>>();
 
 export function getOldest(exchange: Exchange): void {
   const { query, caller } = exchange.request;
   const { limit, consistency } = query as ReadQuery & { readonly limit?: string };
   const count = Number(limit ?? limitDefault);
-  if (count < 1 || count > limitMax) throw invalid("limit", `must be 1 … ${limitMax}`);
+  if (count < 1 || count > limitMax) throw invalid("limit", `must be between 1 and ${limitMax}`);
   const { connections } = exchange.context;
-  const answers = kept.get(connections) ?? new Map<string, Kept>();
-  kept.set(connections, answers);
+  const cache = caches.get(connections) ?? new Map<string, CacheEntry>();
+  caches.set(connections, cache);
   const key = JSON.stringify([caller.grants, count]);
-  const freshAnswer = ({ revision }: View): OldestView | undefined => {
-    const before = answers.get(key);
-    const isSame = consistency === "stale" || before?.answer.revision === revision;
+  const cachedResponse = ({ revision }: View): OldestView | undefined => {
+    const before = cache.get(key);
+    const isSame = consistency === "stale" || before?.response.revision === revision;
     return before !== undefined && isSame && performance.now() - before.atMs < freshMs
-      ? before.answer
+      ? before.response
       : undefined;
   };
-  const answer = (view: View): void => {
-    let found = freshAnswer(view);
+  const respond = (view: View): void => {
+    let found = cachedResponse(view);
     if (found === undefined) {
-      found = oldestOf(view, { count, isWanted: rightTo(caller, "read") });
-      if (answers.size >= keptMax) answers.clear();
-      answers.set(key, { atMs: performance.now(), answer: found });
+      found = oldestOf(view, { count, isWanted: createRoleFilter(caller, "read") });
+      if (cache.size >= cacheEntriesMax) cache.clear();
+      cache.set(key, { atMs: performance.now(), response: found });
     }
-    exchange.answer(200, found);
+    exchange.respond(200, found);
   };
   exchange.read(
     (view) => {
-      if (freshAnswer(view) === undefined) searchInTurn(exchange, view, answer);
-      else answer(view);
+      if (cachedResponse(view) === undefined) scheduleScan(exchange, view, respond);
+      else respond(view);
     },
     () => true,
   );
 }
 
-function oldestOf(view: View, wanted: Wanted): OldestView {
+function oldestOf(view: View, wanted: ClaimSelector): OldestView {
   const { state, clusterTimeMs, revision } = view;
   const holds = resourcesOf(oldestHolds(state, wanted), wanted);
   const waits = resourcesOf(oldestWaits(state, wanted), wanted);
-  const show = (resource: Resource, room: AnswerBudget): LockView | SemaphoreView =>
-    summaryOf(resource, view, room);
-  const [held, waited] = [showWithinRoom(holds, show), showWithinRoom(waits, show)];
-  const closed = showWithinRoom(closedResources(state, wanted), show);
-  const isCut = held.length < holds.length || waited.length < waits.length;
+  const render = (resource: Resource, budget: ResponseBudget): LockView | SemaphoreView =>
+    summaryOf(resource, view, budget);
+  const [held, waited] = [renderWithinBudget(holds, render), renderWithinBudget(waits, render)];
+  const closed = renderWithinBudget(delayedResources(state, wanted), render);
+  const isTruncated = held.length < holds.length || waited.length < waits.length;
   return {
     held,
     waited,
     closed,
     clusterTimeMs: Math.floor(clusterTimeMs),
     revision,
-    ...(isCut ? { more: true } : undefined),
+    ...(isTruncated ? { more: true } : undefined),
   };
 }
 
-/** One resource for each claim: the one that it waits for, or else its first. Each resource once, at the place of its oldest claim. */
-function resourcesOf(claims: readonly Claim[], { isWanted }: Wanted): readonly Resource[] {
+/**
+ * Maps each claim to the resource that it is waiting for, falling back to the claim's first resource. Each
+ * resource appears once, at the position of its oldest claim.
+ */
+function resourcesOf(claims: readonly Claim[], { isWanted }: ClaimSelector): readonly Resource[] {
   const resources = claims.map((claim) => {
     const seen = claim.resources.filter(({ resource }) => isWanted(resource.name));
-    const awaited = claim.state === "waiting" && seen.find((claimed) => refusalIn(claimed, claim));
-    return present(awaited || seen[0], "a resource that the caller may see").resource;
+    const awaited = claim.state === "waiting" && seen.find((claimed) => resourceRejectionOf(claimed, claim));
+    return present(awaited || seen[0], "a resource that the caller may read").resource;
   });
   return [...new Set(resources)];
 }

@@ -1,15 +1,15 @@
 /**
- * /v1/locks and /v1/semaphores: what they are doing, which are in use, and what operators set. A lock that nobody uses
- * is free, never absent; a semaphore that nobody made is unknown.
+ * /v1/locks and /v1/semaphores: get and list resources, and configure semaphores. An unused lock is reported
+ * as free, whereas a semaphore that was never created is reported as not found.
  */
-import { type Caller, rightTo, singleNames } from "../../../../api/access.ts";
+import { type Caller, createRoleFilter, singleNames } from "../../../../api/access.ts";
 import type { SetSemaphoreBody } from "../../../../api/schemas.ts";
-import { meantName } from "../../../../core/locks/names.ts";
+import { resolveResourceName } from "../../../../core/locks/names.ts";
 import type { Lock, LockNote, ReadableState, Resource, Semaphore } from "../../../../core/locks/records.ts";
 import type { Proposal } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
-import { kindMismatch, refusedOutcome, semaphoreUnknown } from "../render/outcomes.ts";
-import { answerPage } from "../render/pagination.ts";
+import { kindMismatch, problemForOutcome, semaphoreUnknown } from "../render/outcomes.ts";
+import { respondWithPage } from "../render/pagination.ts";
 import {
   freeLockView,
   lockStateOf,
@@ -21,30 +21,31 @@ import {
 import { nameParam } from "../request/fields.ts";
 
 export function getLock(exchange: Exchange): void {
-  const asked = nameParam(exchange);
+  const requestedName = nameParam(exchange);
   exchange.read(
     (view) => {
-      const name = meantName(view.state, asked);
+      const name = resolveResourceName(view.state, requestedName);
       const found = view.state.resources.get(name);
-      if (found === undefined) exchange.answer(200, freeLockView(name, view));
-      else if (found.kind === "lock") exchange.answer(200, lockView(found, view, exchange.room()));
+      if (found === undefined) exchange.respond(200, freeLockView(name, view));
+      else if (found.kind === "lock") exchange.respond(200, lockView(found, view, exchange.budget()));
       else exchange.problem(kindMismatch(name, found.kind));
     },
-    (view) => view.state.resources.get(meantName(view.state, asked))?.kind !== "semaphore",
+    (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind !== "semaphore",
   );
 }
 
 export function getSemaphore(exchange: Exchange): void {
-  const asked = nameParam(exchange);
+  const requestedName = nameParam(exchange);
   exchange.read(
     (view) => {
-      const name = meantName(view.state, asked);
+      const name = resolveResourceName(view.state, requestedName);
       const found = view.state.resources.get(name);
       if (found === undefined) exchange.problem(semaphoreUnknown(name));
-      else if (found.kind === "semaphore") exchange.answer(200, semaphoreView(found, view, exchange.room()));
+      else if (found.kind === "semaphore")
+        exchange.respond(200, semaphoreView(found, view, exchange.budget()));
       else exchange.problem(kindMismatch(name, found.kind));
     },
-    (view) => view.state.resources.get(meantName(view.state, asked))?.kind === "semaphore",
+    (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind === "semaphore",
   );
 }
 
@@ -54,24 +55,24 @@ export function listLocks(exchange: Exchange): void {
     readonly state?: string;
   };
   const { caller } = exchange.request;
-  const mayRead = rightTo(caller, "read");
-  answerPage<Lock | LockNote>(exchange, {
+  const mayRead = createRoleFilter(caller, "read");
+  respondWithPage<Lock | LockNote>(exchange, {
     walk:
       ({ state: { resources, notes }, clusterTimeMs }) =>
-      (see, mayShow) => {
+      (visit, mayShow) => {
         const isWanted = (name: string): boolean => name.startsWith(prefix) && mayRead(name) && mayShow(name);
-        for (const found of namedTo(caller, resources, isWanted) ?? resources.values(isWanted))
+        for (const found of readableByName(caller, resources, isWanted) ?? resources.values(isWanted))
           if (found.kind === "lock" && (state === undefined || lockStateOf(found, clusterTimeMs) === state))
-            see(found);
-        // A lock that nobody uses has no record. If it has a note, it can be found as a free one.
+            visit(found);
+        // An unused lock has no record, but is listed as free if it has a note.
         if (state !== "free") return;
         for (const note of notes.values())
-          if (note.text !== "" && isWanted(note.name) && resources.get(note.name) === undefined) see(note);
+          if (note.text !== "" && isWanted(note.name) && resources.get(note.name) === undefined) visit(note);
       },
     keyOf: ({ name }) => name,
-    show: (found, view, room) => {
-      if ("kind" in found) return lockSummary(found, view, room);
-      room.take(found.text, []);
+    show: (found, view, budget) => {
+      if ("kind" in found) return lockSummary(found, view, budget);
+      budget.take(found.text, []);
       return freeLockView(found.name, view);
     },
   });
@@ -80,22 +81,25 @@ export function listLocks(exchange: Exchange): void {
 export function listSemaphores(exchange: Exchange): void {
   const { prefix = "" } = exchange.request.query as { readonly prefix?: string };
   const { caller } = exchange.request;
-  const mayRead = rightTo(caller, "read");
-  answerPage<Semaphore>(exchange, {
+  const mayRead = createRoleFilter(caller, "read");
+  respondWithPage<Semaphore>(exchange, {
     walk:
       ({ state: { resources } }) =>
-      (see) => {
+      (visit) => {
         const isWanted = (name: string): boolean => name.startsWith(prefix) && mayRead(name);
-        for (const found of namedTo(caller, resources, isWanted) ?? resources.busy())
-          if (found.kind === "semaphore" && isWanted(found.name)) see(found);
+        for (const found of readableByName(caller, resources, isWanted) ?? resources.busy())
+          if (found.kind === "semaphore" && isWanted(found.name)) visit(found);
       },
     keyOf: ({ name }) => name,
     show: semaphoreSummary,
   });
 }
 
-/** The resources that the caller may read, found without a search through all. Undefined when its grants have prefixes. */
-function namedTo(
+/**
+ * Uses the names in the caller's grants to look up the readable resources directly, avoiding a full scan.
+ * Returns undefined if the grants include prefixes.
+ */
+function readableByName(
   caller: Caller,
   resources: ReadableState["resources"],
   isWanted: (name: string) => boolean,
@@ -116,9 +120,12 @@ export function deleteSemaphore(exchange: Exchange): void {
 function write(exchange: Exchange, proposal: Proposal): void {
   exchange.write(proposal, ({ outcome, revision, view }) => {
     if (outcome.kind === "semaphore")
-      exchange.answer(outcome.created ? 201 : 200, semaphoreView(outcome.semaphore, view, exchange.room()));
+      exchange.respond(
+        outcome.created ? 201 : 200,
+        semaphoreView(outcome.semaphore, view, exchange.budget()),
+      );
     else if (outcome.kind === "semaphore-deleted")
-      exchange.answer(200, { semaphore: outcome.name, state: "deleted", revision });
-    else exchange.problem(refusedOutcome(outcome, view));
+      exchange.respond(200, { semaphore: outcome.name, state: "deleted", revision });
+    else exchange.problem(problemForOutcome(outcome, view));
   });
 }

@@ -1,7 +1,8 @@
 /**
- * Sequencers are signed for their holder, and checked for the resource that the holder uses. Both answers come from a read that a majority
- * confirmed. A resource must refuse a sequencer with any status but `current`. A client must not base its belief in a hold on such an
- * answer, because the hold may be over when the answer arrives.
+ * Signs sequencers on behalf of their holder, and checks them on behalf of the protected resource. Both
+ * operations use a quorum-confirmed read. A resource must reject a sequencer with any status other than
+ * `current`. A client must not derive its lease validity from these responses. The hold may end before the
+ * response arrives.
  */
 import { type Caller, hasRole } from "../../../../api/access.ts";
 import type { CheckBody, SessionBody } from "../../../../api/schemas.ts";
@@ -10,54 +11,58 @@ import type { CheckView, ResourceView } from "../../../../api/types.ts";
 import { checkGrant } from "../../../../core/locks/check.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
-import { claimUnknown, endedClaim, refusedOutcome } from "../render/outcomes.ts";
+import { claimUnknown, endedClaim, problemForOutcome } from "../render/outcomes.ts";
 import type { Problem } from "../render/problems.ts";
 import { claimView } from "../render/views.ts";
-import { claimAsked, claimIdParam, presentedSession } from "../request/fields.ts";
+import { claimIdParam, findReadableClaim, presentedSession } from "../request/fields.ts";
 
 export function checkSequencers(exchange: Exchange): void {
   const { sequencers } = exchange.request.body as CheckBody;
   const { caller } = exchange.request;
   exchange.read(
     (view) => {
-      const results = sequencers.map((text) => checkView(text, view, caller));
-      exchange.answer(200, { results, revision: view.revision });
+      const results = sequencers.map((encoded) => checkView(encoded, view, caller));
+      exchange.respond(200, { results, revision: view.revision });
     },
     () => false,
   );
 }
 
-/** Only the session of a claim gets signatures for it: others can read sequencers, and must not make them look like their own. */
+/**
+ * Signs a claim's sequencers. Only the claim's own session may request a signature. Other clients can read
+ * the sequencers, and must not be able to use them to impersonate the holder.
+ */
 export function signClaim(exchange: Exchange): void {
-  const asked = claimIdParam(exchange);
+  const requestedId = claimIdParam(exchange);
   const sessionId = presentedSession(exchange, (exchange.request.body as SessionBody).sessionId);
   exchange.readConfirmed((view) => {
-    const claim = claimAsked(exchange, asked, view);
+    const claim = findReadableClaim(exchange, requestedId, view);
     if (claim === undefined) return exchange.problem(claimUnknown);
-    if (claim.session.id !== sessionId) return exchange.problem(refusedOutcome({ kind: "not-holder" }, view));
+    if (claim.session.id !== sessionId)
+      return exchange.problem(problemForOutcome({ kind: "not-holder" }, view));
     if (claim.state === "ended") return exchange.problem(endedClaim(claim, view));
     const held = claimView(claim, view);
     if (held.state !== "held")
-      return exchange.problem(impossible("This claim still waits; what is held can be signed."));
+      return exchange.problem(cannotSign("This claim is still waiting. Only a held claim can be signed."));
     const resources: ResourceView[] = [];
     for (const resource of held.resources) {
       const sequencer = exchange.context.options.sign?.(resource.sequencer ?? "");
-      if (sequencer === undefined) return exchange.problem(impossible(keyless));
+      if (sequencer === undefined) return exchange.problem(cannotSign(noSigningKey));
       resources.push({ ...resource, sequencer });
     }
-    exchange.answer(200, { ...held, resources });
+    exchange.respond(200, { ...held, resources });
   });
 }
 
-const keyless =
-  "This node has no key for signatures: run `holdfast cert --config FILE`, copy the node's folder, and set `security.tls`.";
+const noSigningKey =
+  "This node has no signing key. Run `holdfast cert --config FILE`, copy the node's directory, and set `security.tls`.";
 
-function impossible(detail: string): Problem {
-  return { code: "invalid", detail, facts: { errors: [{ path: "", message: detail }] } };
+function cannotSign(detail: string): Problem {
+  return { code: "invalid", detail, fields: { errors: [{ path: "", message: detail }] } };
 }
 
-function checkView(text: string, { state }: View, caller: Caller): CheckView {
-  const sequencer = parseSequencer(text);
+function checkView(encoded: string, { state }: View, caller: Caller): CheckView {
+  const sequencer = parseSequencer(encoded);
   if (sequencer === undefined) return { status: "malformed" };
   const { name, fence } = sequencer;
   if (!hasRole(caller, "read", name)) return { status: "unknown", name, fence };

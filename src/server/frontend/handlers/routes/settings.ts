@@ -1,19 +1,20 @@
 /**
- * /v1/cluster/settings: shows the replicated settings, and changes several at once or none. Sessions and claims keep what they were granted
- * under the old values.
+ * /v1/cluster/settings: gets the replicated settings, or changes several of them atomically. Existing
+ * sessions and claims keep the terms on which they were granted, even if those terms were derived from the
+ * old settings.
  */
 import type { SettingsBody } from "../../../../api/schemas.ts";
 import { isSettingName, settingBounds, settingNames } from "../../../../core/locks/settings.ts";
 import type { Exchange } from "../exchange.ts";
-import { refusedOutcome } from "../render/outcomes.ts";
+import { problemForOutcome } from "../render/outcomes.ts";
 import { invalid } from "../render/problems.ts";
 
 export function getSettings(exchange: Exchange): void {
   exchange.read(
     ({ state, revision }) => {
       if (state.settings === undefined)
-        exchange.problem(refusedOutcome({ kind: "not-founded" }, exchange.node.staleView()));
-      else exchange.answer(200, { settings: { ...state.settings }, revision });
+        exchange.problem(problemForOutcome({ kind: "not-founded" }, exchange.node.staleView()));
+      else exchange.respond(200, { settings: { ...state.settings }, revision });
     },
     ({ state }) => state.settings !== undefined,
   );
@@ -22,13 +23,13 @@ export function getSettings(exchange: Exchange): void {
 export function putSettings(exchange: Exchange): void {
   const changes = Object.entries(exchange.request.body as SettingsBody).map(([name, value]) => {
     if (!isSettingName(name))
-      throw invalid(`/${name}`, `is no setting; there are ${settingNames.join(", ")}`);
+      throw invalid(`/${name}`, `is not a setting. Valid settings: ${settingNames.join(", ")}`);
     const { min, max } = settingBounds[name];
-    if (value < min || value > max) throw invalid(`/${name}`, `must be from ${min} to ${max}`);
+    if (value < min || value > max) throw invalid(`/${name}`, `must be between ${min} and ${max}`);
     return [name, value + 0] as const;
   });
   exchange.write({ kind: "set-settings", changes }, ({ outcome, revision, view }) => {
-    if (outcome.kind === "settings") exchange.answer(200, { settings: { ...outcome.settings }, revision });
-    else exchange.problem(refusedOutcome(outcome, view));
+    if (outcome.kind === "settings") exchange.respond(200, { settings: { ...outcome.settings }, revision });
+    else exchange.problem(problemForOutcome(outcome, view));
   });
 }

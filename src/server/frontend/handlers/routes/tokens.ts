@@ -1,12 +1,15 @@
-/** /v1/tokens: who may do what. The secret of a token is only in the answer to the request that made it. The cluster keeps its hash. */
+/**
+ * /v1/tokens: manages access tokens and their roles. A token's secret is returned only once, when it is
+ * created; the cluster stores only its hash.
+ */
 import { createHash } from "node:crypto";
-import { allNames, firstToken, type Role } from "../../../../api/access.ts";
-import { lockNameFault } from "../../../../api/names.ts";
-import type { GrantAsked, SetTokenBody } from "../../../../api/schemas.ts";
+import { type AccessRole, allNames, firstToken } from "../../../../api/access.ts";
+import { lockNameErrorOf } from "../../../../api/names.ts";
+import type { GrantBody, SetTokenBody } from "../../../../api/schemas.ts";
 import { tokenBytes, tokenOf } from "../../../../api/tokens.ts";
 import type { TokenView } from "../../../../api/types.ts";
 import { present } from "../../../../base/assert.ts";
-import { compareText } from "../../../../base/order.ts";
+import { compareStrings } from "../../../../base/order.ts";
 import type { Metadata } from "../../../../core/locks/commands.ts";
 import { realmOf, type Token } from "../../../../core/locks/records.ts";
 import { limitsOf } from "../../../../core/locks/settings.ts";
@@ -14,7 +17,7 @@ import { sharesVersion, tokensVersion } from "../../../../core/locks/versions.ts
 import type { Proposal, View } from "../../../node/contract.ts";
 import { grantsOf } from "../../listener/authenticate.ts";
 import type { Exchange } from "../exchange.ts";
-import { refusedOutcome } from "../render/outcomes.ts";
+import { problemForOutcome } from "../render/outcomes.ts";
 import { invalid } from "../render/problems.ts";
 import { wallTime } from "../render/views.ts";
 import { decodedParam } from "../request/fields.ts";
@@ -22,31 +25,35 @@ import { decodedParam } from "../request/fields.ts";
 export function listTokens(exchange: Exchange): void {
   exchange.readConfirmed(({ state }) => {
     const items = Array.from(state.tokens.values(), (token) => tokenView(token, state));
-    exchange.answer(200, { items: items.sort((a, b) => compareText(a.name, b.name)) });
+    exchange.respond(200, { items: items.sort((a, b) => compareStrings(a.name, b.name)) });
   });
 }
 
 export function setToken(exchange: Exchange): void {
   const name = tokenParam(exchange);
   if (name === firstToken)
-    throw invalid("name", "is that of the first token: `holdfast cert --new-admin` changes it");
+    throw invalid(
+      "name",
+      "must not be the initial admin token. Change that one with `holdfast cert --new-admin`",
+    );
   const body = exchange.request.body as SetTokenBody;
-  const { grants: asked, newSecret = false, expiresAt, oldSecretMs = 0 } = body;
-  const given = asked && grantsAsked(asked);
+  const { grants: requested, newSecret = false, expiresAt, oldSecretMs = 0 } = body;
+  const given = requested && parseGrants(requested);
   const until = expiresAt === undefined || expiresAt === "never" ? undefined : Date.parse(expiresAt);
   if (until !== undefined && !(until >= 0))
-    throw invalid("/expiresAt", "must be a time, as 2027-01-31T00:00:00Z");
+    throw invalid("/expiresAt", "must be a timestamp such as 2027-01-31T00:00:00Z");
   const isLimited = body.sessionsMax !== undefined || body.claimsMax !== undefined;
   const needed = isLimited ? sharesVersion : tokensVersion;
-  exchange.whenAllKnow(needed, isLimited ? "limits of tokens take" : "tokens take", (state) => {
+  exchange.requireVersion(needed, isLimited ? "token limits require" : "tokens require", (state) => {
     const known = state.tokens.get(name);
     const { sessionsMax = known?.sessionsMax, claimsMax = known?.claimsMax } = body;
     const grants = given ?? known?.grants;
     const expiresWallMs = expiresAt === undefined ? known?.expiresWallMs : until;
-    if (grants === undefined) throw invalid("/grants", "must say what the new token may do");
+    if (grants === undefined) throw invalid("/grants", "is required for a new token");
     const secret = tokenOf(Buffer.from(exchange.context.host.randomHex(tokenBytes), "hex"));
     const hash = createHash("sha256").update(secret).digest("hex");
-    // An old secret that is still accepted keeps its end, unless the request asks for a new secret or names another time.
+    // An old secret that is still accepted keeps its expiry, unless the request rotates the secret or sets
+    // `oldSecretMs`.
     const isKept = !newSecret && body.oldSecretMs === undefined;
     const oldSecretUntilWallMs = isKept
       ? known?.oldSecret?.untilWallMs
@@ -65,20 +72,20 @@ export function setToken(exchange: Exchange): void {
       oldSecretUntilWallMs,
     };
     exchange.write(command, ({ outcome, view }) => {
-      if (outcome.kind !== "token") return exchange.problem(refusedOutcome(outcome, view));
+      if (outcome.kind !== "token") return exchange.problem(problemForOutcome(outcome, view));
       const { token, created } = outcome;
       const shown = token.hash === hash ? { token: secret } : undefined;
-      exchange.answer(created ? 201 : 200, { ...tokenView(token, view.state), ...shown });
+      exchange.respond(created ? 201 : 200, { ...tokenView(token, view.state), ...shown });
     });
   });
 }
 
 export function deleteToken(exchange: Exchange): void {
   const name = tokenParam(exchange);
-  exchange.whenAllKnow(tokensVersion, "tokens take", () =>
+  exchange.requireVersion(tokensVersion, "tokens require", () =>
     exchange.write({ kind: "delete-token", name }, ({ outcome, revision, view }) => {
-      if (outcome.kind === "token-deleted") exchange.answer(200, { name, state: "deleted", revision });
-      else exchange.problem(refusedOutcome(outcome, view));
+      if (outcome.kind === "token-deleted") exchange.respond(200, { name, state: "deleted", revision });
+      else exchange.problem(problemForOutcome(outcome, view));
     }),
   );
 }
@@ -86,23 +93,24 @@ export function deleteToken(exchange: Exchange): void {
 export function tokenParam(exchange: Exchange): string {
   const name = decodedParam(exchange);
   if (/^[A-Za-z0-9._-]{1,64}$/.test(name)) return name;
-  throw invalid("name", "must have 1 to 64 characters of A-Z a-z 0-9 . _ -");
+  throw invalid("name", "must be 1 to 64 characters from A-Z a-z 0-9 . _ -");
 }
 
-/** The grants, in the order in which the cluster keeps them. */
-function grantsAsked(asked: readonly GrantAsked[]): Metadata {
-  const grants = new Map<string, Role>();
-  for (const [i, { role, names }] of asked.entries()) {
+/** Validates the requested grants and returns them in the cluster's storage order. */
+function parseGrants(requested: readonly GrantBody[]): Metadata {
+  const grants = new Map<string, AccessRole>();
+  for (const [i, { role, names }] of requested.entries()) {
     const at = `/grants/${i}/names`;
     if (names !== allNames && names.includes("*"))
-      throw invalid(at, `must end with "/" for all names below it, or be ${allNames} for all`);
-    const fault = names === allNames ? undefined : lockNameFault(names.replace(/\/$/, ""));
-    if (fault !== undefined) throw invalid(at, fault);
-    if (grants.has(names)) throw invalid(at, "has a role already: the higher one is enough");
-    if (role === "admin" && names !== allNames) throw invalid(at, `must be ${allNames} for the role admin`);
+      throw invalid(at, `must end with "/" to match a prefix, or be ${allNames} to match all names`);
+    const error = names === allNames ? undefined : lockNameErrorOf(names.replace(/\/$/, ""));
+    if (error !== undefined) throw invalid(at, error);
+    if (grants.has(names)) throw invalid(at, "is listed twice. Keep only the higher role");
+    if ((role === "admin" || role === "backup") && names !== allNames)
+      throw invalid(at, `must be ${allNames} for the ${role} role`);
     grants.set(names, role);
   }
-  return [...grants].sort(([a], [b]) => compareText(a, b));
+  return [...grants].sort(([a], [b]) => compareStrings(a, b));
 }
 
 function tokenView(token: Token, { settings, shares }: View["state"]): TokenView {

@@ -1,6 +1,7 @@
 /**
- * The requests for changes that a node has not answered yet. They may be many, and each answer brings the next request, so a node answers
- * only so many in a while. A change is told at once as long as few ask for it, and later if there are more. The locks come first.
+ * Tracks a node's pending watch requests. Responses are rate-limited, because there can be many watchers and
+ * each response triggers another request. With few watchers, changes are delivered immediately. With many,
+ * delivery is delayed. Lock operations take priority.
  */
 
 import type { Changes } from "../../../node/change-feed.ts";
@@ -8,112 +9,128 @@ import type { HoldfastNode } from "../../../node/contract.ts";
 import { FairShare, RoundRobinQueue } from "../../listener/fair-share.ts";
 import type { HttpContext, HttpHost } from "../exchange.ts";
 import { ByPrefix } from "./by-prefix.ts";
-import { ChangeTexts } from "./change-json.ts";
+import { ChangeJsonCache } from "./change-json.ts";
 
 export interface Watcher {
-  /** Tells whose request it is. */
+  /** Identifies the caller, for fair scheduling. */
   readonly caller: string;
-  /** The beginning of the names that it is for. */
-  readonly about: string;
-  /** It needs no change up to this revision. */
+  /** The name prefix being watched. */
+  readonly prefix: string;
+  /** The watcher needs only changes after this revision. */
   since: number;
-  /** Looks at the changes after `since`, and answers if there is something to tell. */
-  look(): Looked;
-  /** Lets it answer, also when nothing has changed. */
+  /** Scans the changes after `since`, and responds if any match. */
+  scan(): WatcherProgress;
+  /** Makes the watcher respond even if nothing has changed. */
   end(): void;
 }
 
-export interface Looked {
-  /** In characters of answers. A clock would say it better, but simulated runs must be the same each time. */
+export interface WatcherProgress {
+  /**
+   * Cost of the scan, measured in response characters. Elapsed time would be more accurate, but simulation
+   * runs must be deterministic.
+   */
   readonly work: number;
-  /** `more`: it has not looked at all changes yet. `wait`: it needs to look again when there are others. */
+  /** `more`: unscanned changes remain. `wait`: scan again when new changes arrive. */
   readonly next: "over" | "more" | "wait";
 }
 
-/** The requests of one node that may wait for changes at the same time. As many others may be answered at once. */
+/**
+ * Maximum number of long-polling watch requests per node. The same limit applies separately to watch requests
+ * that do not wait.
+ */
 export const watchersMax = 1_000;
 
-/** Changes within this time are told together: many locks are held for a moment only. */
+/** Changes within this window are delivered together, because many locks are held only briefly. */
 const gatherMs = 20;
-/** After this much work there is a pause. */
+/** Maximum work between pauses. */
 const workMax = 400_000;
-/** The pause is so long that all watchers together cause less work than this in a millisecond. That is less than a tenth of a processor. */
+/**
+ * Maximum work per millisecond across all watchers, enforced by pausing. This is under 10% of one CPU core.
+ */
 const workPerMs = 8_000;
-/** How often a node with watchers looks whether it knows another leader, or whether a member has come or gone. */
-const factsEveryMs = 1_000;
+/** How often a node with watchers checks for a change of leader or member status. */
+const clusterCheckEveryMs = 1_000;
 
 export class Watchers {
-  /** Most watchers want the same changes. */
-  readonly texts = new ChangeTexts();
-  /** The places of those who wait for a change. */
+  /** The cache is shared, because most watchers receive the same changes. */
+  readonly jsonCache = new ChangeJsonCache();
+  /** Slots for long-polling requests. */
   readonly waiting = new FairShare(watchersMax);
-  /** The places of those who are answered when it is their turn. */
-  readonly atOnce = new FairShare(watchersMax);
+  /** Slots for requests that do not wait for changes. */
+  readonly immediate = new FairShare(watchersMax);
   readonly #changes: Changes;
   readonly #after: HttpHost["after"];
-  /** Those who have something to look at. */
+  /** Watchers that have changes to scan. */
   readonly #due = new RoundRobinQueue<Watcher>();
-  /** Those who wait for a change after the revision `#seen`. */
+  /** Watchers waiting for a change after revision `#seen`. */
   readonly #idle = new ByPrefix<Watcher>();
   #seen = 0;
   #isListening = false;
   #isPausing = false;
-  /** What the node knows of its cluster. When that changes, watchers are told: they may want to ask another node. */
-  readonly #factsNow: () => string;
-  #facts: string | undefined;
+  /**
+   * Returns a summary of the leader and members. A change in the summary triggers a response to idle
+   * watchers, which lets them switch to another node.
+   */
+  readonly #summarizeCluster: () => string;
+  #clusterSummary: string | undefined;
 
-  constructor(changes: Changes, after: HttpHost["after"], facts: () => string) {
+  constructor(changes: Changes, after: HttpHost["after"], summarize: () => string) {
     this.#changes = changes;
     this.#after = after;
-    this.#factsNow = facts;
+    this.#summarizeCluster = summarize;
   }
 
   get size(): number {
     return this.#due.size + this.#idle.size;
   }
 
-  /** Lets it look now, or after those who are before it. */
+  /**
+   * Schedules a scan for the watcher. The scan runs immediately, or after any scans that are already queued.
+   */
   add(watcher: Watcher): void {
     if (!this.#isListening) this.#listen();
-    if (this.#idle.remove(watcher.about, watcher)) watcher.since = Math.max(watcher.since, this.#seen);
+    if (this.#idle.remove(watcher.prefix, watcher)) watcher.since = Math.max(watcher.since, this.#seen);
     this.#due.add(watcher.caller, watcher);
-    if (this.#facts === undefined) this.#watchFacts();
-    if (!this.#isPausing) this.#goOn();
+    if (this.#clusterSummary === undefined) this.#checkCluster();
+    if (!this.#isPausing) this.#runDue();
   }
 
-  #watchFacts(): void {
-    const before = this.#facts;
-    this.#facts = this.size === 0 ? undefined : this.#factsNow();
-    if (this.#facts === undefined) return;
-    if (before !== undefined && before !== this.#facts)
+  #checkCluster(): void {
+    const before = this.#clusterSummary;
+    this.#clusterSummary = this.size === 0 ? undefined : this.#summarizeCluster();
+    if (this.#clusterSummary === undefined) return;
+    if (before !== undefined && before !== this.#clusterSummary)
       for (const watcher of this.#idle.takeAll()) watcher.end();
-    this.#after(factsEveryMs, () => this.#watchFacts());
+    this.#after(clusterCheckEveryMs, () => this.#checkCluster());
   }
 
   remove(watcher: Watcher): void {
     this.#due.remove(watcher.caller, watcher);
-    this.#idle.remove(watcher.about, watcher);
+    this.#idle.remove(watcher.prefix, watcher);
   }
 
-  #goOn(): void {
+  #runDue(): void {
     let work = 0;
     while (work < workMax) {
       const watcher = this.#due.next();
       if (watcher === undefined) break;
-      const looked = watcher.look();
-      work += looked.work;
-      if (looked.next === "more") this.#due.add(watcher.caller, watcher);
-      else if (looked.next === "wait") this.#idle.add(watcher.about, watcher);
+      const progress = watcher.scan();
+      work += progress.work;
+      if (progress.next === "more") this.#due.add(watcher.caller, watcher);
+      else if (progress.next === "wait") this.#idle.add(watcher.prefix, watcher);
     }
     if (work === 0) return;
     this.#isPausing = true;
     this.#after(work / workPerMs, () => {
       this.#isPausing = false;
-      this.#goOn();
+      this.#runDue();
     });
   }
 
-  /** Call it while nobody is idle, or all that changed so far was looked at. */
+  /**
+   * Subscribes to the next change. Call only if there are no idle watchers or all changes so far have been
+   * processed.
+   */
   #listen(): void {
     this.#isListening = true;
     this.#seen = this.#newest;
@@ -127,7 +144,7 @@ export class Watchers {
   #wake(): void {
     const { list, completeAfter } = this.#changes;
     const names = list
-      .slice(this.#changes.placeAfter(this.#seen))
+      .slice(this.#changes.indexAfter(this.#seen))
       .flatMap(({ asked }) => asked.map(({ name }) => name));
     for (const watcher of this.#seen < completeAfter ? this.#idle.takeAll() : this.#idle.take(names)) {
       watcher.since = Math.max(watcher.since, this.#seen);
@@ -136,25 +153,27 @@ export class Watchers {
     this.#isListening = false;
     if (this.size === 0) return;
     this.#listen();
-    if (!this.#isPausing) this.#goOn();
+    if (!this.#isPausing) this.#runDue();
   }
 }
 
-function factsOf(node: HoldfastNode): string {
+/** Summarizes the leader and the state of each member, for change detection. */
+function summarizeCluster(node: HoldfastNode): string {
   const { leader, members } = node.status();
   return [leader, ...members.map(({ member, role, state }) => `${member} ${role} ${state}`)].join();
 }
 
-/** One for each server. */
-const all = new WeakMap<HttpContext["connections"], Watchers>();
+/** One instance per server. */
+const instances = new WeakMap<HttpContext["connections"], Watchers>();
 
-/** Requests for changes that are not answered yet. */
+/** Returns the number of pending watch requests. */
 export function countWatchers({ connections }: HttpContext): number {
-  return all.get(connections)?.size ?? 0;
+  return instances.get(connections)?.size ?? 0;
 }
 
 export function watchersOf({ connections, host }: HttpContext, node: HoldfastNode): Watchers {
-  const watchers = all.get(connections) ?? new Watchers(node.changes, host.after, () => factsOf(node));
-  all.set(connections, watchers);
+  const watchers =
+    instances.get(connections) ?? new Watchers(node.changes, host.after, () => summarizeCluster(node));
+  instances.set(connections, watchers);
   return watchers;
 }

@@ -1,0 +1,99 @@
+import { expect, it } from "vitest";
+import { ScanScheduler } from "../../../../src/server/frontend/handlers/load-shedding/scan-scheduler.ts";
+
+/** Creates a scheduler on a manual clock. */
+function createScheduler() {
+  let nowMs = 0;
+  const due: { readonly atMs: number; readonly run: () => void }[] = [];
+  return {
+    turns: new ScanScheduler(
+      () => nowMs,
+      (ms, run) => {
+        due.push({ atMs: nowMs + ms, run });
+        return () => undefined;
+      },
+    ),
+    now: () => nowMs,
+    /** Simulates a scan that takes `ms`. */
+    spend: (ms: number) => {
+      nowMs += ms;
+    },
+    /** Advances the clock to the end of the next pause. Returns false if no pause is scheduled. */
+    pass: (): boolean => {
+      const next = due.shift();
+      if (next === undefined) return false;
+      nowMs = Math.max(nowMs, next.atMs);
+      next.run();
+      return true;
+    },
+  };
+}
+
+it("the scan scheduler runs scans in order, and follows a long scan with an equally long pause", () => {
+  const { turns: scheduler, now, spend, pass: advance } = createScheduler();
+  const started: (readonly [string, number])[] = [];
+  const schedule = (name: string, ms: number): void =>
+    scheduler.take("", () => {
+      started.push([name, now()]);
+      spend(ms);
+    });
+
+  schedule("a", 40);
+  schedule("b", 10);
+  schedule("c", 30);
+  while (advance());
+  schedule("d", 0.25);
+
+  expect(started).toEqual([
+    ["a", 0],
+    ["b", 80],
+    ["c", 100],
+    ["d", 160],
+  ]);
+});
+
+it("the scan scheduler runs short scans back to back", () => {
+  const { turns: scheduler, now, spend, pass: advance } = createScheduler();
+  const started: number[] = [];
+
+  for (let i = 0; i < 20; i++)
+    scheduler.take("", () => {
+      started.push(now());
+      spend(0.25);
+    });
+
+  expect(started).toEqual(Array.from({ length: 20 }, (_, i) => i / 4));
+  expect(advance()).toBe(false);
+});
+
+it("the scan scheduler spends at most 50% of the time on a backlog of short scans", () => {
+  const { turns: scheduler, now, spend, pass: advance } = createScheduler();
+  let spentMs = 0;
+
+  scheduler.take("", () => spend(10));
+  for (let i = 0; i < 100; i++)
+    scheduler.take("", () => {
+      spend(0.25);
+      spentMs += 0.25;
+    });
+  while (advance());
+
+  expect(spentMs).toBe(25);
+  expect(now()).toBeGreaterThanOrEqual(2 * spentMs);
+});
+
+it("the scan scheduler serves callers round-robin, regardless of how many scans each caller requests", () => {
+  const { turns: scheduler, spend, pass: advance } = createScheduler();
+  const started: string[] = [];
+  const callers = [...Array.from({ length: 50 }, () => "many"), "one", "another"];
+  for (const caller of callers)
+    scheduler.take(caller, () => {
+      started.push(caller);
+      spend(10);
+    });
+
+  while (advance());
+
+  expect(started.slice(0, 4)).toEqual(["many", "many", "one", "another"]);
+  expect(started).toHaveLength(callers.length);
+});
