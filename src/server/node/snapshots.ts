@@ -2,7 +2,7 @@
  * Manages one member's snapshots: creates local snapshots, serves them to followers, and fetches a snapshot
  * when the leader offers one (Raft §5). The Raft core decides which entries to compact and which snapshot to
  * install, and the driver carries out those decisions. At most one snapshot is being created and one fetched
- * at a time. The next part is requested only after the previous one is written.
+ * at a time. Parts are requested in a window (`part-window.ts`) and written in order.
  *
  *     applied ─▶ log growth reaches the threshold ─▶ created, durable ─▶ taken ─▶ the core compacts the log
  *     offered ─▶ parts fetched and verified ─▶ durable ─▶ fetched ─▶ the core installs or ignores it
@@ -16,6 +16,7 @@ import { NewerVersionError } from "../../core/locks/machine.ts";
 import type { ConfigurationAt, Entry, LogBoundary, LogIndex, MemberId } from "../../core/raft/types.ts";
 import type { SnapshotFiles, UnfinishedFile } from "../storage/contract.ts";
 import type { FetchStatus } from "./contract.ts";
+import { PartWindow } from "./part-window.ts";
 import type { EntrySource, SnapshotJobResult, SnapshotMaker } from "./snapshot-maker.ts";
 import {
   damageOr,
@@ -89,8 +90,10 @@ interface Fetch {
   from: MemberId;
   /** Undefined until the file is open and any data from an earlier transfer has been read. */
   file: UnfinishedFile | undefined;
+  /** Undefined until `file` is ready. */
+  window: PartWindow | undefined;
   /**
-   * Ticks since the next part was requested. Undefined during file I/O, when the transfer cannot be aborted.
+   * Ticks spent waiting for the next part. Undefined during file I/O, when the transfer cannot be aborted.
    */
   requestTicks: number | undefined;
   /** Ticks since the last offer. */
@@ -314,11 +317,12 @@ export class Snapshots {
     const fetch = this.#fetch;
     if (fetch === undefined) return;
     fetch.offeredTicks++;
-    if (fetch.requestTicks === undefined) return;
+    fetch.window?.tick();
+    if (fetch.file === undefined || fetch.requestTicks === undefined) return;
     const { retryTicks } = this.#options;
     if (fetch.offeredTicks > offerTimeoutFactor * retryTicks)
       return this.#dropFetch("keep", "it is no longer offered");
-    if (++fetch.requestTicks >= retryTicks) this.#requestPart(fetch);
+    if (++fetch.requestTicks >= retryTicks) this.#restartRequests(fetch, fetch.file);
   }
 
   /** Starts or continues fetching the snapshot that the Raft core needs. Called again on every heartbeat. */
@@ -342,7 +346,13 @@ export class Snapshots {
     const { files, scope, host } = this.#options;
     const reader = new SnapshotReader(scope, last.index);
     const beganMs = host.monotonicMs();
-    const waiting = { file: undefined, requestTicks: undefined, offeredTicks: 0, total: undefined };
+    const waiting = {
+      file: undefined,
+      window: undefined,
+      requestTicks: undefined,
+      offeredTicks: 0,
+      total: undefined,
+    };
     const fetch: Fetch = { last, reader, beganMs, from, ...waiting };
     this.#fetch = fetch;
     files.create(last.index, "fetched", (error, file) =>
@@ -371,36 +381,51 @@ export class Snapshots {
 
   #opened(fetch: Fetch, file: UnfinishedFile): void {
     fetch.file = file;
-    this.#requestPart(fetch);
+    this.#restartRequests(fetch, file);
   }
 
-  #requestPart(fetch: Fetch): void {
-    const { file, from, last } = fetch;
-    if (file === undefined) return;
+  /** Starts requesting at the end of the file, and forgets earlier requests, whose replies may be lost. */
+  #restartRequests(fetch: Fetch, file: UnfinishedFile): void {
+    fetch.window = new PartWindow(file.bytes, this.#options.retryTicks / 3);
     fetch.requestTicks = 0;
-    this.#options.host.send(from, { kind: "snapshot-request", index: last.index, offset: file.bytes });
+    this.#requestParts(fetch);
   }
 
-  handlePart(part: SnapshotPart): void {
+  #requestParts({ window, from, last }: Fetch): void {
+    for (const offset of window?.takeRequests() ?? [])
+      this.#options.host.send(from, { kind: "snapshot-request", index: last.index, offset });
+  }
+
+  handlePart({ index, offset, bytes, total }: SnapshotPart): void {
     const fetch = this.#fetch;
-    const file = fetch?.file;
-    if (fetch === undefined || file === undefined || fetch.requestTicks === undefined) return;
-    // Ignore duplicates and replies to older requests.
-    if (part.index !== fetch.last.index || part.offset !== file.bytes) return;
-    // The sender has deleted this snapshot. Its next offer will be for a different one.
-    if (part.total === 0) return this.#dropFetch("keep", "the sender no longer has it");
-    fetch.total = part.total;
-    if (part.bytes.length === 0) return this.#complete(fetch, file);
-    const failure = damageOr(() => fetch.reader.add(part.bytes));
+    if (fetch?.file === undefined || index !== fetch.last.index || !fetch.window?.isRequested(offset)) return;
+    const isIdle = fetch.requestTicks !== undefined;
+    // The sender has deleted this snapshot, and will offer a different one. During file I/O the transfer cannot
+    // be aborted, so a later reply does that.
+    if (total === 0) return isIdle ? this.#dropFetch("keep", "the sender no longer has it") : undefined;
+    fetch.total = total;
+    // An earlier transfer has already fetched the whole file.
+    if (bytes.length === 0) return isIdle ? this.#complete(fetch, fetch.file) : undefined;
+    fetch.window.add(offset, bytes, total);
+    if (isIdle) this.#writeNextPart(fetch, fetch.file);
+  }
+
+  /** Verifies and writes the next part if it has arrived, and continues until one is missing. */
+  #writeNextPart(fetch: Fetch, file: UnfinishedFile): void {
+    const bytes = fetch.window?.takePart();
+    if (bytes === undefined) return;
+    const failure = damageOr(() => fetch.reader.add(bytes));
     if (failure instanceof NewerVersionError) throw failure;
     if (failure instanceof SnapshotDamage) return this.#dropDamaged(failure);
     fetch.requestTicks = undefined;
-    file.append(part.bytes, (error) =>
+    this.#requestParts(fetch);
+    file.append(bytes, (error) =>
       this.#run(() => {
         if (error !== undefined) return this.#options.host.storageFailed(error);
         assert(this.#fetch === fetch, "a transfer is not aborted during file I/O");
-        if (file.bytes >= part.total) return this.#complete(fetch, file);
-        this.#requestPart(fetch);
+        if (file.bytes >= (fetch.total ?? Number.POSITIVE_INFINITY)) return this.#complete(fetch, file);
+        fetch.requestTicks = 0;
+        this.#writeNextPart(fetch, file);
       }),
     );
   }
