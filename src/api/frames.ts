@@ -14,3 +14,6 @@ export const queuedStatus = 102;
  * request still awaiting a response when the connection closes was not executed.
  */
 export const movedCode = 4307;
+
+/** Asks a follower to proxy a request or a WebSocket to the leader, instead of redirecting the client. */
+export const passOnHeader = "holdfast-pass-on";

@@ -139,7 +139,7 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
   batch: { ok: { 200: "Batch" }, codes: [], by: "write", session: "taken" },
   connect: { ok: {}, codes: ["upgrade-required"], by: "read" },
   // Only a node that has been removed from the cluster redirects this request.
-  "get-cluster": { ok: { 200: "Cluster" }, codes: ["not-leader"], by: "node" },
+  "get-cluster": { ok: { 200: "Cluster" }, codes: ["not-leader", "overloaded"], by: "node" },
   "transfer-leadership": {
     ok: { 200: "HandOver", 202: "HandOver" },
     codes: ["config-conflict"],

@@ -18,6 +18,7 @@ import {
   checkBody,
   claimBody,
   closeSessionBody,
+  clusterQuery,
   keepAliveBody,
   killSessionBody,
   lockListQuery,
@@ -318,7 +319,7 @@ export const routes = {
     method: "GET",
     needs: "monitor",
     path: "/v1/cluster",
-    query: noQuery,
+    query: clusterQuery,
     summary: "Get this node's view of the members, leader, settings and counts",
   },
   "post-members": {

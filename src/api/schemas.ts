@@ -526,6 +526,19 @@ export const changesQuery = object({
   },
 });
 
+export const clusterQuery = object({
+  afterTerm: {
+    type: "string",
+    pattern: "^[0-9]{1,15}$",
+    description: "Holds the request open until this node knows the leader of a later term.",
+  },
+  pollMs: {
+    type: "string",
+    pattern: "^[0-9]{1,5}$",
+    description: `With \`afterTerm\`: how long to wait, 0 to ${pollMsMax}, which is the default.`,
+  },
+});
+
 export const noQuery = object({});
 
 /** A request frame on the WebSocket (`GET /v1/connect`). */

@@ -151,12 +151,13 @@ export class Forwarding {
   }
 
   /**
-   * Returns false if this node should serve the client itself, possibly with a redirect to the leader. When
-   * another node is the leader, each call counts as one new client toward the redirect quota.
+   * Returns false if this node should serve the client itself, which may mean redirecting the client to the
+   * leader. When another node is the leader, each call counts as one new client toward the redirect quota.
+   * `mustStay` is set for a client that cannot reach the leader, which is forwarded regardless of the quota.
    */
-  mayStay(): boolean {
+  mayStay(mustStay = false): boolean {
     if (performance.now() - this.#polledMs > 2 * pollEveryMs) this.#poll();
-    return this.#serving === "none" || (this.#serving !== "here" && !this.#takeRedirect());
+    return this.#serving === "none" || (this.#serving !== "here" && (mustStay || !this.#takeRedirect()));
   }
 
   /** Counts a new client, and returns true if it is within the current window's redirect quota. */

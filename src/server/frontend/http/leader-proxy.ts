@@ -1,9 +1,10 @@
 /**
  * Proxies requests to the leader for clients that cannot follow a redirect, such as a web page restricted to
- * its own origin. These clients send the `Holdfast-Pass-On` header. Only operator routes are proxied, because
- * they never long-poll.
+ * its own origin, or a holder that is partitioned from the leader. These clients send the `Holdfast-Pass-On`
+ * header. Only routes that never long-poll are proxied: those of operators, and those that keep or end a hold.
  */
 import type { FastifyReply } from "fastify";
+import { passOnHeader } from "../../../api/frames.ts";
 import { routeOf } from "../../../api/routes.ts";
 import type { RequestFrame } from "../../../api/schemas.ts";
 import type { HttpServerOptions } from "../handlers/contract.ts";
@@ -14,6 +15,8 @@ import type { ForwardedCaller, Forwarding } from "./forwarding.ts";
 
 /** Maximum number of concurrent proxied requests. Further requests are redirected. */
 const proxiedMax = 64;
+
+const holderRoutes: ReadonlySet<NodeRoute> = new Set(["keep-alive", "release-claim", "close-session"]);
 
 export interface ProxiedRequest {
   readonly id: NodeRoute;
@@ -59,8 +62,8 @@ export class LeaderProxy {
   }
 
   canProxy({ id, request }: Pick<ProxiedRequest, "id" | "request">): boolean {
-    const isRequested = request.headers["holdfast-pass-on"] !== undefined;
-    return isRequested && routeOf(id).needs === "operate" && this.#inFlight < proxiedMax;
+    const isProxied = routeOf(id).needs === "operate" || holderRoutes.has(id);
+    return request.headers[passOnHeader] !== undefined && isProxied && this.#inFlight < proxiedMax;
   }
 
   /**
@@ -113,7 +116,15 @@ function callerOf({ address, request }: ProxiedRequest): ForwardedCaller {
 }
 
 function frameOf({ method, target, request }: ProxiedRequest): string {
-  const frame: RequestFrame = { n: 1, method, path: target, body: request.body as Record<string, unknown> };
+  const session = request.headers["holdfast-session"];
+  const body = request.body as Record<string, unknown>;
+  const frame: RequestFrame = {
+    n: 1,
+    method,
+    path: target,
+    ...(typeof session === "string" && { session }),
+    body,
+  };
   return JSON.stringify(frame);
 }
 

@@ -5,6 +5,7 @@
  */
 import type { IncomingHttpHeaders } from "node:http";
 import type { WebSocket } from "ws";
+import { passOnHeader } from "../../../api/frames.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import { type FrameCaller, type FrameCarrier, Frames, isRenewal } from "../handlers/frames.ts";
 import { runGuarded } from "../handlers/render/problems.ts";
@@ -63,6 +64,7 @@ export function serveWebSocket(context: HttpContext, socket: WebSocket, opened: 
       };
       return { address: from.address, headers };
     },
+    mustStay: opened.headers[passOnHeader] !== undefined,
     send,
     isReading: () => socket.bufferedAmount < unreadBytes,
     close,
@@ -79,7 +81,12 @@ export function serveWebSocket(context: HttpContext, socket: WebSocket, opened: 
     if (socket.readyState !== socket.OPEN) return;
     // This node is no longer the leader. A client with no pending requests can be forwarded instead of
     // reconnecting.
-    if (forwarder === undefined && isNotLeader() && frames?.isIdle !== false && forwarding?.mayStay())
+    if (
+      forwarder === undefined &&
+      isNotLeader() &&
+      frames?.isIdle !== false &&
+      forwarding?.mayStay(client.mustStay)
+    )
       forwarder = forwarding.add(client);
     if (forwarder === undefined) handleLocally(text);
     else forwarder.take(text);

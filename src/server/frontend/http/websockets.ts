@@ -6,7 +6,7 @@ import type { IncomingMessage, Server } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import { frameProtocol } from "../../../api/frames.ts";
+import { frameProtocol, passOnHeader } from "../../../api/frames.ts";
 import { contextFor } from "../handlers/context.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import type { FrameCaller } from "../handlers/frames.ts";
@@ -51,8 +51,8 @@ export function serveSockets(
   });
   const callers = new WeakMap<WebSocket, FrameCaller>();
   const upgrade = (request: IncomingMessage, socket: Socket, head: Buffer): void => {
-    if (!isConnecting(context, request, () => forwarding?.mayStay() === true))
-      return ignoreUpgrade(server, request, socket, head);
+    const mayStay = (): boolean => forwarding?.mayStay(request.headers[passOnHeader] !== undefined) === true;
+    if (!isConnecting(context, request, mayStay)) return ignoreUpgrade(server, request, socket, head);
     sockets.handleUpgrade(request, socket, head, (opened) => {
       const from = {
         identify: () => identifyCaller(context.options, request),

@@ -78,7 +78,7 @@ export const reasons: Readonly<Record<string, Described<string>>> = {
     connection: "This connection has too many pending requests or unread responses.",
     connections: "The node has reached `node.connections`.",
     memory: "Request bodies have reached their memory limit.",
-    watchers: "There are too many long polls for changes.",
+    watchers: "There are too many long polls for changes, or for a new leader.",
     snapshot: "The snapshot for this request failed.",
   } satisfies Described<NodeOverload> & Described<string>,
   "503 no-leader": { "not-started": "The node has not joined a cluster yet." },

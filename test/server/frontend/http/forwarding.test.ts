@@ -288,7 +288,7 @@ describe("a client that cannot follow a redirect", () => {
     await nodes.a.request("POST", "/v1/claims", { claimId, sessionId, lock: claimId });
   }
 
-  it("gets the leader's response with Holdfast-Pass-On, but only for operator requests", async () => {
+  it("gets the leader's response with Holdfast-Pass-On, for an operator request but not for a new session", async () => {
     await hold("held-at-a");
     const revoke = (headers: Record<string, string>) =>
       nodes.b.request("POST", "/v1/claims/held-at-a:revoke", { reason: "hotfix", inMs: 60_000 }, headers);
@@ -301,6 +301,31 @@ describe("a client that cannot follow a redirect", () => {
     expect(done.body).toMatchObject({ claimId: "held-at-a", revoke: { reason: "hotfix" } });
     expect(done.headers["holdfast-node"]).toBe(redirected.headers["holdfast-node"]);
     expect(done.headers).not.toHaveProperty("location");
+  });
+
+  it("can renew, release and close over HTTP", async () => {
+    await hold("kept-open");
+    const headers = { ...passOnHeader, "holdfast-session": "session-of-kept-open" };
+
+    const renewed = await nodes.b.request("POST", "/v1/sessions/session-of-kept-open:keepalive", {}, headers);
+    const released = await nodes.b.request("DELETE", "/v1/claims/kept-open", undefined, headers);
+    const closed = await nodes.b.request("DELETE", "/v1/sessions/session-of-kept-open", undefined, headers);
+
+    expect(renewed).toMatchObject({ status: 200, body: { leaseMs: expect.any(Number) } });
+    expect(released).toMatchObject({ status: 200, body: { reason: "released" } });
+    expect(closed.status).toBe(200);
+  });
+
+  it("keeps its WebSocket at a follower that redirects all other clients", async () => {
+    redirectedClients = 100;
+    await hold("kept-open");
+    await expect(connectTo("b")).rejects.toThrow("307");
+    const client = await openFrames(nodes.b.url, passOnHeader);
+    clients.push(client);
+
+    client.socket.send(renewal(1, "session-of-kept-open"));
+
+    expect(await client.responseTo(1)).toMatchObject({ status: 200 });
   });
 
   it("gets an `indeterminate` error if the outcome of its forwarded request is unknown", async () => {

@@ -11,9 +11,22 @@ import { firstToExpire } from "../../../certs/folder.ts";
 import type { FetchStatus, NodeStatus, View } from "../../../node/contract.ts";
 import type { HttpServerOptions } from "../contract.ts";
 import type { Exchange } from "../exchange.ts";
+import type { Dispatch, HandlerRequest } from "../handler-request.ts";
 import { invalid } from "../render/problems.ts";
+import { reauthorize } from "../request/authorize.ts";
+import { parsePollMs } from "../request/fields.ts";
+import { awaitLaterTerm } from "../watch/term-polls.ts";
 
-export function getCluster(exchange: Exchange): void {
+export function getCluster(exchange: Exchange, _: Dispatch, incoming: HandlerRequest): void {
+  const { afterTerm } = exchange.request.query as { readonly afterTerm?: string };
+  if (afterTerm === undefined) return respondWithCluster(exchange);
+  awaitLaterTerm(exchange, { afterTerm: Number(afterTerm), pollMs: parsePollMs(exchange) }, () => {
+    // The token may have been deleted during the wait.
+    if (reauthorize(exchange, incoming) !== undefined) respondWithCluster(exchange);
+  });
+}
+
+function respondWithCluster(exchange: Exchange): void {
   const { node, context } = exchange;
   const status = node.status();
   const elsewhere = status.isRemoved === true ? node.notLeading() : undefined;

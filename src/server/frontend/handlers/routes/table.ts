@@ -35,9 +35,10 @@ import { whoami } from "./whoami.ts";
 type Handler = (exchange: Exchange, dispatch: Dispatch) => void;
 /** A handler that re-authorizes its caller before responding. */
 type PollHandler = (exchange: Exchange, dispatch: Dispatch, request: HandlerRequest) => void;
+type PollRoute = "get-changes" | "get-cluster";
 
 export const handlers: Readonly<
-  Record<Exclude<NodeRoute, "get-changes">, Handler> & Record<"get-changes", PollHandler>
+  Record<Exclude<NodeRoute, PollRoute>, Handler> & Record<PollRoute, PollHandler>
 > = {
   "open-session": openSession,
   "list-sessions": listSessions,

@@ -1,0 +1,52 @@
+/** `GET /v1/cluster?afterTerm=…`, the long poll for a new leader. */
+import { afterEach, beforeEach, expect, it } from "vitest";
+import { delegate, type ServerFixture, startServer } from "./harness.ts";
+
+let server: ServerFixture;
+let term: number;
+let leader: string | undefined;
+
+beforeEach(async () => {
+  [term, leader] = [3, "n2"];
+  server = await startServer({
+    wrap: (node) => {
+      const wrapped = delegate(node, {
+        notLeading: () => ({ kind: "not-leader", leader }),
+        status: () => ({ ...node.status(), term, leader }),
+      });
+      return Object.defineProperty(wrapped, "term", { get: () => term });
+    },
+  });
+});
+
+afterEach(() => server.close());
+
+const poll = (query: string) => server.request("GET", `/v1/cluster?${query}`);
+
+it("a poll for a new leader returns immediately if one is already known, or after pollMs without one", async () => {
+  expect(await poll("afterTerm=2")).toMatchObject({ status: 200, body: { term: 3 } });
+  expect(await poll("afterTerm=3&pollMs=30")).toMatchObject({ status: 200, body: { term: 3 } });
+  expect(await poll("afterTerm=3&pollMs=25001")).toMatchObject({ status: 422 });
+});
+
+it("a poll for a new leader outlasts an election and returns its winner", async () => {
+  const pending = poll("afterTerm=3");
+  [term, leader] = [4, undefined];
+  await poll("afterTerm=3&pollMs=100");
+
+  leader = "n3";
+
+  expect(await pending).toMatchObject({ status: 200, body: { term: 4, leader: "n3" } });
+});
+
+it("polls for a new leader beyond a caller's share are rejected, and the slots are reused", async () => {
+  // The fixture allows 100 connections, of which polls get a tenth, and one caller 90% of that.
+  const share = 9;
+  const polls = Array.from({ length: share + 1 }, () => poll("afterTerm=3"));
+
+  expect(await Promise.race(polls)).toMatchObject({ status: 503, body: { reason: "watchers" } });
+  term = 4;
+
+  expect((await Promise.all(polls)).filter(({ status }) => status === 200)).toHaveLength(share);
+  expect(await poll("afterTerm=4&pollMs=1")).toMatchObject({ status: 200 });
+});
