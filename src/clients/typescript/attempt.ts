@@ -1,4 +1,5 @@
 /** Sends a request once, to one node. Redirects and retries are handled in `requests.ts`. */
+import { passOnHeader } from "../../api/frames.ts";
 import type { ClientHost } from "./host.ts";
 import type { ClientHttpRequest, ClientHttpResponse, Ending, HttpFailure } from "./http-types.ts";
 import { parseObject, parseProblem, type RawResponse } from "./responses.ts";
@@ -29,6 +30,8 @@ export interface ApiRequest {
    */
   readonly attemptMs?: number | "half";
   readonly signal?: AbortSignal | undefined;
+  /** True if the request is for the node that it is sent to, not for the leader. */
+  readonly isDirect?: boolean;
   /**
    * Returns false if another node may have a better response. In that case, this response is used only after
    * all nodes have been tried.
@@ -42,7 +45,8 @@ export interface ApiResponse extends RawResponse {
 }
 
 export type Attempt =
-  | { readonly kind: "response"; readonly response: ApiResponse }
+  /** `term` is the Raft term of the node, or NaN if the response does not report it. */
+  | { readonly kind: "response"; readonly response: ApiResponse; readonly term: number }
   /** 307: another node is the leader, and the request had no effect. */
   | { readonly kind: "redirect"; readonly origin: string }
   | { readonly kind: "failure"; readonly failure: AttemptFailure };
@@ -81,19 +85,22 @@ export interface AttemptFailure {
  */
 export const transientStatuses: ReadonlySet<number> = new Set([408, 502, 503, 504]);
 
-/** A node that takes longer than this to respond is probably overloaded or hung. */
-const silentMs = 1_000;
-const leaderCheckEveryMs = 500;
+/** After this long, an attempt may be waiting for a dead node. */
+const slowMs = 250;
+/** The leader delays keepalives by up to 250 ms, and idle holders must not all start to watch. */
+const slowKeepAliveMs = 1_000;
 
 export interface AttemptLimits {
   readonly timeoutMs: number;
+  /** Whether to ask a follower to proxy the request to the leader. Default: false. */
+  readonly passOn?: boolean;
   /** Called if a node queued the request but the attempt ended before the claim was granted or denied. */
   readonly held: () => void;
   /**
-   * Polled while the node is unresponsive. Resolves to true if the cluster has elected another leader, in
-   * which case the attempt is abandoned.
+   * Called when the attempt has become slow, with a function that ends it. Returns a function to call when the
+   * attempt has ended.
    */
-  readonly isPassed?: () => Promise<boolean>;
+  readonly slow?: (giveUp: () => void) => () => void;
 }
 
 /** Sends the request to one node. Throws the abort reason if `request.signal` is aborted. */
@@ -101,7 +108,7 @@ export async function attempt(
   host: ClientHost,
   origin: string,
   request: ApiRequest,
-  { timeoutMs, held, isPassed }: AttemptLimits,
+  { timeoutMs, held, slow, passOn = false }: AttemptLimits,
 ): Promise<Attempt> {
   const { signal, heldMs, body } = request;
   const ending: Ending = {};
@@ -114,15 +121,16 @@ export async function attempt(
     isLate = true;
     abort();
   };
-  let cancelTimer = (): void => undefined;
-  const wait = (leftMs: number, ms: number): void => {
-    cancelTimer = host.after(Math.min(ms, leftMs), () => {
-      if (ms >= leftMs) return giveUp();
-      wait(leftMs - ms, leaderCheckEveryMs);
-      void isPassed?.().then((passed) => passed && giveUp());
-    });
-  };
-  wait(timeoutMs, (heldMs ?? 0) + silentMs);
+  // One timer at a time, because most attempts end before the first.
+  const slowAfterMs = Math.min(timeoutMs, request.attemptMs === "half" ? slowKeepAliveMs : slowMs);
+  let isSlow = false;
+  let stopWatching: (() => void) | undefined;
+  let cancelTimer = host.after(slowAfterMs, () => {
+    if (!isHeld && slowAfterMs === timeoutMs) return giveUp();
+    isSlow = true;
+    if (!isHeld) cancelTimer = host.after(timeoutMs - slowAfterMs, giveUp);
+    stopWatching = slow?.(giveUp);
+  });
   const undecided = (result: Attempt): Attempt => {
     if (isHeld) held();
     return result;
@@ -130,13 +138,14 @@ export async function attempt(
   const httpRequest: ClientHttpRequest = {
     method: request.method,
     ending,
-    headers: headersOf(request),
+    ...(request.isDirect === true && { isDirect: true }),
+    headers: headersOf(request, passOn),
     ...(body === undefined ? undefined : { body: JSON.stringify(body) }),
     ...(heldMs === undefined
       ? undefined
       : {
           queued() {
-            cancelTimer();
+            if (isSlow) cancelTimer();
             isHeld = true;
             request.queued?.();
           },
@@ -152,15 +161,17 @@ export async function attempt(
   } finally {
     hasEnded = true;
     cancelTimer();
+    stopWatching?.();
     signal?.removeEventListener("abort", abort);
   }
 }
 
-function headersOf({ body, sessionId }: ApiRequest): Record<string, string> {
+function headersOf({ body, sessionId }: ApiRequest, passOn: boolean): Record<string, string> {
   return {
     accept: "application/json",
     ...(body === undefined ? {} : { "content-type": "application/json" }),
     ...(sessionId === undefined ? {} : { "holdfast-session": sessionId }),
+    ...(passOn && { [passOnHeader]: "yes" }),
   };
 }
 
@@ -199,7 +210,11 @@ function classify(origin: string, received: ClientHttpResponse): Attempt {
     };
     return { kind: "failure", failure };
   }
-  return { kind: "response", response: toApiResponse(received, body) };
+  return {
+    kind: "response",
+    response: toApiResponse(received, body),
+    term: Number(headers["holdfast-term"]),
+  };
 }
 
 /**

@@ -7,7 +7,7 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { RawData, WebSocket } from "ws";
-import { frameProtocol, movedCode, queuedStatus } from "../../api/frames.ts";
+import { frameProtocol, movedCode, passOnHeader, queuedStatus } from "../../api/frames.ts";
 import { transientStatuses } from "./attempt.ts";
 import { caFor, tokenFor } from "./credentials.ts";
 import { type ClientHost, hostTrusting } from "./host.ts";
@@ -71,14 +71,14 @@ class Connections {
   async exchange(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse> {
     const origin = url.slice(0, url.indexOf("/", "https://".length));
     const isOverHttp = this.#isClosed || (this.#httpOnly.get(origin) ?? 0) > performance.now();
-    if (isOverHttp) return this.#sendOverHttp(url, request);
-    const connection = this.#to(origin);
+    if (isOverHttp || request.isDirect === true) return this.#sendOverHttp(url, request);
+    const connection = this.#to(origin, request);
     const response = await connection.send(url.slice(origin.length), request);
     if (response.status !== 401 || !connection.hasOldToken()) return response;
     // The node rejected the token that was sent in the handshake, so the request had no effect. Reconnect
     // with the new token.
     connection.end();
-    return this.#isClosed ? response : this.#to(origin).send(url.slice(origin.length), request);
+    return this.#isClosed ? response : this.#to(origin, request).send(url.slice(origin.length), request);
   }
 
   #sendOverHttp(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse> {
@@ -92,10 +92,12 @@ class Connections {
     return ![...this.#httpOnly.values()].some((untilMs) => untilMs > performance.now());
   }
 
-  #to(origin: string): Connection {
+  /** Returns the connection to a node. If there is none, `request` decides whether it asks to be proxied. */
+  #to(origin: string, request: ClientHttpRequest): Connection {
     const known = this.#byOrigin.get(origin);
     if (known !== undefined) return known;
     const connection = new Connection(origin, this.#beatMs, this.#host, {
+      passOn: request.headers?.[passOnHeader] !== undefined,
       sendOverHttp: (url, request) => this.#sendOverHttp(url, request),
       // Close the old connections, so that their pending requests fail and are retried on the new one. The
       // client switches nodes only after the previous node has failed or lost leadership.
@@ -125,7 +127,9 @@ interface PendingRequest {
   readonly reject: (failure: unknown) => void;
 }
 
-interface Events {
+interface ConnectionParts {
+  /** Whether to ask a follower to proxy this connection to the leader. */
+  readonly passOn: boolean;
   sendOverHttp(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse>;
   opened(): void;
   closed(): void;
@@ -137,7 +141,7 @@ class Connection {
   readonly #origin: string;
   readonly #beatMs: number;
   readonly #trust: Pick<ClientHost, "ca" | "token">;
-  readonly #events: Events;
+  readonly #parts: ConnectionParts;
   readonly #pending = new Map<number, PendingRequest>();
   /** Request numbers and frames that have not been sent yet. */
   #unsent: (readonly [number, string])[] = [];
@@ -155,11 +159,16 @@ class Connection {
   #beatAtMs = 0;
   #isSilent = false;
 
-  constructor(origin: string, beatMs: number, trust: Pick<ClientHost, "ca" | "token">, events: Events) {
+  constructor(
+    origin: string,
+    beatMs: number,
+    trust: Pick<ClientHost, "ca" | "token">,
+    parts: ConnectionParts,
+  ) {
     this.#origin = origin;
     this.#beatMs = beatMs;
     this.#trust = trust;
-    this.#events = events;
+    this.#parts = parts;
     this.#connect().catch(() => {
       // The `ws` module may be missing from a bundle.
       this.#overHttp(this.#end());
@@ -207,7 +216,10 @@ class Connection {
     this.#token = token;
     const webSocket = new Client(url, frameProtocol, {
       ...(ca === undefined ? undefined : { ca }),
-      ...(token === undefined ? undefined : { headers: { "holdfast-token": token } }),
+      headers: {
+        ...(token !== undefined && { "holdfast-token": token }),
+        ...(this.#parts.passOn && { [passOnHeader]: "yes" }),
+      },
       perMessageDeflate: false,
       handshakeTimeout: handshakeMsMax,
       lookup,
@@ -239,7 +251,7 @@ class Connection {
 
   #open(): void {
     this.#isOpen = true;
-    this.#events.opened();
+    this.#parts.opened();
     this.#flush();
     this.#beatAtMs = performance.now();
     this.#beating = setInterval(() => this.#beat(), this.#beatMs);
@@ -326,13 +338,13 @@ class Connection {
   }
 
   #overHttp(waiting: readonly PendingRequest[]): void {
-    this.#events.unsupported();
+    this.#parts.unsupported();
     for (const { path, request, resolve, reject } of waiting) {
       // Disable the caller's timeout and apply `heldMsMax` instead. The node may hold this request open for
       // up to 25 s, and it sends no "queued" notification over HTTP.
       request.queued?.();
       const limit = setTimeout(() => request.ending?.end?.(), heldMsMax);
-      this.#events
+      this.#parts
         .sendOverHttp(this.#origin + path, request)
         .finally(() => clearTimeout(limit))
         .then(resolve, reject);
@@ -356,7 +368,7 @@ class Connection {
     if (this.#hasEnded) return waiting;
     this.#hasEnded = true;
     clearInterval(this.#beating);
-    this.#events.closed();
+    this.#parts.closed();
     return waiting;
   }
 }

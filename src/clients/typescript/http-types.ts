@@ -8,6 +8,8 @@ export interface ClientHttpRequest {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
+  /** True if the request is for this very node, so it must not use the connection to the leader. */
+  readonly isDirect?: boolean;
   /** The transport sets `ending.end` to a function that aborts the request. */
   readonly ending?: Ending;
   /**

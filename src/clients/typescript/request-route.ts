@@ -15,7 +15,13 @@ export class RequestRoute {
   /** The nodes that have redirected the request since the last call to `rotate`, in order. */
   #redirectedBy: string[] = [];
 
-  constructor(origin: string) {
+  /** True if the current attempt should ask a follower to proxy the request. */
+  passOn: boolean;
+  /** The nodes that this request could not reach. */
+  readonly #unreachable = new Set<string>();
+
+  constructor(origin: string, passOn = false) {
+    this.passOn = passOn;
     this.origin = origin;
     this.#turn = origin;
   }
@@ -29,6 +35,14 @@ export class RequestRoute {
     const via = this.#redirectedBy.at(-1);
     const isRedirect = result.kind === "redirect";
     const isDowngrade = isRedirect && isLessSecure(result.origin, origin);
+    // The follower may still reach the leader that this client cannot. If it redirects again, it cannot proxy.
+    if (isRedirect && !this.passOn && this.#unreachable.has(result.origin)) {
+      this.passOn = true;
+      return undefined;
+    }
+    this.passOn = false;
+    if (!isRedirect && ["late", "refused", "broken"].includes(result.failure.kind))
+      this.#unreachable.add(origin);
     if (isRedirect && !isDowngrade && this.#redirectedBy.length < redirectsMax) {
       this.#redirectedBy.push(origin);
       this.origin = result.origin;
@@ -50,19 +64,20 @@ export class RequestRoute {
   rotate(endpoints: readonly string[]): void {
     const first = endpoints.indexOf(this.#turn) + 1;
     const following = [...endpoints.slice(first), ...endpoints.slice(0, first)];
-    this.#moveTo(following.find((each) => each !== this.origin) ?? this.origin);
+    this.moveTo(following.find((each) => each !== this.origin) ?? this.origin);
   }
 
   /** Moves to an endpoint that has not been tried yet. Returns false if there is none. */
   moveToUntried(endpoints: readonly string[]): boolean {
     const other = endpoints.find((each) => !this.tried.has(each));
-    if (other !== undefined) this.#moveTo(other);
+    if (other !== undefined) this.moveTo(other);
     return other !== undefined;
   }
 
-  #moveTo(origin: string): void {
+  moveTo(origin: string): void {
     this.origin = origin;
     this.#turn = origin;
+    this.passOn = false;
   }
 }
 

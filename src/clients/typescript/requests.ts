@@ -15,6 +15,7 @@ import {
 } from "./attempt.ts";
 import { findOtherCluster } from "./cluster-id-check.ts";
 import { type ClientHost, jitter, machineHost } from "./host.ts";
+import { LeaderWatch } from "./leader-watch.ts";
 import { NoResponse, RequestFailures } from "./request-failures.ts";
 import { RequestRoute } from "./request-route.ts";
 import { viewOf } from "./responses.ts";
@@ -95,15 +96,13 @@ class RotatingRequests implements Requests {
   /** True once any node has responded. */
   #hasResponded = false;
   #check: Promise<void> | undefined;
-  /**
-   * The latest term in which a node reported a leader. NaN until the first report, so that comparing any term
-   * against it yields false.
-   */
-  #term = Number.NaN;
-  #termQueries = 0;
-  #termQuery: Promise<void> | undefined;
+  readonly #watch: LeaderWatch;
+  /** How often the watch has found a new leader. */
+  #failovers = 0;
   /** The node that sent the last response, which is usually the leader. */
   #origin: string;
+  /** True if that node was asked to proxy, because the leader was unreachable. */
+  #passOn = false;
 
   constructor(options: RequestsOptions) {
     this.#options = options;
@@ -113,6 +112,15 @@ class RotatingRequests implements Requests {
     this.#endpoints = (isLasting ? this.#host.inOrder?.(endpoints) : undefined) ?? endpoints;
     this.#origin = this.#endpoints[0] ?? "";
     this.#learnAgainMs = isLasting ? 0 : Number.POSITIVE_INFINITY;
+    this.#watch = new LeaderWatch(
+      this.#host,
+      () => this.#endpoints,
+      (leader) => {
+        this.#origin = leader;
+        this.#passOn = false;
+        this.#failovers++;
+      },
+    );
   }
 
   get endpoints(): readonly string[] {
@@ -127,7 +135,7 @@ class RotatingRequests implements Requests {
     const { signal = this.#options.ended } = request;
     const startedMs = this.#nowMs();
     const time = new RequestTime(request, this.#options);
-    const route = new RequestRoute(this.#origin);
+    const route = new RequestRoute(this.#origin, this.#passOn);
     const failures = new RequestFailures();
     /** A response that `isEnough` rejected, kept in case no other node returns a better one. */
     let fallback: ApiResponse | undefined;
@@ -137,7 +145,8 @@ class RotatingRequests implements Requests {
       route.tried.add(origin);
       const { limitMs, isCutShort } = time.nextAttempt();
       const sentMs = this.#nowMs();
-      const limits = this.#limitsOf(origin, limitMs);
+      const failovers = this.#failovers;
+      const limits = this.#limitsOf(route, limitMs);
       const result = await attempt(this.#host, origin, request, limits);
       // Time beyond the attempt's timeout does not count against the request's time budget. An attempt
       // overruns only when this process was busy.
@@ -148,7 +157,8 @@ class RotatingRequests implements Requests {
       }
       if (result.kind === "response") {
         if (request.isEnough?.(result.response) !== false || !route.moveToUntried(this.#endpoints)) {
-          this.#recordResponse(origin, startedMs);
+          this.#recordResponse(route, startedMs);
+          if (result.term > 0) this.#watch.term = result.term;
           return result.response;
         }
         fallback = result.response;
@@ -159,7 +169,8 @@ class RotatingRequests implements Requests {
         failures.isAnyReached = true;
         continue;
       }
-      const pauseMs = this.#pauseMs(failures.count, failure);
+      const hasNewLeader = this.#failovers > failovers && this.#origin !== origin;
+      const pauseMs = hasNewLeader ? 0 : this.#pauseMs(failures.count, failure);
       failures.add(origin, failure, { isCutShort, hasResponded: this.#hasResponded });
       const isHopeless = failures.areAllHopeless(this.#endpoints);
       if (isHopeless || this.#isNothingListening(failures) || pauseMs >= time.leftMs) {
@@ -168,23 +179,29 @@ class RotatingRequests implements Requests {
       }
       time.spend(pauseMs);
       await sleep(pauseMs, signal, this.#host);
-      route.rotate(this.#endpoints);
+      if (hasNewLeader) route.moveTo(this.#origin);
+      else route.rotate(this.#endpoints);
     }
   }
 
-  #limitsOf(origin: string, timeoutMs: number): AttemptLimits & { readonly wasHeld: boolean } {
-    const sentInTerm = this.#term;
+  #limitsOf(
+    { origin, passOn }: RequestRoute,
+    timeoutMs: number,
+  ): AttemptLimits & { readonly wasHeld: boolean } {
+    const sentInTerm = this.#watch.term;
     const limits = {
       timeoutMs,
+      passOn,
       wasHeld: false,
       held: (): void => void (limits.wasHeld = true),
-      isPassed: (): Promise<boolean> => this.#hasNewLeader(origin, sentInTerm),
+      slow: (giveUp: () => void) => this.#watch.add({ origin, sentInTerm, giveUp }),
     };
     return limits;
   }
 
-  #recordResponse(origin: string, startedMs: number): void {
+  #recordResponse({ origin, passOn }: RequestRoute, startedMs: number): void {
     this.#origin = origin;
+    this.#passOn = passOn;
     this.#hasResponded = true;
     // Membership can change during a client's lifetime.
     if (startedMs >= this.#learnAgainMs) void this.learnMembers();
@@ -206,38 +223,11 @@ class RotatingRequests implements Requests {
     return Math.min(pauseMsMin * 2 ** round, pauseMsMax) * jitter(this.#host);
   }
 
-  /**
-   * Asks another node whether there has been an election since the request was sent. If so, the old leader
-   * may be hung. A request that is merely slow is abandoned at most once. All in-flight requests share one
-   * query.
-   */
-  async #hasNewLeader(origin: string, sentInTerm: number): Promise<boolean> {
-    this.#termQuery ??= this.#queryTerm(origin).finally(() => {
-      this.#termQuery = undefined;
-    });
-    await this.#termQuery;
-    return this.#term > sentInTerm;
-  }
-
-  async #queryTerm(origin: string): Promise<void> {
-    const others = this.#endpoints.filter((each) => each !== origin);
-    const other = others[this.#termQueries++ % others.length];
-    if (other === undefined) return;
-    const limits = { timeoutMs: learnMsMax, held: () => undefined };
-    const result = await attempt(this.#host, other, getCluster, limits);
-    if (result.kind === "response") this.#noteTerm(viewOf(result.response));
-  }
-
-  #noteTerm({ term, leader }: Partial<ClusterView> = {}): void {
-    if (typeof term !== "number" || leader === undefined) return;
-    this.#term = Math.max(this.#term || 0, term);
-  }
-
   async learnMembers(): Promise<void> {
     this.#learnAgainMs = this.#nowMs() + (this.#options.learnEveryMs ?? learnEveryMs);
     try {
       const cluster = viewOf<ClusterView>(await this.request({ ...getCluster, timeoutMs: learnMsMax }));
-      this.#noteTerm(cluster);
+      if (cluster?.leader !== undefined) this.#watch.term = cluster.term;
       const members = cluster?.members ?? [];
       const learned = members.flatMap(({ http }) => (typeof http === "string" ? [originOf(http)] : []));
       this.adopt(learned);

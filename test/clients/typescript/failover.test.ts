@@ -1,0 +1,144 @@
+/** How requests get past a leader that is silent or unreachable, against scripted nodes on a fake clock. */
+import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { machineHost } from "../../../src/clients/typescript/host.ts";
+import type { ClientHttpRequest, ClientHttpResponse } from "../../../src/clients/typescript/http-types.ts";
+import { createRequests } from "../../../src/clients/typescript/requests.ts";
+
+const [n1, n2, n3] = ["http://n1:1", "http://n2:1", "http://n3:1"] as const;
+const endpoints = [n1, n2, n3];
+const members = endpoints.map((http) => ({ id: http, http }));
+const listLocks = { method: "GET", path: "/v1/locks" } as const;
+
+let cluster: { term: number; leader: string; silent?: string; holdsPolls: boolean; proxies: boolean };
+/** Every request, as `origin path`, with `+` if it asks to be proxied. */
+let sent: string[];
+let openPolls: Set<() => void>;
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  cluster = { term: 3, leader: n1, holdsPolls: true, proxies: true };
+  sent = [];
+  openPolls = new Set();
+});
+
+afterEach(() => void vi.useRealTimers());
+
+function elect(leader: string): void {
+  cluster = { ...cluster, term: cluster.term + 1, leader };
+  for (const respond of openPolls) respond();
+  openPolls.clear();
+}
+
+function exchange(
+  url: string,
+  { ending = {}, headers, queued }: ClientHttpRequest,
+): Promise<ClientHttpResponse> {
+  const { origin, pathname, search, searchParams } = new URL(url);
+  const passOn = headers?.["holdfast-pass-on"] !== undefined;
+  sent.push(`${origin} ${pathname}${search}${passOn ? "+" : ""}`);
+  return new Promise((resolve, reject) => {
+    const respond = (status: number, more = {}): void => {
+      const { term, leader } = cluster;
+      const own = { "holdfast-node": origin, "holdfast-term": String(term), ...more };
+      resolve({ status, headers: own, text: JSON.stringify({ term, leader, members }) });
+    };
+    const succeed = (): void => respond(200);
+    ending.end = () => {
+      openPolls.delete(succeed);
+      reject(new Error("aborted"));
+    };
+    if (origin === cluster.silent) queued?.();
+    else if (search !== "" && !cluster.holdsPolls) respond(422);
+    else if (Number(searchParams.get("afterTerm") ?? 0) >= cluster.term) openPolls.add(succeed);
+    else if (pathname === "/v1/cluster" || origin === cluster.leader || (passOn && cluster.proxies))
+      succeed();
+    else respond(307, { location: cluster.leader });
+  });
+}
+
+/** Returns a client that has talked to the leader n1, which then goes silent. */
+async function clientOfSilentLeader() {
+  const requests = createRequests({ endpoints, timeoutMs: 30_000, host: { ...machineHost, exchange } });
+  await requests.request(listLocks);
+  cluster.silent = n1;
+  sent = [];
+  return requests;
+}
+
+it("slow and queued requests share one poll, and move straight to the leader that it reports", async () => {
+  const requests = await clientOfSilentLeader();
+  const queued = { method: "POST", path: "/v1/claims", heldMs: 0 } as const;
+  const pending = [requests.request(listLocks), requests.request(queued)];
+  await vi.advanceTimersByTimeAsync(4_000);
+
+  elect(n3);
+  await vi.advanceTimersByTimeAsync(1);
+
+  expect(sent.filter((line) => !line.includes("afterTerm=4"))).toEqual([
+    `${n1} /v1/locks`,
+    `${n1} /v1/claims`,
+    `${n2} /v1/cluster?afterTerm=3&pollMs=25000`,
+    `${n3} /v1/locks`,
+    `${n3} /v1/claims`,
+  ]);
+  expect(await Promise.all(pending)).toMatchObject([{ status: 200 }, { status: 200 }]);
+  expect([openPolls.size, vi.getTimerCount()]).toEqual([0, 0]);
+});
+
+it("a queued request notices a new leader through nodes that cannot hold the poll", async () => {
+  const requests = await clientOfSilentLeader();
+  cluster.holdsPolls = false;
+  const pending = requests.request({ method: "POST", path: "/v1/claims", heldMs: 0 });
+  await vi.advanceTimersByTimeAsync(60_000);
+
+  elect(n2);
+  await vi.advanceTimersByTimeAsync(501);
+
+  expect(sent.filter((line) => line.includes("/v1/claims"))).toEqual([
+    `${n1} /v1/claims`,
+    `${n2} /v1/claims`,
+  ]);
+  expect((await pending).status).toBe(200);
+});
+
+it("an aborted request ends the poll, so that the process can exit", async () => {
+  const requests = await clientOfSilentLeader();
+  const controller = new AbortController();
+  const pending = requests.request({ ...listLocks, signal: controller.signal }).catch(() => "aborted");
+  await vi.advanceTimersByTimeAsync(300);
+  expect(openPolls.size).toBe(1);
+
+  controller.abort();
+  await vi.advanceTimersByTimeAsync(0);
+
+  expect([await pending, openPolls.size, vi.getTimerCount()]).toEqual(["aborted", 0, 0]);
+});
+
+it("a client that is redirected to a leader it cannot reach asks the follower to proxy from then on", async () => {
+  const requests = await clientOfSilentLeader();
+
+  const first = requests.request(listLocks);
+  await vi.advanceTimersByTimeAsync(5_001);
+  await first;
+  await requests.request(listLocks);
+
+  expect(sent.filter((line) => line.includes("/v1/locks"))).toEqual([
+    `${n1} /v1/locks`,
+    `${n2} /v1/locks`,
+    `${n2} /v1/locks+`,
+    `${n2} /v1/locks+`,
+  ]);
+});
+
+it("a client follows the redirect of a follower that does not proxy", async () => {
+  const requests = await clientOfSilentLeader();
+  cluster.proxies = false;
+  const pending = requests.request(listLocks);
+  await vi.advanceTimersByTimeAsync(4_000);
+
+  cluster.silent = "";
+  await vi.advanceTimersByTimeAsync(1_001);
+
+  expect(sent.slice(-2)).toEqual([`${n2} /v1/locks+`, `${n1} /v1/locks`]);
+  expect((await pending).status).toBe(200);
+});
