@@ -55,7 +55,7 @@ const puts = () => node.requests.filter(({ method }) => method === "PUT");
 
 it.each([
   ["of another token", "admin", /admin\.token contains token admin, not ci.*\n.*another file with --to/],
-  ["of another cluster", undefined, /does not recognize.*\n.*another file with --to, or delete this one/],
+  ["of another cluster", undefined, /does not recognize.*\n.*another file with --to, or delete this file/],
 ])("token set changes nothing if the target file contains the secret %s", async (_, owner, message) => {
   const file = join(folder, "admin.token");
   writeFileSync(file, `${secret}\n`, { mode: 0o640 });
