@@ -42,7 +42,8 @@ export function proxyToLeader(
   reply: FastifyReply,
   redirect: { readonly status: number; readonly headers: Record<string, string>; readonly text: string },
 ): void {
-  const { location: _, "holdfast-leader": __, ...headers } = redirect.headers;
+  // The revision is omitted, because this node may not have applied the entry that the response reports.
+  const { location: _, "holdfast-leader": __, "holdfast-revision": ___, ...headers } = redirect.headers;
   const onDisconnect = proxy.take(proxied, (response) => {
     const type = (response?.status ?? 0) < 400 ? jsonType : problemType;
     if (response === undefined) reply.code(redirect.status).headers(redirect.headers).send(redirect.text);

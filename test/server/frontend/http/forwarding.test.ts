@@ -314,6 +314,8 @@ describe("a client that cannot follow a redirect", () => {
     expect(renewed).toMatchObject({ status: 200, body: { leaseMs: expect.any(Number) } });
     expect(released).toMatchObject({ status: 200, body: { reason: "released" } });
     expect(closed.status).toBe(200);
+    for (const response of [renewed, released, closed])
+      expect(response.headers).not.toHaveProperty("holdfast-revision");
   });
 
   it("keeps its WebSocket at a follower that redirects all other clients", async () => {
