@@ -25,7 +25,8 @@ members:
 timing:
   tickMs: 50 # heartbeatMs and electionTimeoutMs must be multiples of this
   heartbeatMs: 100
-  electionTimeoutMs: 750 # must exceed twice heartbeatMs; failover takes one to two times this value
+  electionTimeoutMs: 750 # must exceed twice heartbeatMs; a failover takes at most about twice this value
+  # earlySuspicion: true # replace a leader after three missed heartbeats; off by default if you change electionTimeoutMs
 
 # Replicated settings. They are read from the first leader's file at bootstrap, and then apply to every node.
 settings:

@@ -24,6 +24,7 @@ export const logEvents = {
   role: "The node's Raft role or leader changed. `withoutLeaderMs` is the time without a leader.",
   campaign: "The node started an election. `quietMs` is the time since the leader's last message.",
   "leader-lost": "The leader's process is gone.",
+  "leader-silent": "The leader has missed several heartbeats.",
   transfer: "A leadership transfer started, was sent or was aborted.",
   "no-leader": "The node has known no leader for five seconds.",
   "member-unreachable": "A member has been unreachable for five seconds.",

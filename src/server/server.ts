@@ -416,6 +416,7 @@ class RunningServer implements Server {
         since: identity.since ?? 0,
         electionTicks: Math.ceil(electionTimeoutMs / tickMs),
         heartbeatTicks: Math.ceil(heartbeatMs / tickMs),
+        suspectsEarly: config.timing.earlySuspicion,
       },
       initialMembers: identity.state === "founded" ? rosterMembers(identity.founders ?? {}) : [],
       prng: createPrng(randomBytes(6).readUIntBE(0, 6)),

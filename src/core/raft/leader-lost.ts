@@ -1,19 +1,20 @@
 /**
- * The leader-lost hint lets the cluster replace a crashed leader within a few ticks instead of after an
- * election timeout. The hint requires the host to have evidence that the leader's process has exited. Any one
- * of these suffices:
+ * The leader-lost hint lets the cluster replace a failed leader within a few ticks instead of after an
+ * election timeout. A follower raises it when the leader has been silent for unusually long (`silence.ts`), or
+ * when the host has evidence that the leader's process has exited. Any one of these is evidence:
  * - The leader's connections closed and a reconnect was refused.
  * - A new process responded with a different boot ID.
  * - The old process announced its shutdown.
  *
- * The followers then campaign in turn. Voters grant their votes if they have detected the loss of the same
- * leader. Safety depends only on the votes. Deviates: the Raft papers have no such hint. The hint cannot
- * disrupt a leader that can reach a quorum; docs/internals/raft-and-chubby.md explains why.
+ * The followers then campaign in turn. Voters grant their votes if they have lost the same leader. Safety
+ * depends only on the votes. Deviates: the Raft papers have no such hint. The hint cannot disrupt a leader
+ * whose messages reach a quorum on time; docs/internals/raft-and-chubby.md explains why.
  */
 import { isVoter, votersWithout } from "./configuration.ts";
 import { becomePreCandidate, respondToDeferred } from "./election.ts";
+import { isLeaderSilent } from "./silence.ts";
 import { isOwnWriteOlderThan, type RaftState, trace } from "./state.ts";
-import type { MemberId } from "./types.ts";
+import type { LeaderLossCause, MemberId } from "./types.ts";
 
 /** Length of one voter's campaign slot: enough for a round of votes on a healthy network. */
 const slotTicks = 2;
@@ -24,11 +25,21 @@ const slotTicks = 2;
  */
 export function handleLeaderLost(state: RaftState, member: MemberId): void {
   if (state.role !== "follower" || state.leader !== member || state.lostLeader !== undefined) return;
-  const hint = { leader: member, term: state.currentTerm };
-  state.lostLeader = { hint, sinceTick: state.ticks, skipSlot: false };
-  trace(state, { kind: "leader-lost", ...hint });
+  raiseHint(state, member, "leader-lost");
   respondToDeferred(state);
   maybeCampaignOnHint(state);
+}
+
+/** Raises the hint if the leader has been silent for too long. Called at the start of every tick. */
+export function maybeSuspectLeader(state: RaftState): void {
+  if (state.role !== "follower" || state.leader === undefined || state.lostLeader !== undefined) return;
+  if (isLeaderSilent(state)) raiseHint(state, state.leader, "leader-silent");
+}
+
+function raiseHint(state: RaftState, leader: MemberId, cause: LeaderLossCause): void {
+  const hint = { leader, term: state.currentTerm };
+  state.lostLeader = { hint, cause, sinceTick: state.ticks, skipSlot: false };
+  trace(state, { kind: cause, ...hint });
 }
 
 /**
@@ -47,5 +58,6 @@ export function maybeCampaignOnHint(state: RaftState): void {
     return;
   }
   if (isOwnWriteOlderThan(state, config.electionTicks)) return;
-  becomePreCandidate(state, lostLeader.hint, "the leader's process is gone");
+  const reason = lostLeader.cause === "leader-lost" ? "the leader's process is gone" : "the leader is silent";
+  becomePreCandidate(state, lostLeader.hint, reason);
 }

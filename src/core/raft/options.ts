@@ -13,6 +13,8 @@ export interface RaftConfig {
   /** Minimum election timeout. Each member picks a random timeout in [electionTicks, 2 × electionTicks). */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
+  /** Whether followers suspect a silent leader before the election timeout (`silence.ts`). */
+  readonly suspectsEarly: boolean;
   /** Maximum bytes of entry data in one append. At least one entry is always sent, regardless of its size. */
   readonly appendBytesMax: number;
   /** Maximum number of unacknowledged non-empty appends per follower. */
@@ -32,6 +34,7 @@ export const defaultRaftConfig: Omit<RaftConfig, "self"> = {
   since: 0,
   electionTicks: 15,
   heartbeatTicks: 2,
+  suspectsEarly: true,
   appendBytesMax: 1024 * 1024,
   inflightMessagesMax: 64,
   inflightBytesMax: 8 * 1024 * 1024,

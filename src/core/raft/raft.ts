@@ -7,9 +7,9 @@
  *      propose ─┤      │ election  leadership  transfer  │     ├─ fetch      a snapshot to fetch from a peer
  *    readIndex ─┤      │ replication  append  commit     │     ├─ install    a fetched snapshot to install
  *    writeDone ─┼────▶ │ progress  durability  reads     │ ───▶├─ committed  entries to apply, in order
- *     snapshot ─┤      │ snapshots  change  hint         │     ├─ reads      confirmed or dropped
- *     transfer ─┤      └─────────────────────────────────┘     ├─ probe      check that the leader is running
- *       change ─┤                                              └─ trace      events for logs and tests
+ *     snapshot ─┤      │ snapshots  conf-change  silence │     ├─ reads      confirmed or dropped
+ *     transfer ─┤      │ leader-lost                     │     ├─ probe      check that the leader is running
+ *       change ─┤      └─────────────────────────────────┘     └─ trace      events for logs and tests
  *   leaderLost ─┘
  *
  * Pure and synchronous: no clock, I/O, logging or promises, and no randomness except the injected generator.
@@ -33,7 +33,7 @@ import {
   respondToDeferred,
 } from "./election.ts";
 import { captureBaseline, checkDelta, checkState } from "./invariants.ts";
-import { handleLeaderLost, maybeCampaignOnHint } from "./leader-lost.ts";
+import { handleLeaderLost, maybeCampaignOnHint, maybeSuspectLeader } from "./leader-lost.ts";
 import { proposalCapacity, propose } from "./leadership.ts";
 import { boundaryAt, lastIndex, lastTime, slice } from "./log.ts";
 import { configurationAt, isRemoved } from "./membership.ts";
@@ -47,6 +47,7 @@ import {
   sendAppends,
   sendHeartbeats,
 } from "./replication.ts";
+import { noteLeaderMessage } from "./silence.ts";
 import { handleSnapshotFetched, handleSnapshotOffer, handleSnapshotTaken } from "./snapshots.ts";
 import {
   createState,
@@ -101,6 +102,7 @@ function step(state: RaftState, from: MemberId, message: Message): void {
         send(state, from, { kind: "term-over", term: state.currentTerm });
         return;
       }
+      noteLeaderMessage(state, message);
       followLeader(state, from, message.term);
       if (message.kind === "append") return handleAppend(state, from, message);
       if (message.kind === "snapshot-offer") return handleSnapshotOffer(state, from, message);
@@ -190,6 +192,8 @@ export class Raft {
     return this.#guarded(() => {
       const state = this.#state;
       state.ticks++;
+      // Suspect first, so that a deferred request is granted if this member has now lost the same leader.
+      maybeSuspectLeader(state);
       respondToDeferred(state);
       if (isLeading(state)) tickLeader(state);
       else tickFollower(state);

@@ -13,6 +13,7 @@ import type {
   Entry,
   Envelope,
   HardState,
+  LeaderLossCause,
   LeaderLostHint,
   LogBoundary,
   LogIndex,
@@ -70,13 +71,21 @@ interface VolatileState {
    */
   termLeader: MemberId | undefined;
   /**
-   * Set when there is evidence that the current term's leader process has exited (`leader-lost.ts`).
+   * Set when the current term's leader has exited or is suspected because of its silence (`leader-lost.ts`).
    * `skipSlot` is set once this member grants another member's pre-vote based on that hint. This member then
    * skips its next turn to campaign, so that the two members do not compete.
    */
-  lostLeader: { readonly hint: LeaderLostHint; readonly sinceTick: number; skipSlot: boolean } | undefined;
+  lostLeader:
+    | {
+        readonly hint: LeaderLostHint;
+        readonly cause: LeaderLossCause;
+        readonly sinceTick: number;
+        skipSlot: boolean;
+      }
+    | undefined;
   /** Tick of the last message from the current leader. */
   heardLeaderTick: number;
+  readonly silence: SilenceState;
 
   /** Ticks since startup. */
   ticks: number;
@@ -99,6 +108,15 @@ interface VolatileState {
    * configuration means that the member was removed.
    */
   wasMember: boolean;
+}
+
+/** What a follower has learned about the gaps between its leaders' messages (`silence.ts`). */
+interface SilenceState {
+  /** The interval within which the leader's next message is due, or 0 until the first message. */
+  expectedGapTicks: number;
+  /** The latest gap that was the longest of its time, and the tick at which it ended. */
+  longGapTicks: number;
+  longGapAtTick: number;
 }
 
 /** Volatile state on leaders. Created after winning an election and discarded on step-down. */
@@ -315,6 +333,7 @@ export function createState(start: RaftStart): RaftState {
     termLeader: undefined,
     lostLeader: undefined,
     heardLeaderTick: 0,
+    silence: { expectedGapTicks: 0, longGapTicks: 0, longGapAtTick: 0 },
     ticks: 0,
     electionElapsed: 0,
     electionTimeout: 0,

@@ -81,9 +81,12 @@ export interface ConfigurationAt {
   readonly configuration: Configuration;
 }
 
+/** `leader-lost`: the leader's process has exited. `leader-silent`: its messages are overdue. */
+export type LeaderLossCause = "leader-lost" | "leader-silent";
+
 /**
- * Reports that the process of `leader`, which led `term`, has exited. A voter with the same evidence grants
- * its vote without waiting for an election timeout (`leader-lost.ts`).
+ * Reports that `leader`, which led `term`, has exited or is silent. A voter that has lost the same leader
+ * grants its vote without waiting for an election timeout (`leader-lost.ts`).
  */
 export interface LeaderLostHint {
   readonly leader: MemberId;
@@ -345,7 +348,7 @@ export type TraceEvent =
    */
   | ({ readonly kind: "configuration"; readonly index: LogIndex } & Configuration)
   | { readonly kind: "transfer"; readonly target: MemberId; readonly result: "started" | "sent" | "aborted" }
-  | { readonly kind: "leader-lost"; readonly leader: MemberId; readonly term: Term };
+  | { readonly kind: LeaderLossCause; readonly leader: MemberId; readonly term: Term };
 
 /** The result of a membership change request (`conf-change.ts`). */
 export type ChangeResult =

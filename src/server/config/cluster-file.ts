@@ -18,7 +18,7 @@ import {
   membersMax,
   splitPath,
 } from "./schema.ts";
-import type { ClusterConfig, HostPort, MemberConfig } from "./types.ts";
+import { type ClusterConfig, defaultTiming, type HostPort, type MemberConfig } from "./types.ts";
 import { type FieldValue, readValue, type ValueParseResult } from "./values.ts";
 import { type YamlMap, YamlReader, type YamlValue } from "./yaml-source.ts";
 
@@ -137,6 +137,10 @@ class ConfigBuilder {
       const [group, key] = splitPath(field.path);
       this.#readField(field, groups.get(group)?.values.get(key));
     }
+    // An operator who has chosen an election timeout, for example for distant sites, expects it to apply.
+    const hasOwnTimeout = this.values.get("timing.electionTimeoutMs") !== defaultTiming.electionTimeoutMs;
+    if (hasOwnTimeout && this.origins.get("timing.earlySuspicion")?.kind === "default")
+      this.values.set("timing.earlySuspicion", false);
   }
 
   /**

@@ -51,7 +51,7 @@ function integer(path: string, fallback: number, [min, max, doc]: Bounds): Field
 function group<Name extends string>(
   prefix: string,
   bounds: Readonly<Record<Name, Bounds>>,
-  defaults: Readonly<Record<Name, number>>,
+  defaults: Readonly<Record<NoInfer<Name>, number>>,
 ): readonly Field[] {
   const names = Object.keys(bounds) as Name[];
   return names.map((name) => integer(`${prefix}.${name}`, defaults[name], bounds[name]));
@@ -89,6 +89,11 @@ export const fields: readonly Field[] = [
     },
     defaultTiming,
   ),
+  {
+    path: "timing.earlySuspicion",
+    type: { kind: "boolean", fallback: defaultTiming.earlySuspicion },
+    doc: "Replace a leader that has missed three heartbeats without waiting for the election timeout. Defaults to false if you change `electionTimeoutMs`.",
+  },
   ...settingFields,
   ...group(
     "node",

@@ -47,7 +47,7 @@ export interface ClusterConfig {
 }
 
 /**
- * All values are in milliseconds. Invariant: electionTimeoutMs > 2 × heartbeatMs, and both are multiples of
+ * All durations are in milliseconds. Invariant: electionTimeoutMs > 2 × heartbeatMs, and both are multiples of
  * tickMs.
  */
 export interface TimingConfig {
@@ -55,6 +55,8 @@ export interface TimingConfig {
   readonly heartbeatMs: number;
   /** The base timeout B in docs/internals/raft-and-chubby.md. Actual timeouts are drawn from [B, 2B). */
   readonly electionTimeoutMs: number;
+  /** Whether followers suspect a silent leader before the election timeout. */
+  readonly earlySuspicion: boolean;
 }
 
 /** Per-node limits, which are not replicated. */
@@ -67,7 +69,12 @@ export interface NodeConfig {
   readonly snapshotEveryBytes: number;
 }
 
-export const defaultTiming: TimingConfig = { tickMs: 50, heartbeatMs: 100, electionTimeoutMs: 750 };
+export const defaultTiming: TimingConfig = {
+  tickMs: 50,
+  heartbeatMs: 100,
+  electionTimeoutMs: 750,
+  earlySuspicion: true,
+};
 
 export const defaultNode: NodeConfig = {
   bodyBytes: 65_536,

@@ -60,6 +60,9 @@ export const metricCatalog = {
     "reason",
   ),
   raft_leaders_lost_total: counter("number of times this node detected that the leader's process had exited"),
+  raft_leaders_suspected_total: counter(
+    "number of times this node suspected a silent leader before the election timeout",
+  ),
   raft_truncations_total: counter(
     "number of times conflicting log entries from an earlier leader were truncated",
   ),

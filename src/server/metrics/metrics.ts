@@ -289,6 +289,8 @@ export class Metrics implements Timings {
         return this.#count("raft_campaigns_total", { phase: event.phase, reason: event.reason });
       case "leader-lost":
         return this.#count("raft_leaders_lost_total");
+      case "leader-silent":
+        return this.#count("raft_leaders_suspected_total");
       case "truncate":
         return this.#count("raft_truncations_total");
       case "transfer":

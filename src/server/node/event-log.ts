@@ -66,6 +66,7 @@ export class EventLog {
       case "role":
         return this.#log("info", kind, { ...fields, ...this.#noteLeader(event.leader) });
       case "leader-lost":
+      case "leader-silent":
         return this.#log("info", kind, { ...fields, leader: memberName(event.leader) });
       // These events mean that work is being redone. If they recur, check for a slow disk or network, too low
       // a limit, or a diverged member.

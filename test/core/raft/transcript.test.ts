@@ -6,6 +6,7 @@
  *                         `n1=1,1,2@4`  n1 starts in term 4 with entries of terms 1, 1 and 2
  *                         `joiners=1`   add n4, which is not in any configuration
  *                         `inflight=1`  allow one in-flight append per follower
+ *                         `suspects=1`  suspect a silent leader before the election timeout
  *    campaign n1        fire n1's election timer
  *    tick n1 3          tick n1 three times
  *    run 5              tick all members five times, settling after each tick
@@ -215,22 +216,19 @@ class Player {
 
 function createGroup(args: readonly string[]): Group {
   const start: Record<string, { log: readonly number[]; term: number }> = {};
-  let inflightMessagesMax = 64;
-  let joiners = 0;
+  const options = { inflight: 64, joiners: 0, suspects: 0 };
   for (const arg of args.slice(1)) {
     const [name = "", value = ""] = arg.split("=");
-    if (name === "inflight") {
-      inflightMessagesMax = Number(value);
-      continue;
-    }
-    if (name === "joiners") {
-      joiners = Number(value);
+    if (name in options) {
+      Object.assign(options, { [name]: Number(value) });
       continue;
     }
     const [terms = "", term = "0"] = value.split("@");
     start[name] = { log: terms === "" ? [] : terms.split(",").map(Number), term: Number(term) };
   }
-  return new Group({ size: Number(args[0]), joiners, start, config: { inflightMessagesMax } });
+  const { inflight, joiners, suspects } = options;
+  const config = { inflightMessagesMax: inflight, suspectsEarly: suspects === 1 };
+  return new Group({ size: Number(args[0]), joiners, start, config });
 }
 
 /** Replays a transcript. Every line that is not blank, a comment or indented output is a command. */

@@ -100,6 +100,7 @@ describe("a valid cluster file", () => {
     expect(config).toMatchObject({ timing: defaultTiming, settings: defaultSettings, node: defaultNode });
     const written = fields.filter(({ path }) => origins.get(path)?.kind === "file").map(({ path }) => path);
     expect(fields.map(({ path }) => path).filter((path) => !written.includes(path))).toEqual([
+      "timing.earlySuspicion",
       "listen.http",
       "listen.peer",
       "security.tls",
@@ -108,6 +109,16 @@ describe("a valid cluster file", () => {
       "security.open",
       "security.hosts",
     ]);
+  });
+
+  test.each([
+    ["{}", true],
+    ["{ electionTimeoutMs: 750 }", true],
+    ["{ earlySuspicion: false }", false],
+    ["{ electionTimeoutMs: 2000 }", false],
+    ["{ electionTimeoutMs: 2000, earlySuspicion: true }", true],
+  ])("with timing %s, early suspicion is %s", (timing, expected) => {
+    expect(parse(`${base}timing: ${timing}\n`).config.timing.earlySuspicion).toBe(expected);
   });
 
   test("derives electionTimeoutMaxMs from electionTimeoutMs", () => {

@@ -119,6 +119,8 @@ export function normalizeMember(member: Member, { budget }: Scope): void {
   const normalizeTick = (tick: number): number => (tick < 0 ? -1 : now);
   state.ticks = now;
   state.heardLeaderTick = 0;
+  // These fields affect only the time of a suspicion, which the explorer allows at any point.
+  Object.assign(state.silence, { expectedGapTicks: 1, longGapTicks: 0, longGapAtTick: 0 });
   state.electionElapsed = 0;
   state.electionTimeout = state.config.electionTicks;
   state.nextJobId = state.job === undefined ? 1 : 2;
@@ -131,7 +133,9 @@ export function normalizeMember(member: Member, { budget }: Scope): void {
   state.outTrace = [];
   if (member.job !== undefined)
     member.job = { ...member.job, jobId: 1, thenSend: byReceiver(member.job.thenSend) };
-  if (state.lostLeader !== undefined) state.lostLeader = { ...state.lostLeader, sinceTick: now };
+  // The cause appears only in traces.
+  if (state.lostLeader !== undefined)
+    state.lostLeader = { ...state.lostLeader, cause: "leader-lost", sinceTick: now };
   const { leading } = state;
   if (leading === undefined) return;
   const { transfer } = leading;

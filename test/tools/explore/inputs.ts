@@ -97,6 +97,11 @@ const take = {
     raft.changeMembers(detail.split("+"), raft.status().configuration.index);
   },
   lostLeader: (member) => raftOf(member).leaderLost(member.core.leader ?? ""),
+  /** The leader has been silent for almost an election timeout. */
+  suspect: (member) => {
+    member.core.heardLeaderTick = now - member.core.config.electionTicks + 1;
+    tick(member);
+  },
   /** The leader was lost, and it is this member's turn to campaign. */
   turn: (member) => {
     const { lostLeader, configuration, config } = member.core;
@@ -161,7 +166,7 @@ export function inputsOf(
   if (state.leading === undefined) {
     enable("timeout", "timeouts");
     if (state.role === "follower" && state.leader !== undefined && state.lostLeader === undefined)
-      enable("lostLeader", "hints");
+      for (const event of ["lostLeader", "suspect"] as const) enable(event, "hints");
     if (state.role !== "candidate" && state.lostLeader !== undefined) enable("turn", "hints");
   } else {
     enable("silence", "timeouts");

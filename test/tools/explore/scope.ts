@@ -7,8 +7,9 @@ import type { MemberId } from "../../../src/core/raft/types.ts";
 
 /**
  * `overtakes`: a message arrives before an older message. `hints`: a member receives evidence that the
- * leader's process has exited, or gets its turn to campaign. `batches`: a member processes another input
- * before its output is collected. `slow`: a write is delayed. All other writes complete immediately.
+ * leader's process has exited, suspects a silent leader, or gets its turn to campaign. `batches`: a member
+ * processes another input before its output is collected. `slow`: a write is delayed. All other writes
+ * complete immediately.
  */
 export const costs = [
   "timeouts",

@@ -74,6 +74,7 @@ export interface MemberOptions {
   readonly settings: Settings;
   readonly tickMs: number;
   readonly electionTicks: number;
+  readonly suspectsEarly: boolean;
   readonly inflightMessagesMax: number;
   readonly appendBytesMax: number;
   /** The rate of the member's monotonic clock. */
@@ -217,6 +218,7 @@ export class SimMember {
       raft: {
         self: id,
         electionTicks: this.#o.electionTicks,
+        suspectsEarly: this.#o.suspectsEarly,
         inflightMessagesMax: this.#o.inflightMessagesMax,
         appendBytesMax: this.#o.appendBytesMax,
       },

@@ -54,10 +54,18 @@ interface Verdict {
 }
 
 /**
- * Library clients, membership changes, Redis clients and multi-lock claims are enabled only for mutants that
- * need them. These features alter a run and make it longer.
+ * Library clients, membership changes, Redis clients, multi-lock claims and early suspicion are enabled only
+ * for mutants that need them. These features alter a run, and most make it longer.
  */
-const basis: Partial<Plan> = { programs: 0, joiners: 0, redis: 0, pipelines: 0, jobRunners: 0, several: 0 };
+const basis: Partial<Plan> = {
+  programs: 0,
+  joiners: 0,
+  redis: 0,
+  pipelines: 0,
+  jobRunners: 0,
+  several: 0,
+  suspectsEarly: false,
+};
 
 /**
  * Cached results of the unmodified code, keyed by seed, end time and plan. Mutants that need a full-length

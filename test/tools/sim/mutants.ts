@@ -155,6 +155,13 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["I6-fifo"],
   },
   {
+    name: "followers suspect the leader before its next heartbeat is due",
+    file: "src/core/raft/silence.ts",
+    changes: [["Math.max(missedHeartbeats * silence.expectedGapTicks,", "Math.max(1,"]],
+    killedBy: ["leader-stays"],
+    plan: { suspectsEarly: true, faults: [], loss: 0, delayMax: 1.5, diskMaxMs: 0.5, members: 3, drift: 0 },
+  },
+  {
     name: "a connection reset is treated as proof that the leader has died",
     file: "test/tools/sim/world.ts",
     changes: [

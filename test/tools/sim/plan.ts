@@ -35,6 +35,8 @@ export interface Plan {
   readonly tickMs: number;
   /** The base election timeout B, in ticks. */
   readonly electionTicks: number;
+  /** If true, followers suspect a silent leader before the election timeout. */
+  readonly suspectsEarly: boolean;
   readonly ttlMs: number;
   readonly lockDelayMs: number;
   /** A thread's maximum think time between operations. Clients barely pause before the first fault. */
@@ -175,7 +177,8 @@ export function planOf(seed: number): Plan {
   const logBytes = basis.clients > 7 ? 1 << 30 : snapshots.logBytes;
   const several = createPrng(seed, "several").pick([0, 0.1, 0.4]);
   const fixed = { impatience: 0.03, isFenced: true, without: [], redis: 0, several, ...snapshots, logBytes };
-  const common = { ...clock, ...basis, ttlMs: ttlOf(random, clock), ...fixed };
+  const suspectsEarly = createPrng(seed, "suspicion").chance(0.7);
+  const common = { ...clock, suspectsEarly, ...basis, ttlMs: ttlOf(random, clock), ...fixed };
   if (random.chance(0.06)) return { ...common, ...calmPlan(random) };
   const some = <T>(chance: number, value: T, otherwise: T): T => (random.chance(chance) ? value : otherwise);
   const isUpgraded = createPrng(seed, "upgrade").chance(0.15);
@@ -309,6 +312,7 @@ function calmPlan(
   | keyof ReturnType<typeof sizesOf>
   | "tickMs"
   | "electionTicks"
+  | "suspectsEarly"
   | "ttlMs"
   | "isFenced"
   | "snapshotEveryBytes"

@@ -272,6 +272,7 @@ export class Recorder {
     if (event.kind === "role") this.#noteRole(member, event);
     if (event.kind === "truncate") this.count(event.to > event.from ? "truncated two or more" : "truncated");
     if (event.kind === "leader-lost") this.count("leader lost");
+    if (event.kind === "leader-silent") this.count("leader suspected");
     if (event.kind === "vote" && !event.granted) this.count("vote refused");
     if (event.kind === "version") this.count("version raised");
     if (event.kind === "configuration") this.#noteMembers(member, event.index);

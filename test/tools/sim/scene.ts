@@ -28,6 +28,7 @@ const idlePlan: Plan = {
   pools: 1,
   tickMs: 50,
   electionTicks: 15,
+  suspectsEarly: true,
   ttlMs: 6_000,
   lockDelayMs: 0,
   thinkMs: 10,

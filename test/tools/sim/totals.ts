@@ -149,6 +149,7 @@ export const commonEvents: readonly string[] = [
   "job-once skipped as earlier",
   "leader elected",
   "leader lost",
+  "leader suspected",
   "learner promoted",
   "lease lost",
   "lease unknown",

@@ -230,6 +230,7 @@ export class World implements FaultWorld {
           settings: this.#settingsOf(random.between),
           tickMs,
           electionTicks,
+          suspectsEarly: this.plan.suspectsEarly,
           inflightMessagesMax: random.chance(0.8) ? inflight : 3,
           appendBytesMax: random.chance(0.8) ? appendBytesMax : 300,
           clockRate: 1 + (random.next() * 2 - 1) * this.#drift,
