@@ -532,6 +532,12 @@ export const clusterQuery = object({
     pattern: "^[0-9]{1,15}$",
     description: "Holds the request open until this node knows the leader of a later term.",
   },
+  member: {
+    type: "string",
+    maxLength: 64,
+    description:
+      "With `afterTerm`: also responds once the follower with this ID is down or has been silent for 2.5 s.",
+  },
   pollMs: {
     type: "string",
     pattern: "^[0-9]{1,5}$",

@@ -74,10 +74,10 @@ export class RequestRoute {
     return other !== undefined;
   }
 
-  moveTo(origin: string): void {
+  moveTo(origin: string, passOn = false): void {
     this.origin = origin;
     this.#turn = origin;
-    this.passOn = false;
+    this.passOn = passOn;
   }
 }
 

@@ -14,8 +14,8 @@ import {
   attempt,
 } from "./attempt.ts";
 import { findOtherCluster } from "./cluster-id-check.ts";
+import { FailoverWatch } from "./failover-watch.ts";
 import { type ClientHost, jitter, machineHost } from "./host.ts";
-import { LeaderWatch } from "./leader-watch.ts";
 import { NoResponse, RequestFailures } from "./request-failures.ts";
 import { RequestRoute } from "./request-route.ts";
 import { viewOf } from "./responses.ts";
@@ -96,8 +96,8 @@ class RotatingRequests implements Requests {
   /** True once any node has responded. */
   #hasResponded = false;
   #check: Promise<void> | undefined;
-  readonly #watch: LeaderWatch;
-  /** How often the watch has found a new leader. */
+  readonly #watch: FailoverWatch;
+  /** How often the watch has moved this client to another node. */
   #failovers = 0;
   /** The node that sent the last response, which is usually the leader. */
   #origin: string;
@@ -112,12 +112,12 @@ class RotatingRequests implements Requests {
     this.#endpoints = (isLasting ? this.#host.inOrder?.(endpoints) : undefined) ?? endpoints;
     this.#origin = this.#endpoints[0] ?? "";
     this.#learnAgainMs = isLasting ? 0 : Number.POSITIVE_INFINITY;
-    this.#watch = new LeaderWatch(
+    this.#watch = new FailoverWatch(
       this.#host,
       () => this.#endpoints,
-      (leader) => {
-        this.#origin = leader;
-        this.#passOn = false;
+      (origin, isNewLeader) => {
+        this.#origin = origin;
+        if (isNewLeader) this.#passOn = false;
         this.#failovers++;
       },
     );
@@ -169,8 +169,8 @@ class RotatingRequests implements Requests {
         failures.isAnyReached = true;
         continue;
       }
-      const hasNewLeader = this.#failovers > failovers && this.#origin !== origin;
-      const pauseMs = hasNewLeader ? 0 : this.#pauseMs(failures.count, failure);
+      const hasFailedOver = this.#failovers > failovers && this.#origin !== origin;
+      const pauseMs = hasFailedOver ? 0 : this.#pauseMs(failures.count, failure);
       failures.add(origin, failure, { isCutShort, hasResponded: this.#hasResponded });
       const isHopeless = failures.areAllHopeless(this.#endpoints);
       if (isHopeless || this.#isNothingListening(failures) || pauseMs >= time.leftMs) {
@@ -179,7 +179,7 @@ class RotatingRequests implements Requests {
       }
       time.spend(pauseMs);
       await sleep(pauseMs, signal, this.#host);
-      if (hasNewLeader) route.moveTo(this.#origin);
+      if (hasFailedOver) route.moveTo(this.#origin, this.#passOn);
       else route.rotate(this.#endpoints);
     }
   }
@@ -229,6 +229,7 @@ class RotatingRequests implements Requests {
       const cluster = viewOf<ClusterView>(await this.request({ ...getCluster, timeoutMs: learnMsMax }));
       if (cluster?.leader !== undefined) this.#watch.term = cluster.term;
       const members = cluster?.members ?? [];
+      this.#watch.members = members;
       const learned = members.flatMap(({ http }) => (typeof http === "string" ? [originOf(http)] : []));
       this.adopt(learned);
     } catch {

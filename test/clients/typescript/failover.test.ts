@@ -1,4 +1,4 @@
-/** How requests get past a leader that is silent or unreachable, against scripted nodes on a fake clock. */
+/** How requests get past a node that is silent or unreachable, against scripted nodes on a fake clock. */
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { machineHost } from "../../../src/clients/typescript/host.ts";
 import type { ClientHttpRequest, ClientHttpResponse } from "../../../src/clients/typescript/http-types.ts";
@@ -6,10 +6,17 @@ import { createRequests } from "../../../src/clients/typescript/requests.ts";
 
 const [n1, n2, n3] = ["http://n1:1", "http://n2:1", "http://n3:1"] as const;
 const endpoints = [n1, n2, n3];
-const members = endpoints.map((http) => ({ id: http, http }));
+const idOf = (origin: string): string => new URL(origin).hostname;
 const listLocks = { method: "GET", path: "/v1/locks" } as const;
 
-let cluster: { term: number; leader: string; silent?: string; holdsPolls: boolean; proxies: boolean };
+let cluster: {
+  term: number;
+  leader: string;
+  silent?: string;
+  down?: string;
+  holdsPolls: boolean;
+  proxies: boolean;
+};
 /** Every request, as `origin path`, with `+` if it asks to be proxied. */
 let sent: string[];
 let openPolls: Set<() => void>;
@@ -25,6 +32,10 @@ afterEach(() => void vi.useRealTimers());
 
 function elect(leader: string): void {
   cluster = { ...cluster, term: cluster.term + 1, leader };
+  respondToPolls();
+}
+
+function respondToPolls(): void {
   for (const respond of openPolls) respond();
   openPolls.clear();
 }
@@ -38,7 +49,14 @@ function exchange(
   sent.push(`${origin} ${pathname}${search}${passOn ? "+" : ""}`);
   return new Promise((resolve, reject) => {
     const respond = (status: number, more = {}): void => {
-      const { term, leader } = cluster;
+      const { term } = cluster;
+      const leader = idOf(cluster.leader);
+      const members = endpoints.map((http) => ({
+        id: idOf(http),
+        http,
+        role: http === cluster.leader ? "leader" : "follower",
+        state: http === cluster.down ? "down" : "up",
+      }));
       const own = { "holdfast-node": origin, "holdfast-term": String(term), ...more };
       resolve({ status, headers: own, text: JSON.stringify({ term, leader, members }) });
     };
@@ -59,7 +77,7 @@ function exchange(
 /** Returns a client that has talked to the leader n1, which then goes silent. */
 async function clientOfSilentLeader() {
   const requests = createRequests({ endpoints, timeoutMs: 30_000, host: { ...machineHost, exchange } });
-  await requests.request(listLocks);
+  await requests.learnMembers();
   cluster.silent = n1;
   sent = [];
   return requests;
@@ -77,7 +95,7 @@ it("slow and queued requests share one poll, and move straight to the leader tha
   expect(sent.filter((line) => !line.includes("afterTerm=4"))).toEqual([
     `${n1} /v1/locks`,
     `${n1} /v1/claims`,
-    `${n2} /v1/cluster?afterTerm=3&pollMs=25000`,
+    `${n2} /v1/cluster?afterTerm=3&member=n1&pollMs=25000`,
     `${n3} /v1/locks`,
     `${n3} /v1/claims`,
   ]);
@@ -85,19 +103,45 @@ it("slow and queued requests share one poll, and move straight to the leader tha
   expect([openPolls.size, vi.getTimerCount()]).toEqual([0, 0]);
 });
 
-it("a queued request notices a new leader through nodes that cannot hold the poll", async () => {
+it("a queued request polls at most once a minute if the nodes reject the poll", async () => {
   const requests = await clientOfSilentLeader();
   cluster.holdsPolls = false;
+
+  void requests.request({ method: "POST", path: "/v1/claims", heldMs: 0 });
+  await vi.advanceTimersByTimeAsync(100_000);
+
+  expect(sent.filter((line) => line.includes("/v1/cluster"))).toHaveLength(2);
+});
+
+it("a request that a silent follower was proxying moves to the node that reports the silence", async () => {
+  const requests = await clientOfSilentLeader();
+  const first = requests.request(listLocks);
+  await vi.advanceTimersByTimeAsync(5_001);
+  await first;
+  [cluster.silent, sent] = [n2, []];
   const pending = requests.request({ method: "POST", path: "/v1/claims", heldMs: 0 });
-  await vi.advanceTimersByTimeAsync(60_000);
+  await vi.advanceTimersByTimeAsync(1_000);
 
-  elect(n2);
-  await vi.advanceTimersByTimeAsync(501);
+  cluster.down = n2;
+  respondToPolls();
+  await vi.advanceTimersByTimeAsync(1);
 
-  expect(sent.filter((line) => line.includes("/v1/claims"))).toEqual([
-    `${n1} /v1/claims`,
-    `${n2} /v1/claims`,
+  expect(sent).toEqual([
+    `${n2} /v1/claims+`,
+    `${n3} /v1/cluster?afterTerm=3&member=n2&pollMs=25000`,
+    `${n3} /v1/claims+`,
   ]);
+  expect((await pending).status).toBe(200);
+});
+
+it("a new client leaves its first endpoint as soon as another node reports that member as down", async () => {
+  cluster = { ...cluster, leader: n2, silent: n1, down: n1 };
+  const requests = createRequests({ endpoints, timeoutMs: 30_000, host: { ...machineHost, exchange } });
+
+  const pending = requests.request(listLocks);
+  await vi.advanceTimersByTimeAsync(251);
+
+  expect(sent.filter((line) => line.includes("/v1/locks"))).toEqual([`${n1} /v1/locks`, `${n2} /v1/locks`]);
   expect((await pending).status).toBe(200);
 });
 

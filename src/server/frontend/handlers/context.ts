@@ -8,6 +8,7 @@ import { defaultLimits, type ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
 import type { HttpContext, HttpHost } from "./exchange.ts";
 import { Inbox } from "./load-shedding/request-queue.ts";
+import { FailoverPolls } from "./watch/failover-polls.ts";
 
 const realHost: HttpHost = {
   after: (ms, run) => {
@@ -30,6 +31,7 @@ export function createContext(
     inbox,
     inFlight: new LinkedList(),
     requestSlots: new FairShare(limits.requests),
+    failoverPolls: new FailoverPolls(host, options.connections),
     connections: new WeakMap(),
     bodyBytes: 0,
     isClosing: false,

@@ -30,6 +30,7 @@ import {
   tooManyRequests,
   unreadProblem,
 } from "./render/problems.ts";
+import type { FailoverPolls } from "./watch/failover-polls.ts";
 
 /** Timers and randomness for handlers. The simulator supplies its own implementation. */
 export interface HttpHost {
@@ -96,6 +97,7 @@ export interface HttpContext {
   readonly inFlight: LinkedList<Exchange>;
   /** Slots for in-flight requests, shared fairly between callers. */
   readonly requestSlots: FairShare;
+  readonly failoverPolls: FailoverPolls;
   /**
    * In-flight requests by connection. When a connection closes, all of its requests are treated as abandoned
    * by the client.

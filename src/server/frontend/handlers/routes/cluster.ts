@@ -15,12 +15,12 @@ import type { Dispatch, HandlerRequest } from "../handler-request.ts";
 import { invalid } from "../render/problems.ts";
 import { reauthorize } from "../request/authorize.ts";
 import { parsePollMs } from "../request/fields.ts";
-import { awaitLaterTerm } from "../watch/term-polls.ts";
 
 export function getCluster(exchange: Exchange, _: Dispatch, incoming: HandlerRequest): void {
-  const { afterTerm } = exchange.request.query as { readonly afterTerm?: string };
+  const { afterTerm, member } = exchange.request.query as Readonly<Record<string, string | undefined>>;
   if (afterTerm === undefined) return respondWithCluster(exchange);
-  awaitLaterTerm(exchange, { afterTerm: Number(afterTerm), pollMs: parsePollMs(exchange) }, () => {
+  const query = { afterTerm: Number(afterTerm), member, pollMs: parsePollMs(exchange) };
+  exchange.context.failoverPolls.hold(exchange, query, () => {
     // The token may have been deleted during the wait.
     if (reauthorize(exchange, incoming) !== undefined) respondWithCluster(exchange);
   });

@@ -1,21 +1,28 @@
-/** `GET /v1/cluster?afterTerm=…`, the long poll for a new leader. */
+/** `GET /v1/cluster?afterTerm=…`, the long poll for a new leader or a silent follower. */
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { delegate, type ServerFixture, startServer } from "./harness.ts";
 
 let server: ServerFixture;
 let term: number;
 let leader: string | undefined;
+let lastContactMs: number;
 
 beforeEach(async () => {
-  [term, leader] = [3, "n2"];
+  [term, leader, lastContactMs] = [3, "n2", 0];
   server = await startServer({
-    wrap: (node) => {
-      const wrapped = delegate(node, {
-        notLeading: () => ({ kind: "not-leader", leader }),
-        status: () => ({ ...node.status(), term, leader }),
-      });
-      return Object.defineProperty(wrapped, "term", { get: () => term });
-    },
+    wrap: (node) =>
+      delegate(node, {
+        status: () => {
+          const status = node.status();
+          const members = status.members.map((one) => ({
+            ...one,
+            name: "n3",
+            role: "follower" as const,
+            lastContactMs,
+          }));
+          return { ...status, term, leader, members };
+        },
+      }),
   });
 });
 
@@ -37,6 +44,25 @@ it("a poll for a new leader outlasts an election and returns its winner", async 
   leader = "n3";
 
   expect(await pending).toMatchObject({ status: 200, body: { term: 4, leader: "n3" } });
+});
+
+it("a poll that names a follower returns when that follower goes silent, provided that a leader is known", async () => {
+  const responded: string[] = [];
+  const [named, other] = ["n3", "n4"].map((member) =>
+    poll(`afterTerm=3&member=${member}`).finally(() => responded.push(member)),
+  );
+  lastContactMs = 2_400;
+  await poll("afterTerm=3&pollMs=60");
+  [leader, lastContactMs] = [undefined, 2_500];
+  await poll("afterTerm=3&pollMs=60");
+  expect(responded).toEqual([]);
+
+  leader = "n2";
+
+  expect(await named).toMatchObject({ status: 200, body: { term: 3, members: [{ lastContactMs: 2_500 }] } });
+  expect(responded).toEqual(["n3"]);
+  term = 4;
+  await other;
 });
 
 it("polls for a new leader beyond a caller's share are rejected, and the slots are reused", async () => {
