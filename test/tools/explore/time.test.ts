@@ -17,7 +17,15 @@ type ApplyEvent = (member: Member, post: Post) => void;
 /** The interned ID of the member state (excluding timer ages), and the messages sent. */
 type Result = readonly [member: number, posts: readonly string[]];
 
-const byClock = new Set<EventName>(["timeout", "silence", "heartbeat", "giveUp", "suspect", "turn", "respond"]);
+const byClock = new Set<EventName>([
+  "timeout",
+  "silence",
+  "heartbeat",
+  "giveUp",
+  "suspect",
+  "turn",
+  "respond",
+]);
 const scope = scopeOf("symmetry=0");
 const cluster = new Cluster(scope);
 const { members } = cluster;
