@@ -26,6 +26,7 @@ export type {
   LockRequestOptions,
   ObserveOptions,
   PermitOptions,
+  ReleaseEvent,
   Term,
   Work,
   WorkOptions,

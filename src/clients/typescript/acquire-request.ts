@@ -1,6 +1,6 @@
 /** The inputs to `acquire`: the request, and the services that `acquire` needs from the client. */
 import type { ElapsedClock } from "./elapsed-clock.ts";
-import type { LockEvent } from "./options.ts";
+import type { LockEventListener } from "./lock-events.ts";
 import type { Undoing } from "./owners.ts";
 import type { Queueing } from "./queueing.ts";
 import type { RequestedResources } from "./resources.ts";
@@ -38,7 +38,7 @@ export interface AcquireRequest {
   readonly waitOrigin?: WaitOrigin;
   readonly signal: AbortSignal | undefined;
   readonly undoing: Undoing;
-  readonly onEvent?: ((event: LockEvent) => void) | undefined;
+  readonly onEvent?: LockEventListener | undefined;
 }
 
 /**

@@ -155,13 +155,20 @@ export class ClaimAttempt {
     const session = this.#session;
     const { wanted, onEvent, isForWork } = this.#request;
     const name = wantedName(wanted);
-    const lost = onEvent && ((error: LockLostError): void => onEvent({ kind: "lost", name, error }));
+    const { clock } = this.#context;
+    const grantedAtMs = onEvent === undefined ? 0 : clock.now();
+    const ended =
+      onEvent &&
+      ((error?: LockLostError): void => {
+        if (error !== undefined) return onEvent({ kind: "lost", name, error });
+        onEvent({ kind: "released", name, fence: claim.fence, heldMs: clock.now() - grantedAtMs });
+      });
     const hold = new Hold({
       session,
       names: namesIn(wanted),
       claim,
       sentAtMs: this.#sentAtMs,
-      lost,
+      ended,
       isForWork,
     });
     const loss = hold.checkLoss();

@@ -107,7 +107,8 @@ export interface HoldOptions {
   readonly claim: HeldClaimView;
   /** When the request that returned `claim` was sent, on the session's clock. */
   readonly sentAtMs: number;
-  readonly lost?: ((error: LockLostError) => void) | undefined;
+  /** Called once, when the hold is lost or released. */
+  readonly ended?: ((loss?: LockLostError) => void) | undefined;
   /** See `AcquireRequest.isForWork`. */
   readonly isForWork?: boolean | undefined;
 }
@@ -157,7 +158,7 @@ export class Hold implements Lock, Dependent {
 
   /**
    * Returns a LockLostError if the hold is lost. The first time it detects the loss, it also aborts the
-   * signal and calls `lost`.
+   * signal and calls `ended`.
    */
   checkLoss(): LockLostError | undefined {
     if (this.#loss !== undefined || this.#releasing !== undefined) return this.#loss;
@@ -165,7 +166,7 @@ export class Hold implements Lock, Dependent {
     if (this.#loss !== undefined) {
       this.#cancelTimer?.();
       this.#lost?.abort(this.#loss);
-      this.#options.lost?.(this.#loss);
+      this.#options.ended?.(this.#loss);
     }
     return this.#loss;
   }
@@ -240,6 +241,7 @@ export class Hold implements Lock, Dependent {
     this.#loss = this.#lossOf("closed", true);
     this.#cancelTimer?.();
     this.#lost?.abort(this.#loss);
+    this.#options.ended?.();
   }
 
   get sequencers(): Readonly<Record<string, string>> {
@@ -343,7 +345,19 @@ export class Hold implements Lock, Dependent {
   }
 
   release(): Promise<void> {
-    this.#releasing ??= this.#release(this.checkLoss());
+    if (this.#releasing !== undefined) return this.#releasing;
+    const loss = this.checkLoss();
+    // A listener of the loss may have called `release` already.
+    this.#releasing ??= this.#release(loss);
+    const { ended } = this.#options;
+    if (ended === undefined || loss !== undefined) return this.#releasing;
+    this.#releasing = this.#releasing.then(
+      () => ended(),
+      (error: unknown) => {
+        ended(error instanceof LockLostError ? error : undefined);
+        throw error;
+      },
+    );
     return this.#releasing;
   }
 

@@ -32,6 +32,7 @@ import {
 import type { Hold, Lock } from "./hold.ts";
 import { type ClientHost, jitter, randomHex } from "./host.ts";
 import { isOver, type LeasePhase } from "./lease.ts";
+import { createEventListener } from "./lock-events.ts";
 import { closeNamed, ownerOf } from "./named-session.ts";
 import { omitUndefined } from "./omit-undefined.ts";
 import { jobOf, type OnceContext, type OnceKey, type OnceOptions, type OnceResult, once } from "./once.ts";
@@ -44,7 +45,6 @@ import {
   electOptions,
   type HoldfastOptions,
   type Leader,
-  type LockEvent,
   type LockOptions,
   lockOptions,
   type ObserveOptions,
@@ -308,15 +308,6 @@ class Client implements Holdfast {
     };
   }
 
-  readonly #emit = (event: LockEvent): void => {
-    try {
-      this.#options.onLock?.(event);
-    } catch (error) {
-      // An exception in a listener must not cause the lock to be lost.
-      process.emitWarning(error instanceof Error ? error : String(error));
-    }
-  };
-
   // ---- acquiring and holding ------------------------------------------------------------------------------
 
   /** `isForWork` is true if the hold is released when its callback ends. */
@@ -335,7 +326,7 @@ class Client implements Holdfast {
     const { waitMs, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, metadata } = options;
     const beside = options.beside?.claimId;
     const limits = { waitMs, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside };
-    const onEvent = this.#options.onLock && this.#emit;
+    const onEvent = createEventListener(this.#options);
     const request = { wanted, ...limits, metadata, signal, onEvent };
     const { as } = this.#options;
     if (as !== undefined) {

@@ -62,10 +62,12 @@ export interface HoldfastOptions {
   /** Called when the session's lease changes phase. Useful for warnings and metrics. */
   readonly onState?: ((state: LeasePhase) => void) | undefined;
   /**
-   * Called when this client starts waiting for a lock or permits, acquires them, or loses them. Useful for
-   * metrics.
+   * Called when this client starts waiting for a lock or permits, acquires them, or loses them. Runs in the
+   * async context of the acquiring call. Useful for metrics and traces.
    */
   readonly onLock?: ((event: LockEvent) => void) | undefined;
+  /** Like `onLock`, but called when a hold that was not lost is released, or ends because the client closes. */
+  readonly onRelease?: ((event: ReleaseEvent) => void) | undefined;
 }
 
 export type LockEvent =
@@ -73,6 +75,14 @@ export type LockEvent =
   | { readonly kind: "waiting"; readonly name: string; readonly blockedBy: readonly BlockerView[] }
   | { readonly kind: "granted"; readonly name: string; readonly fence: number; readonly waitedMs: number }
   | { readonly kind: "lost"; readonly name: string; readonly error: LockLostError };
+
+export interface ReleaseEvent {
+  readonly kind: "released";
+  readonly name: string;
+  readonly fence: number;
+  /** The time from the grant's arrival to the release. */
+  readonly heldMs: number;
+}
 
 export interface LockOptions {
   /** Any number of `shared` holds can coexist, but not with an `exclusive` one. Default: `exclusive`. */
@@ -205,6 +215,7 @@ export const clientOptions: OptionTypes<HoldfastOptions> = {
   maxStallMs: ["number"],
   onState: ["function"],
   onLock: ["function"],
+  onRelease: ["function"],
 };
 
 export const lockOptions: OptionTypes<LockOptions> = {

@@ -4,6 +4,7 @@
  */
 
 import { readdirSync, readFileSync } from "node:fs";
+import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { createHoldfast } from "../../../../src/index.ts";
 import { type ServerFixture, startServer, until } from "../../../server/frontend/http/harness.ts";
@@ -31,6 +32,7 @@ const printed: Readonly<Record<string, readonly string[]>> = {
   "pool.ts": ["rendered 1", "rendered 2", "rendered 3", "rendered 4", "rendered 5"],
   "service.ts": ["elected", "stepped down"],
   "pipeline.ts": ["migrates under the same hold: true"],
+  "tracing.ts": ["charged ann", "charged bob"],
   "transfer.ts": ["80 and 120"],
 };
 
@@ -101,4 +103,24 @@ it.each(examples)("the example %s runs and leaves no locks held", async (name) =
   // The jobs in pool.ts finish in any order.
   expect(name === "pool.ts" ? lines.sort() : lines).toEqual(printed[name]);
   await until(() => server.node.staleView().state.sessions.size === 0);
+});
+
+it("the tracing example records each wait and hold under the span of its own caller", async () => {
+  const exporter = new InMemorySpanExporter();
+  const provider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] });
+  provider.register();
+  const log = vi.spyOn(console, "log").mockImplementation(() => undefined);
+
+  await import(new URL("examples/tracing.ts?traced", docs).href);
+
+  log.mockRestore();
+  const spans = exporter.getFinishedSpans();
+  const nameOf = (id?: string) => spans.find((span) => span.spanContext().spanId === id)?.name;
+  const children = spans.filter(({ name }) => name.startsWith("lock"));
+  expect(children.map((span) => `${nameOf(span.parentSpanContext?.spanId)}: ${span.name}`).sort()).toEqual([
+    "charge ann: lock hold",
+    "charge ann: lock wait",
+    "charge bob: lock hold",
+    "charge bob: lock wait",
+  ]);
 });

@@ -1,0 +1,27 @@
+/**
+ * Delivers the events of one acquisition to the client's hooks and to the `holdfast:lock` diagnostics channel.
+ * Listeners run in the async context of the acquiring call, so that a tracer attributes the event to the right
+ * request. Otherwise they would run in the context of whichever call opened the connection or the session.
+ */
+import { AsyncResource } from "node:async_hooks";
+import { channel } from "node:diagnostics_channel";
+import type { HoldfastOptions, LockEvent, ReleaseEvent } from "./options.ts";
+
+export type LockEventListener = (event: LockEvent | ReleaseEvent) => void;
+
+const lockChannel = channel("holdfast:lock");
+
+/** Returns undefined if there is no listener, which saves the request that looks up a waiter's blockers. */
+export function createEventListener({ onLock, onRelease }: HoldfastOptions): LockEventListener | undefined {
+  if (onLock === undefined && onRelease === undefined && !lockChannel.hasSubscribers) return undefined;
+  return AsyncResource.bind((event: LockEvent | ReleaseEvent): void => {
+    lockChannel.publish(event);
+    try {
+      if (event.kind === "released") onRelease?.(event);
+      else onLock?.(event);
+    } catch (error) {
+      // An exception in a hook must not cause the lock to be lost.
+      process.emitWarning(error instanceof Error ? error : String(error));
+    }
+  });
+}
