@@ -1,14 +1,21 @@
 /**
- * Benchmarks another system in the same run, through that system's `--beside` command. The command is started
+ * Benchmarks another system in the same run, through a built-in driver or a `--beside` command. It is started
  * once and keeps its servers warm until its stdin closes, then stops them. Each request runs one measurement
  * window. The benchmark and the command exchange JSON lines, as described in `npm run bench -- --help`. The
  * command runs in its own process group, so that leftover processes can be killed.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import type { Beside } from "./options.ts";
+import type { Command } from "./peers/system.ts";
 import type { CleanUps } from "./processes.ts";
-import type { BesideResult, BesideRow, ContendedWorkload, CrowdResult } from "./result.ts";
+import type {
+  BesideResult,
+  BesideRow,
+  ContendedWorkload,
+  CrowdResult,
+  FailoverRepetition,
+  Fault,
+} from "./result.ts";
 import { pause } from "./spec.ts";
 
 export interface WindowRequest {
@@ -27,6 +34,22 @@ export interface LeaderLossRequest {
   readonly busy: number;
 }
 
+/** One round of W4. Only built-in drivers receive this request. */
+export interface FailoverRequest {
+  readonly workload: "W4";
+  readonly fault: Fault;
+  readonly clients: number;
+  readonly attemptMs: number;
+  /** How long the clients run before the fault. */
+  readonly warmupMs: number;
+  readonly boundMs: number;
+}
+
+export interface IdleRequest {
+  readonly workload: "idle";
+  readonly windowMs: number;
+}
+
 export interface BesideSystem {
   readonly name: string;
   readonly description: string;
@@ -40,32 +63,52 @@ export interface BesideSystem {
   measure(request: WindowRequest, round: number): Promise<BesideRow>;
   /** Runs W8. Rejects if the command reports `error`, exits or times out. */
   loseLeader(request: LeaderLossRequest): Promise<LeaderLossResult>;
+  failOver(request: FailoverRequest): Promise<FailoverRepetition>;
+  /** Returns the cores used by the servers without clients, or undefined if the system does not report it. */
+  measureIdleCores(windowMs: number): Promise<number | undefined>;
   stop(): Promise<void>;
 }
 
 /** The measurement windows completed so far, for each of the other systems. */
 export type BesideWindows = ReadonlyMap<BesideSystem, BesideRow[]>;
 
-export function besideResults(theirs: BesideWindows): readonly BesideResult[] {
-  return [...theirs].map(([{ name, description, version }, windows]) => ({
-    name,
-    description,
-    version,
-    windows,
-  }));
+/** Merges each system's results. A system has a separate driver for W4, and may have run only that workload. */
+export function besideResults(
+  theirs: BesideWindows,
+  idleCores: ReadonlyMap<string, number>,
+  failovers: readonly BesideResult[],
+): readonly BesideResult[] {
+  const results = new Map<string, BesideResult>();
+  for (const [{ name, description, version }, windows] of theirs) {
+    const cores = idleCores.get(name);
+    results.set(name, {
+      name,
+      description,
+      version,
+      windows,
+      ...(cores === undefined ? {} : { idleCores: cores }),
+    });
+  }
+  for (const other of failovers) results.set(other.name, { ...other, ...results.get(other.name) });
+  return [...results.values()];
 }
 
 /** Resolves once the system's servers are running and warmed up. */
-export async function startBeside({ name, command }: Beside, cleanUps: CleanUps): Promise<BesideSystem> {
-  const child = spawn("/bin/sh", ["-c", command], { detached: true, stdio: ["pipe", "pipe", "inherit"] });
+export async function startBeside(
+  name: string,
+  [program, ...args]: Command,
+  cleanUps: CleanUps,
+): Promise<BesideSystem> {
+  const child = spawn(program, args, { detached: true, stdio: ["pipe", "pipe", "inherit"] });
   const channel = new JsonLineChannel(name, child);
   const stop = cleanUps.add(() => channel.end());
   const ready = await channel.next(300_000);
+  const workloads: readonly unknown[] = Array.isArray(ready["workloads"]) ? ready["workloads"] : ["W1a"];
   return {
     name,
     description: stringField(ready, "description"),
     version: stringField(ready, "version"),
-    workloads: Array.isArray(ready["workloads"]) ? ready["workloads"] : ["W1a"],
+    workloads,
     measure: async (request, round) => {
       channel.send(request);
       const response = await channel.next(request.warmupMs + request.windowMs + 60_000);
@@ -77,6 +120,16 @@ export async function startBeside({ name, command }: Beside, cleanUps: CleanUps)
       const response = await channel.next(300_000);
       const [openedMs, cutOff, halfBackMs, lastBackMs, lost] = lossFields.map((key) => Number(response[key]));
       return { openedMs, cutOff, halfBackMs, lastBackMs, lost } as LeaderLossResult;
+    },
+    async failOver(request) {
+      channel.send(request);
+      return (await channel.next(300_000)) as unknown as FailoverRepetition;
+    },
+    async measureIdleCores(windowMs) {
+      if (!workloads.includes("idle")) return undefined;
+      channel.send({ workload: "idle", windowMs });
+      const { idleCores } = await channel.next(windowMs + 60_000);
+      return typeof idleCores === "number" ? idleCores : undefined;
     },
     stop,
   };
@@ -136,7 +189,7 @@ class JsonLineChannel {
     });
   }
 
-  send(request: WindowRequest | LeaderLossRequest): void {
+  send(request: WindowRequest | LeaderLossRequest | FailoverRequest | IdleRequest): void {
     this.#child.stdin?.write(`${JSON.stringify(request)}\n`);
   }
 

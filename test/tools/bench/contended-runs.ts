@@ -15,6 +15,7 @@ export interface ContendedPlan {
   readonly rounds: number;
   readonly warmupMs: number;
   readonly windowMs: number;
+  readonly clusterWarmupMs: number;
 }
 
 const parameters = {
@@ -29,17 +30,20 @@ const titles: Readonly<Record<Connections, string>> = {
 
 export function contendedSteps(
   workload: ContendedWorkload,
-  { rounds, warmupMs, windowMs }: ContendedPlan,
+  { rounds, warmupMs, windowMs, clusterWarmupMs }: ContendedPlan,
   besideCount: number,
 ): readonly Step[] {
   const { clients } = parameters[workload];
   const seconds = (warmupMs + windowMs) / 1_000 + 1;
   return [
-    { title: `${workload}, starting and warming up the cluster`, seconds: 3 + seconds },
+    {
+      title: `${workload}, starting and warming up the cluster`,
+      seconds: 3 + (warmupMs + clusterWarmupMs) / 1_000,
+    },
     ...Array.from({ length: rounds }, (_, round) =>
       (["each", "one"] as const).map((connections) => ({
         title: `${workload}, ${clients} clients, ${titles[connections]}, window ${round + 1} of ${rounds}`,
-        seconds: seconds + (connections === "each" ? besideCount * (seconds + 4) : 0),
+        seconds: seconds + (connections === "each" ? besideCount * seconds : 0),
       })),
     ).flat(),
   ];
@@ -60,7 +64,8 @@ export async function runContendedWindows(
   progress.begin();
   const cluster = await BenchCluster.start(options);
   const measure = async (connections: Connections, round: number): Promise<ContendedRow> => {
-    const row = await measureWindow(cluster, options, { ...plan, workload, connections, round });
+    const window = { ...plan, windowMs: round === 0 ? plan.clusterWarmupMs : windowMs };
+    const row = await measureWindow(cluster, options, { ...window, workload, connections, round });
     progress.note(formatWindow(row));
     return row;
   };

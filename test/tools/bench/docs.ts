@@ -6,11 +6,13 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { chartOf } from "./chart.ts";
+import { failoverTable, latencyTable, resourceTable } from "./comparison.ts";
+import { method } from "./method.ts";
 import type { BenchResult, CrowdResult, NodeLoad } from "./result.ts";
 import { resultFormat } from "./result.ts";
 import { median } from "./stats.ts";
 import { comparisonsOf, summaryOf } from "./summary.ts";
-import { crowdTable, figure, markdownTable } from "./tables.ts";
+import { crowdTable, figure } from "./tables.ts";
 
 interface NamedResult {
   readonly name: string;
@@ -65,7 +67,9 @@ function benchmarksPage(results: readonly NamedResult[]): string {
   const parts = [
     "# Benchmarks",
     ...comparisons,
-    ...results.flatMap(({ name, result }) => (name === "latest.json" ? formatLatency(result) : [])),
+    ...results.flatMap(({ name, result }) =>
+      name === "latest.json" ? [...formatLatency(result), ...formatResources(result)] : [],
+    ),
     ...results.flatMap(({ result }) => formatFailover(result)),
     ...results.flatMap(({ name, result }) => formatCrowds(name, result)),
     method,
@@ -114,39 +118,36 @@ function commitOf({ commit = "an unknown commit", isDirty }: BenchResult): strin
 }
 
 /** Returns nothing if the run did not measure uncontended locks over HTTP. */
-function formatLatency({ windows }: BenchResult): readonly string[] {
-  const overHttp = windows.filter(({ via }) => via === "net");
-  const rows = [...new Set(overHttp.map(({ clients }) => clients))].map((count) => {
-    const own = overHttp.filter(({ clients }) => clients === count);
-    const percentiles = (["p50", "p99"] as const).map((key) =>
-      median(own.map(({ acquireMs }) => acquireMs[key])),
-    );
-    return [figure(count), ...percentiles.map((ms) => figure(ms, 1))];
-  });
-  if (rows.length === 0) return [];
+function formatLatency(result: BenchResult): readonly string[] {
+  const table = latencyTable(result);
+  if (table === undefined) return [];
   return [
     "## Latency",
-    "Time to acquire an uncontended lock over HTTP in the first run above, in milliseconds. Each client sends requests back to back.",
-    markdownTable(["clients", "p50", "p99"], rows),
+    "Time to acquire an uncontended lock in the first run above, in milliseconds. Each client sends requests back to back.",
+    table,
+  ];
+}
+
+/** Returns nothing if the run measured no other system. */
+function formatResources(result: BenchResult): readonly string[] {
+  const table = resourceTable(result);
+  if (table === undefined) return [];
+  return [
+    "## Memory and idle CPU",
+    "Peak resident memory during the acquire-release windows of the same run, and CPU usage without clients, summed over each system's nodes.",
+    table,
   ];
 }
 
 /** Returns nothing if the run did not measure failover. */
-function formatFailover({ failovers }: BenchResult): readonly string[] {
-  if (failovers.length === 0) return [];
-  const rows = failovers.map(({ fault, repetitions }) => {
-    const times = repetitions.map(({ nobodyMs: outageMs }) => outageMs);
-    return [
-      fault === "kill" ? "killed (SIGKILL)" : "hung (SIGSTOP)",
-      ...[median(times), Math.min(...times), Math.max(...times)].map((value) => figure(value)),
-      String(times.length),
-    ];
-  });
+function formatFailover(result: BenchResult): readonly string[] {
+  const table = failoverTable(result);
+  if (table === undefined) return [];
   return [
     "## Failover",
-    "Time during which no client can acquire a lock after the leader fails, in milliseconds:",
-    markdownTable(["leader", "median", "min", "max", "runs"], rows),
-    "When the leader's process is killed, its host refuses connections, so the followers start an election immediately. When it hangs, they wait\nfor the election timeout.",
+    'The leader fails while 16 clients acquire and release locks. Times are in milliseconds, and each is the median over the rounds. "No grant"\nis the longest time in which no client acquired a lock, followed by its range. The client columns show the longest time that the median\nand the slowest client went without a grant. Redis is a single node and has no failover.',
+    table,
+    "When the process of Holdfast's leader is killed, its host refuses connections, so the followers start an election immediately. When the\nleader hangs or is cut off, they suspect it after a few missed heartbeats.",
   ];
 }
 
@@ -180,31 +181,6 @@ function formatBusySlowdown(crowds: readonly CrowdResult[]): string {
   const times = figure(Math.max(...longer), 1);
   return `\nWith ${processes} additional CPU-bound processes, recovery took up to ${times} times as long, and ${lost === 0 ? "no" : figure(lost)} locks were lost.`;
 }
-
-const method = `## Method
-
-**Compare figures only within one run.** Absolute figures drift by about 25% between runs on the same machine, so Holdfast and the other
-systems are measured in alternating, back-to-back windows. Each figure is the median over its windows, and each ratio the median
-over pairs of adjacent windows, so it can differ from the quotient of two cells. The library row is a single window. The drivers for the
-other systems are not in the repository, so only Holdfast's own figures can be reproduced from it.
-
-Every change is synced to disk on a quorum before the response is sent. The clients validate every response: two concurrent holders, or a
-fencing token that does not increase, fail the benchmark.
-
-- **Acquire-release cycles:** each client has its own lock and sends its next request as soon as it receives the previous response.
-- **Hand-offs and permits:** all clients contend for the same lock, or for one of five permits. Each holder releases immediately.
-- **Failover:** the leader fails while 16 clients acquire and release locks. Each attempt times out after 250 ms and is retried on another node.
-
-\`\`\`sh
-# quick run: a few minutes, prints tables at the end
-npm run bench -- --quick
-# full run: about 15 minutes, on an otherwise idle machine
-npm run bench
-# list the workloads and the protocol for comparing another system
-npm run bench -- --help
-\`\`\`
-
-See [Sizing](../operations/sizing.md) for memory, disk and CPU usage.`;
 
 /**
  * Returns the sizing table for operators. Each row comes from the first result that includes its workload.

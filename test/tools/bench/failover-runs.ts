@@ -1,123 +1,107 @@
 /**
- * W4: injects a fault into the leader under load, and measures how long clients are unable to acquire any
- * lock. All repetitions of a fault share one cluster. Between repetitions, the failed node rejoins and
- * catches up.
+ * W4: injects faults into the leader of each replicated system, in alternating rounds. Each system, including
+ * Holdfast, has one driver (peers/main.ts) and one cluster, which is healed between rounds.
  */
-import type { ClusterNode } from "../../e2e/cluster.ts";
-import { BenchCluster, type ClusterOptions } from "./cluster.ts";
-import { runLoad } from "./load-run.ts";
+import { type BesideSystem, startBeside } from "./beside.ts";
+import type { ClusterOptions } from "./cluster.ts";
+import type { BuiltInName } from "./options.ts";
+import { driverCommand } from "./peers/launch.ts";
+import type { Command } from "./peers/system.ts";
+import { type SystemName, systems } from "./peers/systems.ts";
 import type { Progress, Step } from "./progress.ts";
-import type { FailoverRepetition, FailoverRow } from "./result.ts";
-import { type FailoverSpec, hostClockMs, pause } from "./spec.ts";
-import { longestGap } from "./stats.ts";
+import type { BesideResult, FailoverRepetition, FailoverRow, Fault } from "./result.ts";
+import { faultLabels } from "./tables.ts";
 
 export interface FailoverPlan {
   readonly repetitions: number;
   readonly isQuick: boolean;
+  readonly faults: readonly Fault[];
+  readonly others: readonly BuiltInName[];
+  /** See `findIsolation`. Required for the `drop` fault. */
+  readonly isolation: Command | undefined;
+}
+
+export interface FailoverRound {
+  readonly name: SystemName;
+  readonly fault: Fault;
+  /** Starts at 1. */
+  readonly round: number;
+}
+
+export interface Failovers {
+  readonly ours: readonly FailoverRow[];
+  readonly theirs: readonly BesideResult[];
 }
 
 const clients = 16;
 const attemptMs = 250;
-const pauseMs = 10;
-const faults = ["kill", "stop"] as const;
+const boundMs = 30_000;
+/** ZooKeeper needs 10 s or more to detect a silent leader. */
+const zooKeeperRoundsMax = 3;
 
-/**
- * The fault is injected `beforeMs` after the window opens, and the window stays open for another `afterMs`.
- */
-function timing({ isQuick }: FailoverPlan) {
-  return isQuick
-    ? { warmupMs: 500, beforeMs: 500, afterMs: 3_500 }
-    : { warmupMs: 1_000, beforeMs: 1_000, afterMs: 5_000 };
+/** Returns the rounds in the order in which they run. */
+export function failoverRounds({ repetitions, faults, others }: FailoverPlan): readonly FailoverRound[] {
+  const names = (["Holdfast", ...others] as const).filter((name) => systems[name].workloads.includes("W4"));
+  return Array.from({ length: repetitions }, (_, i) =>
+    faults.flatMap((fault) => names.map((name) => ({ name, fault, round: i + 1 }))),
+  )
+    .flat()
+    .filter(({ name, round }) => name !== "ZooKeeper" || round <= zooKeeperRoundsMax);
 }
 
 export function failoverSteps(plan: FailoverPlan): readonly Step[] {
-  const { warmupMs, beforeMs, afterMs } = timing(plan);
-  const seconds = (warmupMs + beforeMs + afterMs) / 1_000 + 2;
-  return faults.flatMap((fault) =>
-    Array.from({ length: plan.repetitions }, (_, i) => ({
-      title: `W4, the leader ${fault === "kill" ? "is killed" : "hangs"}, ${i + 1} of ${plan.repetitions}`,
-      seconds,
-    })),
-  );
+  return failoverRounds(plan).map(({ name, fault, round }) => ({
+    title: `W4, ${name}, leader ${faultLabels[fault]}, round ${round}`,
+    seconds: name === "Holdfast" ? 3 : name === "ZooKeeper" ? (fault === "kill" ? 8 : 23) : 4.5,
+  }));
 }
 
 export async function runFailovers(
   plan: FailoverPlan,
-  options: ClusterOptions,
+  { data, cleanUps }: ClusterOptions,
   progress: Progress,
-): Promise<readonly FailoverRow[]> {
-  const rows: FailoverRow[] = [];
-  for (const fault of faults) {
-    const repetitions: FailoverRepetition[] = [];
-    const cluster = await BenchCluster.start(options);
-    for (let i = 0; i < plan.repetitions; i++) {
-      progress.begin();
-      const repetition = await runRepetition(fault, plan, cluster, options);
-      repetitions.push(repetition);
-      progress.note(
-        `unavailable for ${repetition.nobodyMs.toFixed(0)} ms, worst client ${repetition.worstClientMs.toFixed(0)} ms`,
-      );
-    }
-    await cluster.destroy();
-    rows.push({ fault, clients, attemptMs, repetitions });
+): Promise<Failovers> {
+  const drivers = new Map<SystemName, BesideSystem>();
+  const measured: (FailoverRound & { readonly repetition: FailoverRepetition })[] = [];
+  for (const each of failoverRounds(plan)) {
+    const { name, fault } = each;
+    progress.begin();
+    const warmupMs = drivers.has(name) || plan.isQuick ? 1_000 : 5_000;
+    const driver =
+      drivers.get(name) ??
+      (await startBeside(name, driverCommand({ name, data, warmupMs: 0 }, plan.isolation), cleanUps));
+    drivers.set(name, driver);
+    const repetition = await driver.failOver({
+      workload: "W4",
+      fault,
+      clients,
+      attemptMs,
+      warmupMs,
+      boundMs,
+    });
+    measured.push({ ...each, repetition });
+    progress.note(formatRepetition(repetition));
   }
-  return rows;
+  for (const driver of drivers.values()) await driver.stop();
+  const rowsOf = (system: string): readonly FailoverRow[] =>
+    plan.faults.map((fault) => {
+      const own = measured.filter((each) => each.name === system && each.fault === fault);
+      return { fault, clients, attemptMs, boundMs, repetitions: own.map(({ repetition }) => repetition) };
+    });
+  const theirs = [...drivers.values()]
+    .filter(({ name }) => name !== "Holdfast")
+    .map(({ name, description, version }) => ({
+      name,
+      description,
+      version,
+      windows: [],
+      failovers: rowsOf(name),
+    }));
+  return { ours: rowsOf("Holdfast"), theirs };
 }
 
-let serial = 0;
-
-async function runRepetition(
-  fault: FailoverRow["fault"],
-  plan: FailoverPlan,
-  cluster: BenchCluster,
-  { cleanUps }: ClusterOptions,
-): Promise<FailoverRepetition> {
-  const { warmupMs, beforeMs, afterMs } = timing(plan);
-  const leader = await cluster.leader();
-  const spec: FailoverSpec = {
-    work: "failover",
-    endpoints: [leader, ...cluster.nodes.filter((node) => node !== leader)].map(({ endpoint }) => endpoint),
-    clients,
-    warmupMs,
-    windowMs: beforeMs + afterMs,
-    prefix: `failover-${++serial}`,
-    attemptMs,
-    pauseMs,
-  };
-  let faultMs = 0;
-  let timer: NodeJS.Timeout | undefined;
-  const onStart = () => {
-    timer = setTimeout(() => {
-      faultMs = hostClockMs();
-      if (fault === "kill") void cluster.kill(leader);
-      else leader.signal("SIGSTOP");
-    }, beforeMs);
-  };
-  const { failover } = await runLoad(spec, { cluster, leader, cleanUps, onStart }).finally(() =>
-    clearTimeout(timer),
-  );
-  if (failover === undefined || faultMs === 0) throw new Error("the load process returned no result");
-  await recoverNode(fault, leader, cluster);
-  const span = { after: faultMs, until: failover.endedMs };
-  const times = failover.acquired;
-  return {
-    nobodyMs: longestGap(times.flat(), span).ms,
-    worstClientMs: Math.max(...times.map((own) => longestGap(own, span).ms)),
-    failedAttempts: failover.failedAttempts,
-    acquires: times.reduce((sum, own) => sum + own.length, 0),
-  };
-}
-
-async function recoverNode(
-  fault: FailoverRow["fault"],
-  node: ClusterNode,
-  cluster: BenchCluster,
-): Promise<void> {
-  if (fault === "kill") cluster.startNode(node);
-  else node.signal("SIGCONT");
-  await cluster.ready(node);
-  await cluster.leader();
-  // Let the cluster settle, so that the next fault does not overlap this recovery. Every node already knows
-  // the leader and has caught up with the leader's log.
-  await pause(500);
+function formatRepetition(repetition: FailoverRepetition): string {
+  const { nobodyMs, medianClientMs, worstClientMs, unrecoveredClients = 0 } = repetition;
+  const unrecovered = unrecoveredClients === 0 ? "" : `; ${unrecoveredClients} clients did not recover`;
+  return `no grant for ${nobodyMs} ms, median client ${medianClientMs} ms, slowest client ${worstClientMs} ms${unrecovered}`;
 }

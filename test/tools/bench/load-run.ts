@@ -12,11 +12,10 @@ import { type CleanUps, cpuTimeOf, machineBusyMicros, residentBytesOf } from "./
 import {
   type ContendedResult,
   type CrowdOutcome,
-  type FailoverResult,
   hostClockMs,
   type LoadEvent,
-  type LoadSpec,
   type PairsResult,
+  type TimedSpec,
 } from "./spec.ts";
 
 /** A field is undefined if the operating system does not report it. */
@@ -27,6 +26,7 @@ export interface Usage {
   readonly serverCpuMicros: number | undefined;
   readonly leaderCpuMicros: number | undefined;
   readonly leaderMainThreadMicros: number | undefined;
+  readonly loadCpuMicros: number | undefined;
   /** The peak total resident memory of the three nodes, sampled four times per second. */
   readonly peakRssBytes: number | undefined;
   /** Background noise: the average number of cores used by unrelated processes. */
@@ -35,7 +35,6 @@ export interface Usage {
 
 export interface LoadRun {
   readonly pairs: PairsResult | undefined;
-  readonly failover: FailoverResult | undefined;
   readonly contended: ContendedResult | undefined;
   readonly crowd: CrowdOutcome | undefined;
   readonly usage: Usage;
@@ -54,7 +53,7 @@ export interface LoadOptions {
 const program = fileURLToPath(new URL("./load/main.js", import.meta.url));
 
 /** Rejects if a response is invalid, a node exits, or the load process overruns the window by a minute. */
-export async function runLoad(spec: LoadSpec, options: LoadOptions): Promise<LoadRun> {
+export async function runLoad(spec: TimedSpec, options: LoadOptions): Promise<LoadRun> {
   const child = spawn(process.execPath, [program, JSON.stringify(spec)], {
     stdio: ["ignore", "pipe", "pipe"],
   });
@@ -78,7 +77,6 @@ async function killChild(child: ChildProcess): Promise<void> {
 function listen(child: ChildProcess, options: LoadOptions): Promise<LoadRun> {
   const meter = new Meter(options, child.pid ?? 0);
   let pairs: PairsResult | undefined;
-  let failover: FailoverResult | undefined;
   let contended: ContendedResult | undefined;
   let crowd: CrowdOutcome | undefined;
   let errorOutput = "";
@@ -100,9 +98,6 @@ function listen(child: ChildProcess, options: LoadOptions): Promise<LoadRun> {
       case "pairs":
         pairs = event.result;
         break;
-      case "failover":
-        failover = event.result;
-        break;
       case "contended":
         contended = event.result;
         break;
@@ -118,7 +113,7 @@ function listen(child: ChildProcess, options: LoadOptions): Promise<LoadRun> {
     child.once("error", reject);
     child.once("close", (code, signal) => {
       meter.end();
-      if (code === 0) return resolve({ pairs, failover, contended, crowd, usage: meter.usage() });
+      if (code === 0) return resolve({ pairs, contended, crowd, usage: meter.usage() });
       const logs = options.cluster.nodes.map((node) => `${node.id}: ${node.stderr}`).join("\n");
       reject(new Error(`the load process failed (${signal ?? code}): ${errorOutput}\n${logs}`));
     });
@@ -135,16 +130,21 @@ interface Sample {
   readonly machine: number | undefined;
 }
 
+interface MeteredServers {
+  readonly cluster: { readonly pids: readonly number[] };
+  readonly leader?: ClusterNode;
+}
+
 /** Samples CPU time when the window opens and closes, and memory periodically in between. */
-class Meter {
-  readonly #options: LoadOptions;
+export class Meter {
+  readonly #options: MeteredServers;
   readonly #loadPid: number;
   #before: Sample | undefined;
   #after: Sample | undefined;
   #peakRssBytes: number | undefined;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(options: LoadOptions, loadPid: number) {
+  constructor(options: MeteredServers, loadPid: number) {
     this.#options = options;
     this.#loadPid = loadPid;
   }
@@ -179,6 +179,7 @@ class Meter {
       serverCpuMicros: server,
       leaderCpuMicros: between("leader"),
       leaderMainThreadMicros: between("leaderMain"),
+      loadCpuMicros: load,
       peakRssBytes: this.#peakRssBytes,
       otherCores: others === undefined ? undefined : Math.max(0, others / 1_000 / elapsedMs),
     };
@@ -187,7 +188,7 @@ class Meter {
   #sample(): Sample {
     const { cluster, leader } = this.#options;
     const servers = cluster.pids.map((pid) => cpuTimeOf(pid)?.allMicros);
-    const leaderTime = leader.pid === undefined ? undefined : cpuTimeOf(leader.pid);
+    const leaderTime = leader?.pid === undefined ? undefined : cpuTimeOf(leader.pid);
     return {
       atMs: hostClockMs(),
       server: sumOf(servers),

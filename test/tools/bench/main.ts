@@ -7,15 +7,20 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { type BesideSystem, besideResults, startBeside } from "./beside.ts";
+import { failoverTable, latencyTable, resourceTable } from "./comparison.ts";
 import { contendedSteps, runContendedWindows } from "./contended-runs.ts";
 import { crowdSteps, runCrowds, runCrowdsBeside } from "./crowd-runs.ts";
 import { benchmarkFiles } from "./docs.ts";
 import { checkout, machine, measureDisk } from "./environment.ts";
-import { failoverSteps, runFailovers } from "./failover-runs.ts";
+import { type FailoverPlan, failoverSteps, runFailovers } from "./failover-runs.ts";
 import { idleSteps, runIdleWindows } from "./idle-runs.ts";
 import { millionSteps, runMillion } from "./million-runs.ts";
-import { type BenchOptions, help, parseOptions, UsageError } from "./options.ts";
+import { type BenchOptions, type BuiltInName, help, parseOptions, UsageError } from "./options.ts";
 import { breakdownStep, libraryUrl, pairsSteps, runBreakdown, runPairsWindows } from "./pairs-runs.ts";
+import { driverCommand } from "./peers/launch.ts";
+import { findIsolation } from "./peers/network.ts";
+import type { Command } from "./peers/system.ts";
+import { checkInstalled, systems } from "./peers/systems.ts";
 import { CleanUps } from "./processes.ts";
 import { Progress } from "./progress.ts";
 import { type BenchResult, type BesideRow, type ContendedRow, resultFormat } from "./result.ts";
@@ -82,6 +87,8 @@ interface Context {
 }
 
 async function measure(options: BenchOptions, { args, root, cleanUps }: Context): Promise<BenchResult> {
+  const builtIn = options.beside.flatMap((other) => (other.command === undefined ? [other.name] : []));
+  prepareDrivers(builtIn);
   const data = options.data === undefined ? tmpdir() : resolve(root, options.data);
   mkdirSync(data, { recursive: true });
   const clusterOptions = { data, cleanUps };
@@ -96,15 +103,21 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
   const million = { locks: options.locks, rounds: options.rounds, library: libraryUrl };
   const diskMs = options.isQuick ? 1_000 : 3_000;
   const beside = hasPairs || hasCrowd || contendedWorkloads.length > 0 ? options.beside : [];
+  const failoverPlan = hasFailover ? planFailovers(options, builtIn) : undefined;
+  const skippedFaults = options.faults.filter((fault) => failoverPlan?.faults.includes(fault) === false);
+  if (skippedFaults.length > 0)
+    process.stderr.write(
+      "bench: skipping the drop fault, which needs network namespaces (unshare, nsenter, ip)\n",
+    );
   const progress = new Progress(
     [
       { title: "measuring fdatasync latency", seconds: diskMs / 1_000 },
       ...(hasIdle ? idleSteps(options) : []),
       ...(hasWatchers ? watchSteps(options) : []),
       ...(hasCrowd ? crowdSteps(options) : []),
-      ...beside.flatMap(({ name }) => [
-        { title: `starting ${name}`, seconds: 20 },
-        ...(hasCrowd ? crowdSteps(options, true) : []),
+      ...beside.flatMap(({ name, command }) => [
+        { title: `starting ${name}`, seconds: 12 },
+        ...(hasCrowd && command !== undefined ? crowdSteps(options, true) : []),
       ]),
       ...(hasPairs
         ? [
@@ -116,7 +129,7 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
         : []),
       ...contendedWorkloads.flatMap((each) => contendedSteps(each, options, beside.length)),
       ...(hasPairs ? [breakdownStep] : []),
-      ...(hasFailover ? failoverSteps(options) : []),
+      ...(failoverPlan === undefined ? [] : failoverSteps(failoverPlan)),
       ...(hasMillion ? millionSteps(million) : []),
       ...(hasYears ? yearsSteps(options) : []),
     ],
@@ -133,19 +146,25 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
   const theirs = new Map<BesideSystem, BesideRow[]>();
   for (const other of beside) {
     progress.begin();
-    const system = await startBeside(other, cleanUps);
+    const command: Command =
+      other.command === undefined
+        ? driverCommand({ name: other.name, data, warmupMs: options.clusterWarmupMs })
+        : ["/bin/sh", "-c", other.command];
+    const system = await startBeside(other.name, command, cleanUps);
     theirs.set(system, []);
     if (crowds !== undefined && system.workloads.includes("W8"))
       crowds.push(...(await runCrowdsBeside(options, system, progress)));
+    else if (hasCrowd) progress.note(`${system.name} does not support W8`);
   }
-  const windows = hasPairs ? await runPairsWindows(options, clusterOptions, { theirs, progress }) : [];
+  const pairs = hasPairs ? await runPairsWindows(options, clusterOptions, { theirs, progress }) : undefined;
+  const idleCores = pairs?.idleCores.get("Holdfast");
   const contended: ContendedRow[] = [];
   for (const each of contendedWorkloads)
     contended.push(...(await runContendedWindows(each, options, { ...clusterOptions, theirs, progress })));
   for (const system of theirs.keys()) await system.stop();
   if (hasPairs) progress.begin();
   const breakdown = hasPairs ? await runBreakdown(options, clusterOptions) : undefined;
-  const failovers = hasFailover ? await runFailovers(options, clusterOptions, progress) : [];
+  const failovers = failoverPlan && (await runFailovers(failoverPlan, clusterOptions, progress));
   const held = hasMillion ? await runMillion(million, clusterOptions, progress) : undefined;
   const years = hasYears ? await runYears(options, clusterOptions, progress) : undefined;
   return {
@@ -156,9 +175,11 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
     ...checkout(root),
     machine: machine(),
     disk,
-    windows,
-    beside: besideResults(theirs),
-    failovers,
+    windows: pairs?.windows ?? [],
+    beside: besideResults(theirs, pairs?.idleCores ?? new Map(), failovers?.theirs ?? []),
+    failovers: failovers?.ours ?? [],
+    ...(skippedFaults.length === 0 ? {} : { skippedFaults }),
+    ...(idleCores === undefined ? {} : { idleCores }),
     ...(breakdown === undefined ? {} : { breakdown }),
     ...(contended.length === 0 ? {} : { contended }),
     ...(held === undefined ? {} : { million: held }),
@@ -167,6 +188,21 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
     ...(watched === undefined ? {} : { watched }),
     ...(crowds === undefined ? {} : { crowds }),
   };
+}
+
+/** Throws if a program is missing or a load client does not compile. */
+function prepareDrivers(names: readonly BuiltInName[]): void {
+  checkInstalled(names);
+  for (const name of names) {
+    process.stderr.write(`bench: preparing the driver for ${name}\n`);
+    systems[name].build?.();
+  }
+}
+
+function planFailovers(options: BenchOptions, others: readonly BuiltInName[]): FailoverPlan {
+  const isolation = options.faults.includes("drop") ? findIsolation() : undefined;
+  const faults = options.faults.filter((fault) => fault !== "drop" || isolation !== undefined);
+  return { ...options, faults, others, isolation };
 }
 
 /** Formats the arguments without the `--beside` commands, which contain machine-specific paths. */
@@ -183,7 +219,14 @@ function formatResult(result: BenchResult): string {
   const sections = sectionsOf(result).map(({ title, text, table }) =>
     [title, ...(text === undefined ? [] : [text]), "", table].join("\n"),
   );
-  return `${sections.join("\n\n")}\n`;
+  const comparisons = Object.entries({
+    "Acquire latency, ms": latencyTable(result),
+    "Memory and idle CPU": resourceTable(result),
+    "Failover, ms": failoverTable(result),
+  }).flatMap(([title, table]) =>
+    table === undefined || result.beside.length === 0 ? [] : `${title}\n\n${table}`,
+  );
+  return `${[...sections, ...comparisons].join("\n\n")}\n`;
 }
 
 function writePages(root: string): number {

@@ -1,13 +1,17 @@
 /** Parses and validates the benchmark's arguments. Has no side effects. */
 import { parseArgs } from "node:util";
+import { type Fault, faults } from "./result.ts";
 
 const workloads = ["W1a", "W2", "W3", "W4", "W5", "W6", "W7", "W8", "W9"] as const;
 export type Workload = (typeof workloads)[number];
 
-export interface Beside {
-  readonly name: string;
-  readonly command: string;
-}
+const builtInNames = ["etcd", "ZooKeeper", "Redis", "Redis-shared"] as const;
+export type BuiltInName = (typeof builtInNames)[number];
+
+/** A system with a built-in driver, or with a shell command that acts as its driver. */
+export type Beside =
+  | { readonly name: BuiltInName; readonly command?: undefined }
+  | { readonly name: string; readonly command: string };
 
 export interface BenchOptions {
   readonly isHelp: boolean;
@@ -19,12 +23,14 @@ export interface BenchOptions {
   readonly clients: readonly number[];
   readonly rounds: number;
   readonly repetitions: number;
+  readonly faults: readonly Fault[];
   readonly locks: number;
   readonly operations: number;
   readonly sessions: number;
   readonly speaksTls: boolean;
   readonly warmupMs: number;
   readonly windowMs: number;
+  readonly clusterWarmupMs: number;
   readonly out: string;
   /** If undefined, the system's temporary directory is used. */
   readonly data: string | undefined;
@@ -48,7 +54,7 @@ Benchmarks a real cluster: three nodes of the current build on 127.0.0.1, with e
                           W1a  uncontended acquire-release cycles
                           W2   16 clients contend for one lock
                           W3   32 clients contend for a semaphore with 5 permits
-                          W4   failover time after the leader is killed or hangs
+                          W4   failover time after the leader is killed, hangs or is cut off
                           W7   idle sessions that only send keep-alives
                         Only on request:
                           W5   snapshots and follower restarts while many locks are held
@@ -58,7 +64,10 @@ Benchmarks a real cluster: three nodes of the current build on 127.0.0.1, with e
   --clients 1,16,64,256 client counts for W1a
   --rounds N            windows of each kind in W1a, W2 and W3, alternating with those of --beside; also the
                         rounds of W5, which runs 2N-1 of them on a single node
-  --reps N              faults of each kind in W4
+  --window SECONDS      length of each window in W1a, W2 and W3 (default 8; with --quick 3)
+  --reps N              faults of each kind in W4; at most 3 for ZooKeeper
+  --faults LIST         faults in W4 (default kill,stop,drop): SIGKILL, SIGSTOP, or dropping all of the leader's packets;
+                        drop is skipped if network namespaces are unavailable
   --locks N             locks held in W5 (default 1100000; with --quick 100000)
   --operations N        operations in W6 (default 10000000; with --quick 1000000)
   --sessions N          sessions in W7 and W8, one file descriptor each (default 6000; with --quick 1000)
@@ -66,12 +75,15 @@ Benchmarks a real cluster: three nodes of the current build on 127.0.0.1, with e
   --out FILE            result file (default test/.artifacts/bench-result.json); docs/reference/benchmarks.md is generated from
                         the files in test/tools/bench/results
   --data DIR            parent of the data directories, which selects the disk under test (default: temporary directory)
-  --beside NAME=COMMAND measure another system in the same run, in alternating windows; repeatable, see below
+  --beside NAME         measure etcd, ZooKeeper, Redis or Redis-shared (one connection for all clients) in the same run,
+                        in alternating windows; repeatable; reports the Debian packages to install if any are missing
+  --beside NAME=COMMAND measure any other system through your own driver, see below
   --json                print the result as JSON instead of tables
   --docs                only regenerate docs/reference/benchmarks.md and the sizing table in docs/operations/sizing.md from
                         test/tools/bench/results/*.json
 
-All nodes listen on free ports of 127.0.0.1. Ctrl-C stops all processes and removes their files.
+All nodes listen on free ports of 127.0.0.1, or in W4 on a private network that the host cannot reach.
+Ctrl-C stops all processes and removes their files.
 
 A --beside COMMAND is started once, in a shell, and exchanges JSON lines. Output lines that do not start with { are ignored.
 
@@ -82,21 +94,26 @@ A --beside COMMAND is started once, in a shell, and exchanges JSON lines. Output
      When the window closes, it prints {"pairsPerSecond":2418,"serverCpuMicrosPerPair":470,"pairMs":{"p50":20.1,"p99":61,"max":120}}.
      A pair is one acquire-release cycle. Only pairsPerSecond is required. acquireMs, handOffMs, clientCpuMicrosPerPair,
      peakRssBytes and otherCores are also shown if present.
+     For the workload "idle" it reads {"workload":"idle","windowMs":16000}, runs no clients, and prints {"idleCores":0.02}.
      For W8 it reads {"workload":"W8","clients":19000,"ttlMs":15000,"busy":2}. It spreads that many clients, each holding one lock,
      across all nodes, starts the number of CPU-bound processes given in busy, and kills the leader. Then it prints
      {"openedMs":16000,"cutOff":19000,"halfBackMs":5600,"lastBackMs":6900,"lost":0}.
   3. Printing {"error":"why"} instead of a response fails the benchmark.
   4. It must stay idle between windows. When its stdin closes, it must stop its servers and exit within 15 s.
-
-A command for an installed redis-server is included. Its clients use one connection each (redis) or share one (redis-shared):
-
-  --beside "Redis=node test/.artifacts/bench/test/tools/bench/redis-server.js redis"
 `;
 
 /** Throws UsageError if an argument is invalid. */
 export function parseOptions(args: readonly string[]): BenchOptions {
   const { values } = parse(args);
   const isQuick = values.quick;
+  const windowMs =
+    values.window === undefined
+      ? isQuick
+        ? 3_000
+        : 8_000
+      : 1_000 * parsePositive("--window", values.window, 600);
+  const beside = values.beside.map(parseBeside);
+  checkDistinct(beside);
   return {
     isHelp: values.help,
     isDocs: values.docs,
@@ -106,6 +123,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     clients: splitList(values.clients).map((text) => parsePositive("--clients", text)),
     rounds: values.rounds === undefined ? (isQuick ? 1 : 3) : parsePositive("--rounds", values.rounds),
     repetitions: values.reps === undefined ? (isQuick ? 5 : 20) : parsePositive("--reps", values.reps),
+    faults: [...new Set(splitList(values.faults).map(parseFault))],
     locks:
       values.locks === undefined
         ? isQuick
@@ -126,10 +144,11 @@ export function parseOptions(args: readonly string[]): BenchOptions {
         : parsePositive("--sessions", values.sessions, sessionsMax),
     speaksTls: values.tls,
     warmupMs: isQuick ? 1_000 : 2_000,
-    windowMs: isQuick ? 3_000 : 8_000,
+    windowMs,
+    clusterWarmupMs: isQuick ? 3_000 : 8_000,
     out: values.out,
     data: values.data,
-    beside: values.beside.map(parseBeside),
+    beside,
   };
 }
 
@@ -146,6 +165,8 @@ function parse(args: readonly string[]) {
         clients: { type: "string", default: "1,16,64,256" },
         rounds: { type: "string" },
         reps: { type: "string" },
+        window: { type: "string" },
+        faults: { type: "string", default: faults.join() },
         locks: { type: "string" },
         operations: { type: "string" },
         sessions: { type: "string" },
@@ -173,6 +194,12 @@ function parseWorkload(text: string): Workload {
   throw new UsageError(`--only must be one of ${workloads.join(", ")}, not ${text}`);
 }
 
+function parseFault(text: string): Fault {
+  const known = faults.find((each) => each === text);
+  if (known !== undefined) return known;
+  throw new UsageError(`--faults must be one of ${faults.join(", ")}, not ${text}`);
+}
+
 function parsePositive(option: string, text: string, max = 10_000): number {
   const number = Number(text);
   if (Number.isInteger(number) && number >= 1 && number <= max) return number;
@@ -180,7 +207,19 @@ function parsePositive(option: string, text: string, max = 10_000): number {
 }
 
 function parseBeside(text: string): Beside {
+  const name = builtInNames.find((each) => each.toLowerCase() === text.toLowerCase());
+  if (name !== undefined) return { name };
   const sign = text.indexOf("=");
   if (sign > 0 && sign < text.length - 1) return { name: text.slice(0, sign), command: text.slice(sign + 1) };
-  throw new UsageError(`--beside must have the form NAME=COMMAND, not ${text}`);
+  throw new UsageError(
+    `--beside must be one of ${builtInNames.join(", ")} or have the form NAME=COMMAND, not ${text}`,
+  );
+}
+
+/** Results are keyed by the system's name. */
+function checkDistinct(beside: readonly Beside[]): void {
+  const names = ["Holdfast", ...beside.map(({ name }) => name)];
+  const repeated = names.find((name, i) => names.indexOf(name) < i);
+  if (repeated !== undefined)
+    throw new UsageError(`--beside names a system that is already measured: ${repeated}`);
 }

@@ -9,16 +9,25 @@ import { root } from "../../support/root.ts";
 import type { BesideWindows } from "./beside.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { runLoad, type Usage } from "./load-run.ts";
+import { measureIdleCores } from "./processes.ts";
 import { bucketTimes, type CpuProfile, idleBucket } from "./profile.ts";
 import type { Progress, Step } from "./progress.ts";
 import type { Breakdown, BucketRow, WindowRow } from "./result.ts";
-import { hostClockMs, type PairsResult, type PairsSpec, type Via } from "./spec.ts";
+import { hostClockMs, type PairsResult, type PairsSpec, pause, type Via } from "./spec.ts";
 
 export interface PairsPlan {
   readonly clients: readonly number[];
   readonly rounds: number;
   readonly warmupMs: number;
   readonly windowMs: number;
+  /** How long a new cluster runs under load before its first window. */
+  readonly clusterWarmupMs: number;
+}
+
+export interface PairsWindows {
+  readonly windows: readonly WindowRow[];
+  /** The cores used without clients, by system name. Empty if no other system is measured. */
+  readonly idleCores: ReadonlyMap<string, number>;
 }
 
 /** The client count used for the CPU profile and for measuring the other transports. */
@@ -36,13 +45,13 @@ export function pairsSteps(plan: PairsPlan, beside: readonly string[]): readonly
   return plan.clients.flatMap((clients) => [
     {
       title: `W1a, ${clients} clients: starting and warming up the cluster`,
-      seconds: 3 + plan.warmupMs / 1_000,
+      seconds: 3 + (plan.warmupMs + plan.clusterWarmupMs) / 1_000,
     },
     ...Array.from({ length: plan.rounds }, (_, round) => [
       { title: `W1a, ${clients} clients, window ${round + 1} of ${plan.rounds}`, seconds: windowSeconds },
       ...beside.map((name) => ({
         title: `${name}, ${clients} clients, window ${round + 1} of ${plan.rounds}`,
-        seconds: windowSeconds + 4,
+        seconds: windowSeconds,
       })),
     ]).flat(),
     ...Array.from({ length: plan.rounds }, (_, round) =>
@@ -58,12 +67,19 @@ export async function runPairsWindows(
   plan: PairsPlan,
   options: ClusterOptions,
   { theirs, progress }: { readonly theirs: BesideWindows; readonly progress: Progress },
-): Promise<readonly WindowRow[]> {
+): Promise<PairsWindows> {
   const windows: WindowRow[] = [];
+  let idleCores: PairsWindows["idleCores"] | undefined;
   for (const clients of plan.clients) {
     progress.begin();
     const cluster = await BenchCluster.start(options);
-    await measureWindow(cluster, options, { ...plan, clients: warmingClients, via: "net", round: 0 });
+    await measureWindow(cluster, options, {
+      ...plan,
+      windowMs: plan.clusterWarmupMs,
+      clients: warmingClients,
+      via: "net",
+      round: 0,
+    });
     for (let round = 1; round <= plan.rounds; round++) {
       progress.begin();
       const row = await measureWindow(cluster, options, { ...plan, clients, via: "net", round });
@@ -79,6 +95,7 @@ export async function runPairsWindows(
         );
       }
     }
+    idleCores ??= await measureIdle(cluster, theirs, plan);
     // The other transports run last, because they write enough to trigger snapshots. A snapshot would disturb
     // any later windows.
     for (let round = 1; round <= plan.rounds; round++)
@@ -90,7 +107,26 @@ export async function runPairsWindows(
       }
     await cluster.destroy();
   }
-  return windows;
+  return { windows, idleCores: idleCores ?? new Map() };
+}
+
+/** Measures all systems at the same time, because idle servers do not compete for CPU time. */
+async function measureIdle(
+  cluster: BenchCluster,
+  theirs: BesideWindows,
+  plan: PairsPlan,
+): Promise<ReadonlyMap<string, number>> {
+  if (theirs.size === 0) return new Map();
+  const windowMs = 2 * plan.windowMs;
+  // Lets garbage collection and compilation from the last window finish.
+  await pause(2 * plan.warmupMs);
+  const others = [...theirs.keys()];
+  const cores = await Promise.all([
+    measureIdleCores(cluster.pids, windowMs),
+    ...others.map((system) => system.measureIdleCores(windowMs)),
+  ]);
+  const names = ["Holdfast", ...others.map(({ name }) => name)];
+  return new Map(names.flatMap((name, i) => (cores[i] === undefined ? [] : [[name, cores[i]]])));
 }
 
 export function formatWindow(row: {

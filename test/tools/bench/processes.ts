@@ -4,6 +4,7 @@
  * actions that must run on every kind of exit. It stops only processes that were registered for cleanup.
  */
 import { readdirSync, readFileSync } from "node:fs";
+import { hostClockMs, pause } from "./spec.ts";
 
 /** /proc uses 100 clock ticks per second on every Linux system that Node.js supports. */
 const microsPerTick = 10_000;
@@ -31,6 +32,19 @@ function ticksIn(path: string): number | undefined {
   // The process name is in parentheses and may contain any character. Fields 14 and 15 are utime and stime.
   const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
   return Number(fields[11]) + Number(fields[12]);
+}
+
+/** Returns the average number of cores that the processes use during the next `windowMs`. */
+export async function measureIdleCores(
+  pids: readonly number[],
+  windowMs: number,
+): Promise<number | undefined> {
+  const totalMicros = (): number =>
+    pids.reduce((sum, pid) => sum + (cpuTimeOf(pid)?.allMicros ?? Number.NaN), 0);
+  const [startedMs, before] = [hostClockMs(), totalMicros()];
+  await pause(windowMs);
+  const cores = (totalMicros() - before) / 1_000 / (hostClockMs() - startedMs);
+  return Number.isNaN(cores) ? undefined : cores;
 }
 
 /** Returns the resident set size of a process. */

@@ -23,6 +23,10 @@ export interface BenchResult {
   readonly windows: readonly WindowRow[];
   readonly beside: readonly BesideResult[];
   readonly failovers: readonly FailoverRow[];
+  /** Faults that were requested but need network namespaces, which were unavailable. */
+  readonly skippedFaults?: readonly Fault[];
+  /** The average number of cores used by all nodes without clients. Measured only beside other systems. */
+  readonly idleCores?: number;
   readonly breakdown?: Breakdown;
   readonly contended?: readonly ContendedRow[];
   readonly idle?: IdleResult;
@@ -81,12 +85,15 @@ export interface ContendedRow extends Omit<WindowRow, "via">, Omit<ContendedResu
 
 export type ContendedWorkload = "W2" | "W3";
 
-/** The results of another system, measured by its `--beside` command in the same run. */
+/** The results of another system, measured by its driver in the same run. */
 export interface BesideResult {
   readonly name: string;
   readonly description: string;
   readonly version: string;
   readonly windows: readonly BesideRow[];
+  readonly failovers?: readonly FailoverRow[];
+  /** See `BenchResult.idleCores`. */
+  readonly idleCores?: number;
 }
 
 export interface BesideRow {
@@ -104,11 +111,17 @@ export interface BesideRow {
   readonly otherCores?: number;
 }
 
+/** What happens to the leader: SIGKILL, SIGSTOP, or the loss of all its packets. */
+export const faults = ["kill", "stop", "drop"] as const;
+export type Fault = (typeof faults)[number];
+
 /** The W4 results for one kind of fault. */
 export interface FailoverRow {
-  readonly fault: "kill" | "stop";
+  readonly fault: Fault;
   readonly clients: number;
   readonly attemptMs: number;
+  /** A round ends this long after the fault at the latest. */
+  readonly boundMs?: number;
   readonly repetitions: readonly FailoverRepetition[];
 }
 
@@ -117,6 +130,10 @@ export interface FailoverRepetition {
   readonly nobodyMs: number;
   /** The longest interval that any single client went without acquiring a lock. */
   readonly worstClientMs: number;
+  /** The median over the clients of each client's longest interval without acquiring a lock. */
+  readonly medianClientMs?: number;
+  /** The number of clients that had not recovered at the bound. Each counts with the bound as its interval. */
+  readonly unrecoveredClients?: number;
   readonly failedAttempts: number;
   readonly acquires: number;
 }

@@ -1,6 +1,7 @@
 /**
  * The protocol between the benchmark and its load processes. The workload is passed as JSON in the last
- * argument. Events come back as JSON lines on stdout. This module contains only types and the shared clock.
+ * argument, or as a line on stdin to a driver's load process. Events come back as JSON lines on stdout. This
+ * module contains only types and the shared clock.
  */
 import type { Distribution } from "./stats.ts";
 
@@ -31,17 +32,37 @@ export interface PairsSpec {
   readonly pairsPerSecond?: number;
 }
 
-/** W4: like W1a, but with retries across all nodes while a fault is injected. */
-export interface FailoverSpec {
-  readonly work: "failover";
+/** W1a, W2 or W3 for the load processes in Go and Java. */
+export interface CyclesSpec {
+  readonly work: "cycles";
   readonly endpoints: readonly string[];
   readonly clients: number;
+  /** If true, all clients use the same lock or semaphore. */
+  readonly isContended: boolean;
+  /** See `ContendedSpec.permits`. */
+  readonly permits?: number;
+  readonly ttlMs: number;
   readonly warmupMs: number;
   readonly windowMs: number;
   readonly prefix: string;
-  /** The timeout of one attempt, including redirects. */
+}
+
+/**
+ * W4: like W1a, but through the system's client library and with retries. Runs until the next line on stdin.
+ * After a failed attempt, a client switches to a new lock name, so that it never waits for a lock that the
+ * abandoned attempt acquired.
+ */
+export interface FailoverSpec {
+  readonly work: "failover";
+  /** URL of Holdfast's built client library. */
+  readonly library: string;
+  readonly endpoints: readonly string[];
+  readonly clients: number;
+  readonly ttlMs: number;
+  readonly prefix: string;
+  /** The timeout of one attempt. */
   readonly attemptMs: number;
-  /** The delay between a client's attempts. */
+  /** The delay after a failed attempt. */
   readonly pauseMs: number;
 }
 
@@ -113,7 +134,10 @@ export interface WatchSpec {
   readonly windowMs: number;
 }
 
-export type LoadSpec = PairsSpec | FailoverSpec | ContendedSpec | IdleSpec | CrowdSpec | WatchSpec;
+/** A workload that ends by itself. */
+export type TimedSpec = PairsSpec | ContendedSpec | IdleSpec | CrowdSpec | WatchSpec;
+
+export type LoadSpec = TimedSpec | FailoverSpec;
 
 export interface PairsResult {
   readonly pairs: number;
@@ -124,13 +148,8 @@ export interface PairsResult {
   readonly cpuMicros: number;
 }
 
-export interface FailoverResult {
-  /** For each client, the times at which its acquires succeeded (`hostClockMs`). */
-  readonly acquired: readonly (readonly number[])[];
-  /** When the window closed. */
-  readonly endedMs: number;
-  readonly failedAttempts: number;
-}
+/** A successful acquire. The time is Unix time, the only clock that Node.js, Go and Java all expose. */
+export type Grant = readonly [client: number, atMs: number];
 
 /** Covers the operations that completed within the window. */
 export interface ContendedResult extends PairsResult {
@@ -165,7 +184,22 @@ export type LoadEvent =
   /** The window has closed. */
   | { readonly kind: "end" }
   | { readonly kind: "pairs"; readonly result: PairsResult }
-  | { readonly kind: "failover"; readonly result: FailoverResult }
+  /** The result of a `CyclesSpec`: the latencies of every cycle that completed within the window. */
+  | {
+      readonly kind: "samples";
+      readonly elapsedMs: number;
+      readonly acquireMs: readonly number[];
+      readonly pairMs: readonly number[];
+    }
+  /** W4, every 100 ms: the grants since the last event, and the total number of failed attempts. */
+  | {
+      readonly kind: "grants";
+      readonly grants: readonly Grant[];
+      readonly atMs: number;
+      readonly failedAttempts: number;
+    }
+  /** The clients of a spec from stdin have closed their sessions. */
+  | { readonly kind: "done" }
   | { readonly kind: "contended"; readonly result: ContendedResult }
   | { readonly kind: "crowd"; readonly result: CrowdOutcome }
   /** A response was invalid or missing. The benchmark fails with this message. */

@@ -10,6 +10,7 @@ import type {
   ContendedRow,
   ContendedWorkload,
   CrowdResult,
+  Fault,
   IdleResult,
   MillionResult,
   MillionRound,
@@ -27,6 +28,12 @@ export interface Section {
   readonly text?: string;
   readonly table: string;
 }
+
+export const faultLabels: Readonly<Record<Fault, string>> = {
+  kill: "killed (SIGKILL)",
+  stop: "hung (SIGSTOP)",
+  drop: "cut off (packets dropped)",
+};
 
 export function sectionsOf(result: BenchResult): readonly Section[] {
   return [
@@ -274,7 +281,7 @@ function failoverSection({ failovers, isQuick }: BenchResult): Section {
         "max",
       ],
       failovers.map(({ fault, clients, repetitions }) => [
-        fault === "kill" ? "killed (SIGKILL)" : "hung (SIGSTOP)",
+        faultLabels[fault],
         String(repetitions.length),
         String(clients),
         ...spread(repetitions.map(({ nobodyMs: outageMs }) => outageMs)),

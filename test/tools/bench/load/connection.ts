@@ -33,10 +33,6 @@ export class Connection {
     this.#socket.on("close", () => this.#break(new Error("the connection was closed")));
   }
 
-  get isBroken(): boolean {
-    return this.#broken !== undefined;
-  }
-
   /** `request` is the complete request, in ASCII. The previous response must have been received. */
   send(request: string, callbacks: ResponseCallbacks): void {
     if (this.#broken !== undefined) return callbacks.broken(this.#broken);

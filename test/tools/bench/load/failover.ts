@@ -1,155 +1,62 @@
 /**
- * W4: clients that keep acquiring and releasing locks while a node is killed or hangs. Each attempt has a
- * timeout. After a failure, the client pauses and tries another node. An attempt follows redirects, except to
- * an address that just timed out. Retries reuse the same IDs. The clients record the time of each successful
- * acquire, and the main process analyzes those times.
+ * W4 for Holdfast: library clients that keep acquiring and releasing their own locks while the leader fails.
+ * The clients only report the time of each grant. The driver injects the fault and ends the round.
  */
-import { type HttpResponse, headerOf } from "../http-response.ts";
-import { type FailoverSpec, hostClockMs, type LoadEvent, pause } from "../spec.ts";
-import { Connection, encodeHttpRequest, type Request } from "./connection.ts";
-import { type BenchResponse, ClientScript } from "./requests.ts";
+import { type FailoverSpec, type Grant, type LoadEvent, pause } from "../spec.ts";
+import type { Library, LibraryClient } from "./library.ts";
 
-/** Rejects on the first invalid response. */
-export async function runFailover(spec: FailoverSpec, emit: (event: LoadEvent) => void): Promise<void> {
-  const clients = Array.from({ length: spec.clients }, (_, i) => new Client(spec, i));
-  await Promise.all(clients.map((client) => client.open()));
-  const loops = Promise.all(clients.map((client) => client.loop()));
-  await Promise.race([loops, pause(spec.warmupMs)]);
-  emit({ kind: "start" });
-  await Promise.race([loops, pause(spec.windowMs)]);
-  const endedMs = hostClockMs();
-  emit({ kind: "end" });
-  for (const client of clients) client.stop();
-  await loops;
-  emit({
-    kind: "failover",
-    result: {
-      acquired: clients.map(({ acquired }) => acquired),
-      endedMs,
-      failedAttempts: clients.reduce((sum, { failedAttempts }) => sum + failedAttempts, 0),
-    },
-  });
+/** State shared by all clients of a round. */
+interface Round {
+  readonly spec: FailoverSpec;
+  /** The grants since the last report. */
+  readonly grants: Grant[];
+  failedAttempts: number;
+  isOver: boolean;
 }
 
-class Client {
-  readonly acquired: number[] = [];
-  failedAttempts = 0;
-  readonly #spec: FailoverSpec;
-  readonly #script: ClientScript;
-  readonly #connections = new Map<string, Connection>();
-  #endpoint: string;
-  /**
-   * The endpoint on which the last attempt timed out. The client avoids this endpoint until `untilMs`, even
-   * if redirected to it.
-   */
-  #hung: { readonly endpoint: string; readonly untilMs: number } | undefined;
-  #isStopped = false;
-  #renewAtMs = 0;
+/** Runs until `stopped` resolves. Rejects if a fencing token does not increase. */
+export async function runFailover(
+  spec: FailoverSpec,
+  stopped: Promise<unknown>,
+  emit: (event: LoadEvent) => void,
+): Promise<void> {
+  const { createHoldfast } = (await import(spec.library)) as Library;
+  const endpoints = spec.endpoints.map((endpoint) => `http://${endpoint}`);
+  // The event loop never blocks here, so the clients need no renewal thread.
+  const clients = Array.from({ length: spec.clients }, () =>
+    createHoldfast({ endpoints, ttlMs: spec.ttlMs, maxStallMs: 0 }),
+  );
+  const round: Round = { spec, grants: [], failedAttempts: 0, isOver: false };
+  const reports = setInterval(() => {
+    const { grants, failedAttempts } = round;
+    emit({ kind: "grants", grants: grants.splice(0), atMs: Date.now(), failedAttempts });
+  }, 100);
+  const loops = Promise.all(clients.map((client, index) => loop(client, index, round)));
+  await Promise.race([loops, stopped]);
+  round.isOver = true;
+  clearInterval(reports);
+  await loops;
+  await Promise.all(clients.map((client) => client.close()));
+}
 
-  constructor(spec: FailoverSpec, index: number) {
-    this.#spec = spec;
-    this.#script = new ClientScript(spec.prefix, index);
-    this.#endpoint = spec.endpoints[0] ?? "";
-  }
-
-  async open(): Promise<void> {
-    const sent = performance.now();
-    const response = await this.#retry(this.#script.open());
-    if (response !== undefined) this.#renewAtMs = sent + this.#script.checkOpened(response);
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    for (const connection of this.#connections.values()) connection.destroy();
-  }
-
-  async loop(): Promise<void> {
-    while (!this.#isStopped) {
-      if (performance.now() >= this.#renewAtMs) await this.#renew();
-      const held = await this.#retry(this.#script.acquire(), this.#script.acquireAgain());
-      if (held === undefined) return;
-      this.#script.checkAcquired(held);
-      this.acquired.push(Math.round(hostClockMs() * 10) / 10);
-      const released = await this.#retry(this.#script.release());
-      if (released === undefined) return;
-      this.#script.checkReleased(released);
-    }
-  }
-
-  async #renew(): Promise<void> {
-    const sent = performance.now();
-    const response = await this.#retry(this.#script.renew());
-    if (response !== undefined) this.#renewAtMs = sent + this.#script.checkRenewed(response);
-  }
-
-  /** Retries until a node responds. Returns undefined if the run stops first. */
-  async #retry(request: Request, retryRequest: Request = request): Promise<BenchResponse | undefined> {
-    for (let next = request; !this.#isStopped; next = retryRequest) {
-      const response = await this.#attempt(next);
-      if (response !== undefined) return response;
-      this.failedAttempts++;
-      await pause(this.#spec.pauseMs);
-    }
-    return undefined;
-  }
-
-  async #attempt(request: Request): Promise<BenchResponse | undefined> {
-    const until = performance.now() + this.#spec.attemptMs;
-    for (let hops = 0; hops < 3; hops++) {
-      const response = await this.#send(request, until);
-      if (response === "timeout") {
-        this.#hung = { endpoint: this.#endpoint, untilMs: performance.now() + 4 * this.#spec.attemptMs };
-        break;
-      }
-      if (response === "broken" || response.status === 503) break;
-      if (response.status !== 307) return response;
-      const leader = /^http:\/\/([^/]+)/.exec(headerOf(response, "location") ?? "")?.[1];
-      if (leader === undefined || this.#isHung(leader)) break;
-      this.#endpoint = leader;
-    }
-    this.#switchEndpoint();
-    return undefined;
-  }
-
-  #isHung(endpoint: string): boolean {
-    return this.#hung?.endpoint === endpoint && performance.now() < this.#hung.untilMs;
-  }
-
-  #switchEndpoint(): void {
-    const { endpoints } = this.#spec;
-    const from = endpoints.indexOf(this.#endpoint);
-    for (let step = 1; step <= endpoints.length; step++) {
-      const next = endpoints[(from + step) % endpoints.length];
-      if (next === undefined || this.#isHung(next)) continue;
-      this.#endpoint = next;
-      return;
-    }
-  }
-
-  #send(request: Request, untilMs: number): Promise<HttpResponse | "timeout" | "broken"> {
-    const endpoint = this.#endpoint;
-    const connection = this.#connection(endpoint);
-    return new Promise((resolve) => {
-      const timer = setTimeout(
-        () => {
-          connection.destroy();
-          resolve(this.#isStopped ? "broken" : "timeout");
-        },
-        Math.max(0, untilMs - performance.now()),
-      );
-      const end = (result: HttpResponse | "broken") => {
-        clearTimeout(timer);
-        resolve(result);
-      };
-      connection.send(encodeHttpRequest(request, endpoint), { response: end, broken: () => end("broken") });
-    });
-  }
-
-  #connection(endpoint: string): Connection {
-    const known = this.#connections.get(endpoint);
-    if (known !== undefined && !known.isBroken) return known;
-    const connection = new Connection(endpoint);
-    this.#connections.set(endpoint, connection);
-    return connection;
+async function loop(client: LibraryClient, index: number, round: Round): Promise<void> {
+  const { prefix, attemptMs, pauseMs } = round.spec;
+  let abandoned = 0;
+  let fence = 0;
+  const handleFailure = async (): Promise<undefined> => {
+    abandoned++;
+    fence = 0;
+    round.failedAttempts++;
+    await pause(pauseMs);
+  };
+  while (!round.isOver) {
+    const name = `${prefix}/${index}-${abandoned}`;
+    const lock = await client.lock(name, { signal: AbortSignal.timeout(attemptMs) }).catch(handleFailure);
+    if (lock === undefined) continue;
+    round.grants.push([index, Date.now()]);
+    if (lock.fence <= fence) throw new Error(`fence ${lock.fence} of ${name} after ${fence}`);
+    fence = lock.fence;
+    // The library retries a release itself.
+    await lock.release().catch(handleFailure);
   }
 }

@@ -13,14 +13,14 @@ export interface Library {
   createHoldfast(options: LibraryOptions): LibraryClient;
 }
 
-interface LibraryOptions {
+export interface LibraryOptions {
   readonly endpoints: readonly string[];
   readonly ttlMs: number;
   readonly maxStallMs?: number;
 }
 
 export interface LibraryClient {
-  lock(name: string): Promise<LibraryLock>;
+  lock(name: string, options?: { readonly signal: AbortSignal }): Promise<LibraryLock>;
   semaphore(name: string): { acquire(options: { readonly capacity: number }): Promise<LibraryLock> };
   close(): Promise<void>;
 }

@@ -8,11 +8,11 @@ import { connect, type Socket } from "node:net";
 import type { PairsSpec } from "../spec.ts";
 import type { Run } from "./pairs.ts";
 
-const release =
+export const releaseScript =
   'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end';
 
 /** A minimal Redis connection. Supports only single-line replies, which is all that this workload needs. */
-class RedisConnection {
+export class RedisConnection {
   readonly #socket: Socket;
   #buffered = "";
   readonly #pending: ((line: string) => void)[] = [];
@@ -57,14 +57,14 @@ export function redisCallers(
   loop(): Promise<void>;
   close(): Promise<void>;
 }[] {
-  const sha = createHash("sha1").update(release).digest("hex");
+  const sha = createHash("sha1").update(releaseScript).digest("hex");
   const shared = spec.via === "redis-shared" ? new RedisConnection(spec.endpoint) : undefined;
   return Array.from({ length: spec.clients }, (_, index) => {
     const line = shared ?? new RedisConnection(spec.endpoint);
     const name = `${spec.prefix}/${index}`;
     return {
       // Load the script, so that `EVALSHA` works.
-      open: async () => void (await line.call("EVAL", release, "1", name, "")),
+      open: async () => void (await line.call("EVAL", releaseScript, "1", name, "")),
       async loop() {
         for (let round = 0; !run.isOver; round++) {
           const token = `${index}-${round}`;

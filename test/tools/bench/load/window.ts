@@ -2,7 +2,7 @@
  * The measurement window of a load process. Only operations that complete within the window are counted. The
  * window's start and end are reported to the main process, which samples the servers at those points.
  */
-import { hostClockMs, type LoadEvent, type LoadSpec, pause } from "../spec.ts";
+import { hostClockMs, type LoadEvent, pause, type TimedSpec } from "../spec.ts";
 
 /** The current state of the window. Clients check it and stop once it has ended. */
 export interface MeasurementWindow {
@@ -18,7 +18,7 @@ export interface Measured {
 
 /** Resolves when the window has closed. */
 export async function measure(
-  { warmupMs, windowMs }: Pick<LoadSpec, "warmupMs" | "windowMs">,
+  { warmupMs, windowMs }: Pick<TimedSpec, "warmupMs" | "windowMs">,
   window: MeasurementWindow,
   emit: (event: LoadEvent) => void,
 ): Promise<Measured> {
