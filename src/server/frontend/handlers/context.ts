@@ -31,7 +31,7 @@ export function createContext(
     inbox,
     inFlight: new LinkedList(),
     requestSlots: new FairShare(limits.requests),
-    failoverPolls: new FailoverPolls(host, options.connections),
+    failoverPolls: new FailoverPolls((ms, run) => host.after(ms, run), options.connections),
     connections: new WeakMap(),
     bodyBytes: 0,
     isClosing: false,

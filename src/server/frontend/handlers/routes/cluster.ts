@@ -9,21 +9,32 @@ import { memberName } from "../../../../base/identity.ts";
 import { countSessions } from "../../../../core/locks/records.ts";
 import { firstToExpire } from "../../../certs/folder.ts";
 import type { FetchStatus, NodeStatus, View } from "../../../node/contract.ts";
+import { ownerOf } from "../../listener/fair-share.ts";
 import type { HttpServerOptions } from "../contract.ts";
 import type { Exchange } from "../exchange.ts";
 import type { Dispatch, HandlerRequest } from "../handler-request.ts";
 import { invalid } from "../render/problems.ts";
 import { reauthorize } from "../request/authorize.ts";
 import { parsePollMs } from "../request/fields.ts";
+import { shouldFailOver } from "../watch/failover-polls.ts";
 
 export function getCluster(exchange: Exchange, _: Dispatch, incoming: HandlerRequest): void {
   const { afterTerm, member } = exchange.request.query as Readonly<Record<string, string | undefined>>;
   if (afterTerm === undefined) return respondWithCluster(exchange);
   const query = { afterTerm: Number(afterTerm), member, pollMs: parsePollMs(exchange) };
-  exchange.context.failoverPolls.hold(exchange, query, () => {
-    // The token may have been deleted during the wait.
-    if (reauthorize(exchange, incoming) !== undefined) respondWithCluster(exchange);
-  });
+  const { node, context, request } = exchange;
+  if (query.pollMs === 0 || shouldFailOver(node.status(), query)) return respondWithCluster(exchange);
+  const respond = (): void =>
+    exchange.guard(() => {
+      // The token may have been deleted during the wait.
+      if (reauthorize(exchange, incoming) !== undefined) respondWithCluster(exchange);
+    });
+  const remove = context.failoverPolls.add(node, ownerOf(request.caller), { ...query, respond });
+  if (remove !== undefined) return exchange.onEnd(remove);
+  const { max } = context.failoverPolls;
+  const detail = `Your long polls for a failover have used up their share of this node's ${max} slots. Try another node.`;
+  exchange.setHeader("connection", "close");
+  exchange.reject("overloaded", detail, { reason: "watchers", max });
 }
 
 function respondWithCluster(exchange: Exchange): void {

@@ -5,8 +5,7 @@
  */
 import { isSilentFollower } from "../../../../api/silence.ts";
 import type { HoldfastNode, NodeStatus } from "../../../node/contract.ts";
-import { FairShare, ownerOf } from "../../listener/fair-share.ts";
-import type { Exchange, HttpHost } from "../exchange.ts";
+import { FairShare } from "../../listener/fair-share.ts";
 
 /** Each poll occupies a connection. Most of `node.connections` must stay free for the clients of a failed node. */
 const connectionsShare = 0.1;
@@ -23,44 +22,43 @@ interface PendingPoll extends FailoverQuery {
   readonly respond: () => void;
 }
 
+/** Schedules `run`, and returns a function that cancels it. */
+type After = (ms: number, run: () => void) => () => void;
+
 export class FailoverPolls {
-  readonly #host: HttpHost;
-  readonly #max: number;
+  readonly max: number;
+  readonly #after: After;
   readonly #slots: FairShare;
   readonly #pending = new Set<PendingPoll>();
   #cancelCheck: (() => void) | undefined;
 
-  constructor(host: HttpHost, connectionsMax: number) {
-    this.#host = host;
-    this.#max = Math.ceil(connectionsShare * connectionsMax);
-    this.#slots = new FairShare(this.#max);
+  constructor(after: After, connectionsMax: number) {
+    this.#after = after;
+    this.max = Math.ceil(connectionsShare * connectionsMax);
+    this.#slots = new FairShare(this.max);
   }
 
-  /** Calls `respond` once the client should fail over, or after `pollMs`. */
-  hold(exchange: Exchange, query: FailoverQuery, respond: () => void): void {
-    const { node, request } = exchange;
-    if (query.pollMs === 0 || shouldFailOver(node.status(), query)) return respond();
-    const owner = ownerOf(request.caller);
-    if (!this.#slots.take(owner)) {
-      exchange.setHeader("connection", "close");
-      const detail = `Your long polls for a failover have used up their share of this node's ${this.#max} slots. Try another node.`;
-      return exchange.reject("overloaded", detail, { reason: "watchers", max: this.#max });
-    }
-    const poll = { ...query, respond: () => exchange.guard(respond) };
+  /**
+   * Calls `poll.respond` once the client should fail over, or after `pollMs`. Returns a function that removes the
+   * poll, or undefined if `owner` has used up its share of the slots.
+   */
+  add(node: HoldfastNode, owner: string, poll: PendingPoll): (() => void) | undefined {
+    if (!this.#slots.take(owner)) return undefined;
     this.#pending.add(poll);
-    exchange.onEnd(this.#host.after(query.pollMs, poll.respond));
-    exchange.onEnd(() => {
+    const cancelTimeout = this.#after(poll.pollMs, poll.respond);
+    if (this.#cancelCheck === undefined) this.#checkRepeatedly(node);
+    return () => {
+      cancelTimeout();
       this.#slots.release(owner);
       this.#pending.delete(poll);
       if (this.#pending.size > 0) return;
       this.#cancelCheck?.();
       this.#cancelCheck = undefined;
-    });
-    if (this.#cancelCheck === undefined) this.#checkRepeatedly(node);
+    };
   }
 
   #checkRepeatedly(node: HoldfastNode): void {
-    this.#cancelCheck = this.#host.after(checkEveryMs, () => {
+    this.#cancelCheck = this.#after(checkEveryMs, () => {
       this.#checkRepeatedly(node);
       const status = node.status();
       for (const poll of this.#pending) if (shouldFailOver(status, poll)) poll.respond();
@@ -68,7 +66,7 @@ export class FailoverPolls {
   }
 }
 
-function shouldFailOver(
+export function shouldFailOver(
   { leader, term, members }: NodeStatus,
   { afterTerm, member }: FailoverQuery,
 ): boolean {
