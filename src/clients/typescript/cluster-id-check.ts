@@ -24,7 +24,8 @@ export function findOtherCluster(
   endpoints: readonly string[],
 ): Promise<AttemptFailure | undefined> {
   if (endpoints.length < 2) return Promise.resolve(undefined);
-  const request = { method: "GET", path: "/v1/cluster" } as const;
+  // Not over a WebSocket, which a follower would redirect.
+  const request = { method: "GET", path: "/v1/cluster", isDirect: true } as const;
   let first: EndpointCluster | undefined;
   return new Promise((resolve) => {
     const query = async (origin: string): Promise<void> => {

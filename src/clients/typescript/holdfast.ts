@@ -266,6 +266,8 @@ class Client implements Holdfast {
   async #live(): Promise<ClientSession> {
     for (;;) {
       if (this.#closing !== undefined) throw new ClosedError("the client is closed");
+      // The check can finish after the session has opened, if an endpoint was slow to respond.
+      if (this.#requests.mismatch !== undefined) throw failureOf(this.#requests.mismatch);
       const opening = this.#session ?? this.#open();
       this.#session = opening;
       const session = await opening;

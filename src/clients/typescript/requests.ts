@@ -35,6 +35,8 @@ export interface Requests {
    * once.
    */
   checkCluster(): Promise<void>;
+  /** The error that `checkCluster` has rejected with, if any. */
+  readonly mismatch: NoResponse | undefined;
   /**
    * Replaces the discovered endpoints with a list discovered elsewhere. The configured endpoints are kept.
    */
@@ -88,6 +90,7 @@ export function createRequests(options: RequestsOptions): Requests {
 }
 
 class RotatingRequests implements Requests {
+  mismatch: NoResponse | undefined;
   readonly #options: RequestsOptions;
   readonly #host: ClientHost;
   #endpoints: readonly string[];
@@ -239,8 +242,9 @@ class RotatingRequests implements Requests {
 
   checkCluster(): Promise<void> {
     this.#check ??= findOtherCluster(this.#host, this.#options.endpoints).then((failure) => {
-      if (failure !== undefined)
-        throw new NoResponse(failure, this.#options.endpoints, { isInDoubt: false, wasHeld: false });
+      if (failure === undefined) return;
+      this.mismatch = new NoResponse(failure, this.#options.endpoints, { isInDoubt: false, wasHeld: false });
+      throw this.mismatch;
     });
     return this.#check;
   }
