@@ -124,7 +124,7 @@ export default defineConfig({
           name: "system",
           // Everything else, so that no test file is missed.
           include: ["test/**/*.test.ts"],
-          exclude: [...calculating, alone, "test/.artifacts/**", "test/interop/**"],
+          exclude: [...calculating, alone, "test/.artifacts/**", "test/interop/**", "test/conformance/**"],
           pool: "forks",
           // Runs after the CPU-bound tests, because some of these tests are timing-sensitive.
           sequence: { groupOrder: 1 },

@@ -43,7 +43,10 @@ export async function openSession(url, options = {}) {
     for (const { claimId, leftMs } of lease.revokes ?? [])
       if (since(lease.sentAt) >= leftMs) holds.get(claimId)?.abort(new Error("revoked"));
   }
-  await renew("/v1/sessions", { ...options, sessionId });
+  do {
+    lease.leaseMs = Infinity; // Nothing is held yet, so a lease that arrived too late can simply be renewed.
+    await renew("/v1/sessions", { ...options, sessionId });
+  } while (isOver());
   const watch = setInterval(() => (isOver() ? end(new Error("the lease is over")) : checkRevokes()), 100);
   const end = (why) => (clearInterval(watch), lost.abort(why));
   const keepAlive = async () => {
@@ -54,12 +57,12 @@ export async function openSession(url, options = {}) {
   return {
     signal: lost.signal,
     /** Waits in the queue for at most `waitMs`. Throws an error with a `code` if the lock is not granted. */
-    async acquire(lock, wish = {}) {
+    async acquire(lock, fields = {}) {
       const claimId = crypto.randomUUID();
       const hold = new AbortController();
       holds.set(claimId, hold); // Before the request, because a keepalive may report the end before the grant arrives.
       const path = `/v1/locks/${encodeURIComponent(lock)}:acquire`;
-      let claim = await call("POST", path, { ...wish, claimId });
+      let claim = await call("POST", path, { onDisconnect: "keep", ...fields, claimId });
       while (claim.state === "waiting") claim = await call("GET", `/v1/claims/${claimId}`);
       const signal = AbortSignal.any([lost.signal, hold.signal]);
       if (isOver() || signal.aborted || claim.state !== "held")

@@ -1,0 +1,61 @@
+/** Runs every scenario with every client, and checks that the scenarios catch the seeded client bugs. */
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import type { Cluster } from "../e2e/cluster.ts";
+import { type Client, clients } from "./clients.ts";
+import { Driver, type DriverCommand } from "./driver.ts";
+import type { Feature } from "./features.ts";
+import { scenarios } from "./scenarios/index.ts";
+import { runScenario, startCluster } from "./scene.ts";
+import { driverWithBug, seededBugs } from "./seeded-bugs.ts";
+
+const { CONFORMANCE_DRIVER: ownDriver, CONFORMANCE_CLIENT: chosenName } = process.env;
+const isFullRun = ownDriver === undefined && chosenName === undefined;
+const chosen: readonly Client[] =
+  ownDriver === undefined
+    ? clients.filter(
+        ({ name }) => chosenName === undefined || name.toLowerCase() === chosenName.toLowerCase(),
+      )
+    : [{ name: "your client", prepare: () => ({ command: ownDriver }) }];
+if (chosen.length === 0)
+  throw new Error(`--client must be one of: ${clients.map(({ name }) => name).join(", ")}`);
+
+async function featuresOf(command: DriverCommand): Promise<readonly Feature[]> {
+  const driver = new Driver(command, { HOLDFAST_ENDPOINTS: "http://127.0.0.1:1" });
+  const opened = await driver.call("open", { ttlMs: 15_000 }).finally(() => driver.signal("SIGKILL"));
+  return opened["features"] as readonly Feature[];
+}
+
+const prepared = await Promise.all(
+  chosen.map(async ({ name, prepare }) => {
+    const command = prepare();
+    return { name, command, features: command && (await featuresOf(command)) };
+  }),
+);
+
+let shared: Cluster;
+
+beforeAll(async () => {
+  // The scenarios that share this cluster assume that its leader stays, even on an overloaded machine.
+  shared = await startCluster(3, (yaml) => yaml.replace("# earlySuspicion: true", "earlySuspicion: false"));
+});
+
+afterAll(() => shared.destroy());
+
+describe.concurrent("conformance:", () => {
+  if (isFullRun)
+    for (const bug of seededBugs)
+      it(`a client that ${bug.name} fails`, async () => {
+        const scenario = scenarios.find(({ title }) => title.includes(bug.scenario));
+        if (scenario === undefined) throw new Error(`no scenario's title contains "${bug.scenario}"`);
+
+        await expect(runScenario(scenario, driverWithBug(bug), shared)).rejects.toThrow(bug.failure);
+      });
+
+  for (const scenario of scenarios)
+    for (const { name, command, features } of prepared) {
+      const title = `${name} ${scenario.title}`;
+      if (command === undefined) it.skip(`${title} (the language is not installed)`);
+      else if ((scenario.needs ?? []).every((feature) => features?.includes(feature)))
+        it(title, () => runScenario(scenario, command, shared));
+    }
+});

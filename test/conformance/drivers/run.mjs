@@ -1,0 +1,73 @@
+// The driver for `holdfast run`. Each hold is one process, whose command runs until the hold is released.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import { emit, serve } from "./serve.mjs";
+
+const program = fileURLToPath(new URL("../../../bin/holdfast.js", import.meta.url));
+const features = ["shared", "permits", "slots", "several", "once", "named", "max-hold", "failover", "tls"];
+const runs = new Map();
+let common;
+
+function flagsOf([first, ...others], { waitMs, maxHoldMs }) {
+  return [
+    first.lock ?? first.semaphore,
+    ...(first.mode === "shared" ? ["--shared"] : []),
+    ...(first.semaphore
+      ? [first.slots ? "--slots" : "--permits", first.permits, "--capacity", first.capacity]
+      : []),
+    ...others.flatMap(({ lock }) => ["--also", lock]),
+    ...(waitMs === undefined ? [] : waitMs === 0 ? ["--nonblock"] : ["--wait", `${waitMs}ms`]),
+    ...(maxHoldMs === undefined ? [] : ["--max-hold", `${maxHoldMs}ms`]),
+  ];
+}
+
+/** `started` resolves with the command's first line, or with undefined if the command was skipped. */
+function run(flags, script) {
+  const child = spawn(process.execPath, [program, "run", ...flags, ...common, "--", "sh", "-c", script]);
+  let stderr = "";
+  child.stderr.on("data", (text) => (stderr += text));
+  const exited = once(child, "close").then(([code]) => {
+    if (code !== 0) throw Object.assign(new Error(stderr), { code });
+  });
+  const line = once(createInterface({ input: child.stdout }), "line").then(([text]) => text);
+  return { child, exited, started: Promise.race([line, exited]) };
+}
+
+function isRunning(pid) {
+  try {
+    return process.kill(pid, 0);
+  } catch {
+    return false;
+  }
+}
+
+const operations = {
+  open({ ttlMs, as }) {
+    common = ["--ttl", `${ttlMs}ms`, "--timeout", "30s", ...(as === undefined ? [] : ["--as", as])];
+    return { features };
+  },
+  async acquire({ id, resources, ...limits }) {
+    const { child, exited, started } = run(
+      flagsOf(resources, limits),
+      'echo "$$ $HOLDFAST_FENCE $HOLDFAST_SLOTS"; exec cat',
+    );
+    const [pid, fence, ...slots] = (await started).match(/\d+/g).map(Number);
+    runs.set(id, { child, exited, pid });
+    exited.catch(() => emit({ event: "lost", id }));
+    return { fence, slots };
+  },
+  check: ({ hold }) => ({ held: isRunning(runs.get(hold).pid) }),
+  release({ hold }) {
+    runs.get(hold).child.stdin.end();
+    return runs.get(hold).exited;
+  },
+  async once({ name, key }) {
+    const { started, exited } = run([name, "--once", key], "echo ran");
+    await exited;
+    return { ran: (await started) !== undefined };
+  },
+};
+
+serve(operations, ({ code }) => ({ 75: "not-acquired", 90: "lost", 91: "lost" })[code] ?? "other");

@@ -1,0 +1,73 @@
+// The driver for the TypeScript library. CONFORMANCE_LIBRARY selects a copy of it with a seeded bug.
+import { emit, serve, setClock } from "./serve.mjs";
+
+const { createHoldfast } = await import(process.env.CONFORMANCE_LIBRARY ?? "../../../lib/index.js");
+
+const features =
+  `shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd
+  position failover tls clock invalid`.split(/\s+/);
+
+let holdfast;
+const holds = new Map();
+const controllers = new Map();
+
+/** Returns the signal that `cancel` and `resume` abort. */
+function signalOf(id) {
+  controllers.set(id, new AbortController());
+  return controllers.get(id).signal;
+}
+
+const aborted = (signal) => new Promise((resolve) => signal.addEventListener("abort", resolve));
+const abort = ({ hold }) => controllers.get(hold).abort();
+
+const operations = {
+  open({ ttlMs, as, setsClock }) {
+    // `set-clock` does not reach the renewal thread, so do without it.
+    holdfast = createHoldfast({ ttlMs, as, timeoutMs: 30_000, maxStallMs: setsClock ? 0 : undefined });
+    return { features };
+  },
+  async acquire({ id, resources, waitMs, maxHoldMs, invalid }) {
+    const wanted = invalid ? `${resources[0].lock}\ud800` : resources;
+    const lock = await holdfast.lock(wanted, { waitMs, maxHoldMs, signal: signalOf(id) });
+    holds.set(id, lock);
+    lock.signal.addEventListener("abort", () => emit({ event: "lost", id }));
+    return { fence: lock.fence, note: lock.note, slots: lock.slots };
+  },
+  cancel: abort,
+  check: ({ hold }) => ({ held: ["healthy", "jeopardy"].includes(holds.get(hold).state) }),
+  write: ({ hold, note }) => holds.get(hold).write(note),
+  release: ({ hold }) => holds.get(hold).release(),
+  nest: ({ id, outer, inner }) =>
+    holdfast.withLock(outer, async () => {
+      emit({ event: "outer", id });
+      await aborted(signalOf(id));
+      await holdfast.withLock(inner, () => undefined);
+    }),
+  resume: abort,
+  once: ({ name, key }) => holdfast.once(name, key, () => undefined),
+  elect: ({ id, name, value }) =>
+    new Promise((resolve, reject) => {
+      const campaign = holdfast.elect(name, { value, signal: signalOf(id) }, (term) => {
+        resolve({ fence: term.fence });
+        return aborted(term.signal);
+      });
+      campaign.catch(reject);
+      holds.set(id, { release: async () => void (await Promise.all([abort({ hold: id }), campaign])) });
+    }),
+  async observe({ id, name }) {
+    for await (const leader of holdfast.observe(name))
+      emit({ event: "leader", id, value: leader?.value ?? null });
+  },
+  async changes({ id, prefix }) {
+    for await (const { state } of holdfast.changes(prefix, { since: 0 }))
+      emit({ event: "change", id, state });
+  },
+  "set-clock": setClock,
+};
+
+serve(operations, ({ name, reason }) => {
+  if (reason === "deadlock") return "deadlock";
+  return (
+    { NotAcquiredError: "not-acquired", LockLostError: "lost", AbortError: "cancelled" }[name] ?? "other"
+  );
+});

@@ -1,0 +1,25 @@
+/** The optional capabilities that a driver can declare. Every client must offer exclusive locks. */
+
+/** Features that users choose a client by. The manual's table has a row for each. */
+export const documentedFeatures = {
+  shared: "Shared locks",
+  permits: "Semaphores",
+  slots: "Numbered permits",
+  several: "Atomic multi-lock acquisition",
+  notes: "Notes",
+  once: "Run a job once",
+  named: "Named holders",
+  "max-hold": "Maximum hold time",
+  elections: "Leader election, with observers",
+  changes: "Watching changes",
+  deadlock: "Deadlock detection",
+  cancel: "Cancelling a wait",
+  check: "Validity check that is correct right after a pause",
+  crowd: "1,000 waiters on a few threads and connections",
+  position: "A waiter keeps its position while disconnected",
+  failover: "Failover between nodes",
+  tls: "TLS and rotating tokens",
+} as const;
+
+/** `clock`: the driver implements `set-clock`. `invalid`: it can pass invalid Unicode to the client. */
+export type Feature = keyof typeof documentedFeatures | "clock" | "invalid";

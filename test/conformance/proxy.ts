@@ -1,0 +1,151 @@
+/**
+ * A TCP proxy between one client and all nodes, for faults that affect only that client. It replaces the nodes'
+ * addresses in responses with its own, so that redirects and member discovery cannot bypass it. Responses are
+ * plaintext over both HTTP and WebSockets, so faults can be triggered by their content.
+ */
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+
+interface Link {
+  readonly nodeUrl: string;
+  readonly client: Socket;
+  readonly node: Socket;
+  /** Writes that are held back while the node is unreachable. */
+  readonly backlog: (() => void)[];
+  gatewayTimer?: NodeJS.Timeout | undefined;
+}
+
+interface Trigger {
+  readonly pattern: RegExp;
+  readonly drops: boolean;
+  readonly fire: (text: string) => void;
+}
+
+export interface Gateway {
+  /** The number of requests that still get a 502. */
+  failures: number;
+  /** A request without a response for this long gets a 504. */
+  readonly timeoutMs: number;
+}
+
+export class ClientProxy {
+  responseDelayMs = 0;
+  /** If set, the proxy behaves like a load balancer without WebSocket support. */
+  gateway: Gateway | undefined;
+  /** The proxy's URL for each node's URL. */
+  readonly #urls = new Map<string, string>();
+  readonly #servers: Server[] = [];
+  readonly #links = new Set<Link>();
+  readonly #triggers = new Set<Trigger>();
+  #unreachable: readonly string[] = [];
+
+  static async start(nodeUrls: readonly string[]): Promise<ClientProxy> {
+    const proxy = new ClientProxy();
+    for (const nodeUrl of nodeUrls) {
+      const server = createServer({ noDelay: true }, (client) => proxy.#accept(nodeUrl, client));
+      await once(server.listen(0, "127.0.0.1"), "listening");
+      proxy.#servers.push(server);
+      proxy.#urls.set(nodeUrl, `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    }
+    return proxy;
+  }
+
+  urlOf(nodeUrl: string): string {
+    return this.#urls.get(nodeUrl) ?? nodeUrl;
+  }
+
+  get connections(): number {
+    return this.#links.size;
+  }
+
+  /** Stops all traffic to and from these nodes, without closing any connection. */
+  partition(nodeUrls: readonly string[] = [...this.#urls.keys()]): void {
+    this.#unreachable = nodeUrls;
+  }
+
+  /** Delivers the traffic that was held back, as TCP would. */
+  heal(): void {
+    this.#unreachable = [];
+    for (const link of this.#links) for (const write of link.backlog.splice(0)) write();
+  }
+
+  /** Breaks all connections, and discards the traffic that was held back. */
+  reset(): void {
+    for (const link of this.#links) this.#close(link);
+  }
+
+  /** Resolves with the next response that matches, just after it was delivered. */
+  response(pattern: RegExp): Promise<string> {
+    return new Promise((fire) => this.#triggers.add({ pattern, drops: false, fire }));
+  }
+
+  /** Breaks the connection instead of delivering the next response that matches. */
+  dropResponse(pattern: RegExp): Promise<string> {
+    return new Promise((fire) => this.#triggers.add({ pattern, drops: true, fire }));
+  }
+
+  close(): void {
+    for (const server of this.#servers) server.close();
+    this.reset();
+  }
+
+  #accept(nodeUrl: string, client: Socket): void {
+    const node = connect({ host: "127.0.0.1", port: Number(new URL(nodeUrl).port), noDelay: true });
+    const link: Link = { nodeUrl, client, node, backlog: [] };
+    this.#links.add(link);
+    const respond = (write: () => void): void => {
+      if (this.responseDelayMs === 0) this.#forward(link, write);
+      else setTimeout(() => this.#forward(link, write), this.responseDelayMs);
+    };
+    client.on("data", (bytes) => this.#forward(link, () => this.#sendRequest(link, bytes)));
+    client.on("close", () => this.#forward(link, () => this.#close(link)));
+    node.on("data", (bytes) => respond(() => this.#sendResponse(link, bytes)));
+    node.on("close", () => respond(() => client.end()));
+    for (const socket of [client, node]) socket.on("error", () => undefined);
+  }
+
+  #forward(link: Link, write: () => void): void {
+    if (this.#unreachable.includes(link.nodeUrl)) link.backlog.push(write);
+    else write();
+  }
+
+  #sendRequest(link: Link, bytes: Buffer): void {
+    const { gateway } = this;
+    if (gateway !== undefined && link.gatewayTimer === undefined) {
+      if (/^upgrade: websocket/im.test(bytes.toString("latin1")))
+        return this.#reject(link, "400 Bad Request");
+      if (gateway.failures-- > 0) return this.#reject(link, "502 Bad Gateway");
+      link.gatewayTimer = setTimeout(() => this.#reject(link, "504 Gateway Timeout"), gateway.timeoutMs);
+    }
+    link.node.write(bytes);
+  }
+
+  #reject({ client, node }: Link, status: string): void {
+    const page = `<html>${status}</html>`;
+    const headers = `content-type: text/html\r\ncontent-length: ${page.length}\r\nconnection: close`;
+    client.end(`HTTP/1.1 ${status}\r\n${headers}\r\n\r\n${page}`);
+    node.destroy();
+  }
+
+  #sendResponse(link: Link, bytes: Buffer): void {
+    clearTimeout(link.gatewayTimer);
+    link.gatewayTimer = undefined;
+    if (!link.client.writable) return;
+    let text = bytes.toString("latin1");
+    // All ports have five digits, so the lengths in headers and frames stay correct.
+    for (const [nodeUrl, url] of this.#urls) text = text.replaceAll(nodeUrl, url);
+    const trigger = [...this.#triggers].find(({ pattern }) => pattern.test(text));
+    if (trigger?.drops === true) this.#close(link);
+    else link.client.write(text, "latin1");
+    if (trigger === undefined) return;
+    this.#triggers.delete(trigger);
+    trigger.fire(text);
+  }
+
+  #close(link: Link): void {
+    clearTimeout(link.gatewayTimer);
+    link.client.destroy();
+    link.node.destroy();
+    this.#links.delete(link);
+  }
+}

@@ -1,0 +1,105 @@
+/** Unusual names and configurations either work or are rejected. They never select another lock or cluster. */
+import { appendFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect } from "vitest";
+import { Cluster, holdfast, pause } from "../../e2e/cluster.ts";
+import { type Scenario, startCluster } from "../scene.ts";
+
+const nameBytesMax = 512;
+
+/** Starts a node that also serves plain HTTP without a token, for the operator. */
+async function startSecuredCluster(): Promise<Cluster> {
+  const cluster = await Cluster.create({ size: 1 });
+  await holdfast(["cert", "--config", cluster.configPath], []);
+  appendFileSync(cluster.configPath, "security: { tls: tls, plain: true, anonymous: admin }\n");
+  for (const node of cluster.nodes) node.start();
+  await cluster.leader();
+  return cluster;
+}
+
+export const input: readonly Scenario[] = [
+  {
+    title: "encodes names with spaces, URL syntax and the maximum length, and rejects longer ones",
+    async run(scene) {
+      const { client } = await scene.client();
+      const names = [scene.name("a b?c#d%2F+e:acquire/ü🔒"), scene.prefix.padEnd(nameBytesMax, "x")];
+
+      for (const name of names) await client.lock(name);
+
+      expect((await client.request(scene.prefix.padEnd(nameBytesMax + 1, "x")).reply).error).toBe("other");
+      expect(await scene.operator.heldUnder(scene.prefix)).toEqual(names);
+    },
+  },
+  {
+    title: "never treats a decomposed or padded spelling of a held name as a free lock",
+    async run(scene) {
+      const { client } = await scene.client();
+      const name = scene.name("café");
+      await scene.operator.compete(name);
+
+      for (const spelling of [name.normalize("NFD"), `${name} `])
+        expect((await client.request(spelling, { waitMs: 0 }).reply).error).toMatch(/^(not-acquired|other)$/);
+
+      expect(await scene.operator.heldUnder(scene.prefix)).toEqual([name]);
+    },
+  },
+  {
+    title: "rejects a name that is not valid Unicode instead of repairing it",
+    needs: ["invalid"],
+    async run(scene) {
+      const { client } = await scene.client();
+
+      expect((await client.request(scene.name("a"), { invalid: true }).reply).error).toBe("other");
+
+      expect(await scene.operator.heldUnder(scene.prefix)).toEqual([]);
+    },
+  },
+  {
+    title: "connects over TLS with its token's permissions, and picks up a rotated token",
+    needs: ["tls"],
+    cluster: startSecuredCluster,
+    async run(scene) {
+      const { directory, urls } = scene.cluster;
+      const tokenFile = join(directory, "worker.token");
+      // A new cluster rejects tokens until it has raised its version.
+      const issueToken = () =>
+        scene.until("a token", async () => {
+          const grants = [{ role: "acquire", names: scene.prefix }];
+          const { token } = await scene.operator.request("PUT", "tokens/worker", { grants, newSecret: true });
+          if (token !== undefined) writeFileSync(tokenFile, `${token}\n`);
+          return token !== undefined;
+        });
+      await issueToken();
+      const environment = {
+        HOLDFAST_ENDPOINTS: urls.join().replace("http:", "https:"),
+        HOLDFAST_CA: join(directory, "tls/ca.crt"),
+        HOLDFAST_TOKEN_FILE: tokenFile,
+      };
+      const { client } = await scene.client({ environment });
+      const hold = await client.lock(scene.name("a"));
+      expect((await client.request("elsewhere").reply).error).toBe("other");
+
+      await issueToken();
+
+      await client.lock(scene.name("b"));
+      await client.release(hold);
+      expect(await scene.operator.heldUnder("")).toEqual([scene.name("b")]);
+    },
+  },
+  {
+    title: "rejects a list of endpoints from two clusters",
+    needs: ["failover"],
+    async run(scene) {
+      const other = await startCluster(1);
+      scene.defer(() => other.destroy());
+      const { client } = await scene.client({ nodeUrls: [...scene.cluster.urls, ...other.urls] });
+
+      // A client need not delay its first acquire until every endpoint has responded.
+      let locks = 0;
+      await scene.until("the rejection", async () => {
+        await pause(200);
+        return (await client.request(scene.name(`${locks++}`)).reply).error === "other";
+      });
+    },
+  },
+];

@@ -1,0 +1,121 @@
+/** However a hold ends, its holder knows before another client is granted the lock. */
+import { expect } from "vitest";
+import type { Driver, Reply } from "../driver.ts";
+import type { ClientProxy } from "../proxy.ts";
+import { type ClientOptions, type Scenario, type Scene, shortTtlMs } from "../scene.ts";
+
+interface Holder {
+  readonly client: Driver;
+  readonly proxy: ClientProxy;
+  readonly name: string;
+  readonly hold: Reply;
+}
+
+async function holder(scene: Scene, fields: object = {}, options: ClientOptions = {}): Promise<Holder> {
+  const { client, proxy } = await scene.client({ ttlMs: shortTtlMs, ...options });
+  const name = scene.name("a");
+  return { client, proxy, name, hold: await client.lock(name, fields) };
+}
+
+/** Waits until a rival has the lock. By then, the client must consider its hold lost. */
+async function expectLossBeforeGrant(scene: Scene, { client, proxy, name, hold }: Holder): Promise<void> {
+  const fence = await (await scene.operator.compete(name)).granted();
+  // The check waits in the driver's input while the driver is paused.
+  const held = client.holds(hold);
+  client.signal("SIGCONT");
+
+  expect(await held, "two holders").toBe(false);
+  expect(fence).toBeGreaterThan(hold["fence"] as number);
+  await scene.until("the report of the loss", () => client.eventsOf(hold).length > 0);
+  proxy.responseDelayMs = 0;
+  proxy.heal();
+  await client.lock(scene.name("afterwards"));
+}
+
+/** Waits until the cluster has ended the hold, at a deadline that the client knew in advance. */
+async function expectLossByDeadline(scene: Scene, { client, name, hold }: Holder): Promise<void> {
+  if (!client.features.includes("check")) return;
+  await scene.until("the end of the hold", async () => (await scene.operator.lock(name)).state !== "held");
+  expect(await client.holds(hold), "held beyond its deadline").toBe(false);
+}
+
+async function revoke({ operator }: Scene, name: string, inMs: number): Promise<void> {
+  const { claimId } = await operator.holderOf(name);
+  await operator.request("POST", `claims/${claimId}:revoke`, { inMs, reason: "conformance" });
+}
+
+export const loss: readonly Scenario[] = [
+  {
+    title: "gives up a hold that is revoked",
+    async run(scene) {
+      const held = await holder(scene);
+      await revoke(scene, held.name, 0);
+      await expectLossBeforeGrant(scene, held);
+    },
+  },
+  {
+    title: "gives up a hold at the end of a revocation's grace period",
+    async run(scene) {
+      const held = await holder(scene);
+      const notified = held.proxy.response(/"revokes":\[\{|"ended":\[\{/);
+      await revoke(scene, held.name, shortTtlMs / 2);
+      await notified;
+      held.proxy.partition();
+      await expectLossByDeadline(scene, held);
+      await expectLossBeforeGrant(scene, held);
+    },
+  },
+  {
+    title: "gives up its holds when its session is killed",
+    async run(scene) {
+      const held = await holder(scene);
+      const { sessionRef } = await scene.operator.holderOf(held.name);
+      await scene.operator.request("POST", `sessions/${sessionRef}:kill`, { reason: "conformance" });
+      await expectLossBeforeGrant(scene, held);
+    },
+  },
+  {
+    title: "gives up a hold at its maximum hold time",
+    needs: ["max-hold"],
+    async run(scene) {
+      const held = await holder(scene, { maxHoldMs: shortTtlMs / 2 });
+      held.proxy.partition();
+      await expectLossByDeadline(scene, held);
+      await expectLossBeforeGrant(scene, held);
+    },
+  },
+  {
+    title: "knows right after a pause that its lease has expired",
+    needs: ["check"],
+    async run(scene) {
+      const held = await holder(scene);
+      held.client.signal("SIGSTOP");
+      held.proxy.partition();
+      await expectLossBeforeGrant(scene, held);
+    },
+  },
+  {
+    title: "counts its lease from when it sent the keepalive, and gives up during a partition",
+    async run(scene) {
+      const ttlMs = 2 * shortTtlMs;
+      const held = await holder(scene, {}, { ttlMs });
+      // The first keepalive may have to open a connection, which the delay would prevent.
+      await held.proxy.response(/"leaseMs"/);
+      // Well above the lease's safety margin, and below the interval between keepalives.
+      held.proxy.responseDelayMs = ttlMs / 4;
+      await held.proxy.response(/"leaseMs"/);
+      held.proxy.partition();
+      await expectLossBeforeGrant(scene, held);
+    },
+  },
+  {
+    title: "does not extend its lease when the wall clock is set back",
+    needs: ["clock"],
+    async run(scene) {
+      const held = await holder(scene, {}, { setsClock: true });
+      held.proxy.partition();
+      await held.client.call("set-clock", { byMs: -3_600_000 });
+      await expectLossBeforeGrant(scene, held);
+    },
+  },
+];

@@ -1,0 +1,114 @@
+/** A request can take effect although its response is lost. Retries must be idempotent. */
+import { expect } from "vitest";
+import { succeeded } from "../driver.ts";
+import { rememberedClaims, type Scenario } from "../scene.ts";
+
+const grant = /"state":"held"/;
+
+export const lostResponses: readonly Scenario[] = [
+  {
+    title: "uses the same session after a lost response to opening it",
+    async run(scene) {
+      const { client, proxy } = await scene.client();
+      const dropped = proxy.dropResponse(/"leaseMs"/);
+
+      await client.lock(scene.name("a"));
+
+      const { sessionRef } = await scene.operator.holderOf(scene.name("a"));
+      expect(await dropped).toContain(sessionRef);
+    },
+  },
+  {
+    title: "gets the same grant after a lost response to an acquire",
+    async run(scene) {
+      const { client, proxy } = await scene.client();
+      const dropped = proxy.dropResponse(grant);
+
+      const hold = await client.lock(scene.name("a"), { waitMs: 0 });
+
+      expect(await dropped).toContain(`"fence":${hold["fence"]}`);
+      expect(await scene.operator.lock(scene.name("a"))).toMatchObject({
+        holders: [{ fence: hold["fence"] }],
+        queueLength: 0,
+      });
+    },
+  },
+  {
+    title: "writes notes in order after a lost response to one of them",
+    needs: ["notes"],
+    async run(scene) {
+      const { client, proxy } = await scene.client();
+      const hold = await client.lock(scene.name("a"));
+      const dropped = proxy.dropResponse(/"note":"first"/);
+
+      for (const note of ["first", "second"]) await client.call("write", { hold: hold.id, note });
+
+      await dropped;
+      expect((await scene.operator.lock(scene.name("a"))).note).toBe("second");
+    },
+  },
+  {
+    title: "reports no error after a lost response to a release, and leaves the next holder alone",
+    async run(scene) {
+      const { client, proxy } = await scene.client();
+      const hold = await client.lock(scene.name("a"));
+      const rival = await scene.operator.compete(scene.name("a"));
+      const dropped = proxy.dropResponse(/"state":"ended"/);
+
+      await client.release(hold);
+
+      await dropped;
+      expect((await scene.operator.holderOf(scene.name("a"))).fence).toBe(await rival.granted());
+    },
+  },
+  {
+    title: "leaves no ghost grant when it gives up after a lost response",
+    needs: ["cancel"],
+    async run(scene) {
+      const { client, proxy } = await scene.client();
+      await client.lock(scene.name("keeps the session open"));
+      const dropped = proxy.dropResponse(grant);
+      const call = client.request(scene.name("a"));
+      await dropped;
+      proxy.partition();
+
+      await client.call("cancel", { hold: call.id });
+      proxy.reset();
+      proxy.heal();
+
+      const reply = await call.reply;
+      if (reply.error === undefined) await client.release(call);
+      else expect(reply.error).toBe("cancelled");
+      await scene.until("the release of the ghost grant", async () => {
+        return (await scene.operator.lock(scene.name("a"))).state === "free";
+      });
+    },
+  },
+  {
+    title: "does not hang if the cluster has ended and forgotten its claim after a lost response",
+    async run(scene) {
+      const { operator } = scene;
+      const { client, proxy } = await scene.client();
+      const name = scene.name("a");
+      const opened = proxy.response(/"sessionId":/);
+      const rival = await operator.compete(name);
+      const call = client.request(name);
+      const sessionId = /"sessionId":"(.*?)"/.exec(await opened)?.[1];
+      await scene.untilQueued(name);
+
+      proxy.partition();
+      const [waiter] = (await operator.lock(name)).queue;
+      await operator.request("POST", `claims/${waiter?.claimId}:revoke`, { inMs: 0, reason: "conformance" });
+      for (let i = 0; i <= rememberedClaims; i++)
+        await operator.request("POST", `locks/${name}:acquire`, { sessionId, waitMs: 0 });
+      await rival.release();
+      proxy.reset();
+      proxy.heal();
+
+      // The client may queue again or fail, but any grant that it reports must be real.
+      const isGranted = (await call.reply).error === undefined;
+      const fences = isGranted ? [(await succeeded(call))["fence"]] : [];
+      expect((await operator.lock(name)).holders.map(({ fence }) => fence)).toEqual(fences);
+    },
+  },
+];

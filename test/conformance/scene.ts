@@ -1,0 +1,127 @@
+/** The environment of one scenario: a cluster, an operator, and the drivers and proxies that it starts. */
+import { randomUUID } from "node:crypto";
+import { Cluster, pause } from "../e2e/cluster.ts";
+import { Driver, type DriverCommand } from "./driver.ts";
+import type { Feature } from "./features.ts";
+import { Operator } from "./operator.ts";
+import { ClientProxy } from "./proxy.ts";
+
+export interface Scenario {
+  /** The rule, as a sentence whose subject is the client. */
+  readonly title: string;
+  readonly needs?: readonly Feature[];
+  /** If set, the scenario gets a cluster of its own, which it may damage. Otherwise scenarios share one. */
+  readonly cluster?: () => Promise<Cluster>;
+  readonly run: (scene: Scene) => Promise<void>;
+}
+
+export interface ClientOptions {
+  readonly ttlMs?: number;
+  readonly as?: string;
+  /** True if the scenario will send `set-clock`. */
+  readonly setsClock?: boolean;
+  /** The URLs of the nodes that the client is configured with. Default: all. */
+  readonly nodeUrls?: readonly string[];
+  /** Added to the driver's environment. */
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
+/** The shortest TTL that the default timing allows, for scenarios that wait for a lease to run out. */
+export const shortTtlMs = 6_000;
+/** No keepalive is due during a scenario with this TTL. */
+export const longTtlMs = 300_000;
+/** Detects a hang. It is not a limit on speed. */
+const hangTimeoutMs = 45_000;
+
+/** The remembered claims of a session, beyond which the cluster forgets the oldest. */
+export const rememberedClaims = 16;
+
+/** Without a lock-delay, nothing but the client's own caution separates two holders. */
+export function startCluster(size: 1 | 3 = 3, edit = (yaml: string) => yaml): Promise<Cluster> {
+  const strict = (yaml: string): string =>
+    yaml
+      .replace("lockDelayMs: 5000", "lockDelayMs: 0")
+      .replace("rememberedClaimsPerSession: 1024", `rememberedClaimsPerSession: ${rememberedClaims}`);
+  return Cluster.start({ size, edit: (yaml) => edit(strict(yaml)) });
+}
+
+export class Scene {
+  readonly cluster: Cluster;
+  readonly operator: Operator;
+  /** The prefix of all names that this scenario uses. */
+  readonly prefix = `${randomUUID().slice(0, 8)}/`;
+  readonly #command: DriverCommand;
+  readonly #ended = new AbortController();
+  readonly #cleanups: (() => unknown)[] = [];
+  #awaited = "a response from the driver, or the rival's grant";
+
+  constructor(cluster: Cluster, command: DriverCommand) {
+    this.cluster = cluster;
+    this.operator = new Operator(cluster, this.#ended.signal);
+    this.#command = command;
+  }
+
+  name(suffix: string): string {
+    return this.prefix + suffix;
+  }
+
+  /** Starts a driver behind its own proxy. */
+  async client(options: ClientOptions = {}): Promise<{ client: Driver; proxy: ClientProxy }> {
+    const { ttlMs = longTtlMs, as, setsClock, nodeUrls = this.cluster.urls, environment } = options;
+    const proxy = await ClientProxy.start(this.cluster.urls);
+    const endpoints = nodeUrls.map((url) => proxy.urlOf(url)).join();
+    const client = new Driver(this.#command, { HOLDFAST_ENDPOINTS: endpoints, ...environment });
+    this.defer(() => client.signal("SIGKILL"));
+    this.defer(() => proxy.close());
+    client.features = (await client.call("open", { ttlMs, as, setsClock }))["features"] as readonly Feature[];
+    return { client, proxy };
+  }
+
+  /** Polls until `condition` holds. `what` is reported if the scenario hangs. */
+  async until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
+    const before = this.#awaited;
+    this.#awaited = what;
+    while (!(await condition())) {
+      this.#ended.signal.throwIfAborted();
+      await pause(25);
+    }
+    this.#awaited = before;
+  }
+
+  untilQueued(name: string, count = 1): Promise<void> {
+    return this.until(`${count} waiters`, async () => (await this.operator.lock(name)).queueLength >= count);
+  }
+
+  defer(cleanup: () => unknown): void {
+    this.#cleanups.push(cleanup);
+  }
+
+  /** Runs the scenario, and then stops everything that it started. */
+  async play({ run }: Scenario): Promise<void> {
+    let timer: NodeJS.Timeout | undefined;
+    const hang = new Promise<never>((_, reject) => {
+      timer = setTimeout(() => reject(new Error(`timed out waiting for ${this.#awaited}`)), hangTimeoutMs);
+    });
+    try {
+      await Promise.race([run(this), hang]);
+    } finally {
+      clearTimeout(timer);
+      this.#ended.abort();
+      for (const cleanup of this.#cleanups) await cleanup();
+    }
+  }
+}
+
+/** Runs a scenario on `shared`, unless it needs a cluster of its own. */
+export async function runScenario(
+  scenario: Scenario,
+  command: DriverCommand,
+  shared: Cluster,
+): Promise<void> {
+  const own = await scenario.cluster?.();
+  try {
+    await new Scene(own ?? shared, command).play(scenario);
+  } finally {
+    await own?.destroy();
+  }
+}

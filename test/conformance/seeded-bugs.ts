@@ -1,0 +1,121 @@
+/** Bugs that are seeded into a copy of the built TypeScript library, each with a scenario that must catch it. */
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { root } from "../support/root.ts";
+import { nodeDriver } from "./clients.ts";
+import type { DriverCommand } from "./driver.ts";
+
+export interface SeededBug {
+  readonly name: string;
+  /** A module of `dist/clients/typescript`. */
+  readonly file: string;
+  readonly change: readonly [from: string, to: string];
+  /** A part of the scenario's title. */
+  readonly scenario: string;
+  readonly failure: RegExp;
+}
+
+const twoHolders = /two holders/;
+
+export const seededBugs: readonly SeededBug[] = [
+  {
+    name: "ignores `ended` in keepalive responses",
+    file: "lease.js",
+    change: ["const end = lease.ended.find(", "const end = [].find("],
+    scenario: "a hold that is revoked",
+    failure: twoHolders,
+  },
+  {
+    name: "ignores `revokes` in keepalive responses",
+    file: "lease.js",
+    change: ["return revokes.map(({ claimId, leftMs", "return [].map(({ claimId, leftMs"],
+    scenario: "grace period",
+    failure: /beyond its deadline/,
+  },
+  {
+    name: "treats 410 as a successful renewal",
+    file: "lease.js",
+    change: ['phase: "lost", isRenewing: false', "validUntilMs: 1e9, renewAtMs: 1e9, isRenewing: false"],
+    scenario: "session is killed",
+    failure: twoHolders,
+  },
+  {
+    name: "ignores `maxHoldLeftMs`",
+    file: "hold.js",
+    change: ["sentAtMs + maxHoldLeftMs", "Infinity"],
+    scenario: "maximum hold time",
+    failure: /beyond its deadline/,
+  },
+  {
+    name: "does not count the time during which it was paused",
+    file: "elapsed.js",
+    change: ["baseElapsedMs + stepMs", "baseElapsedMs + Math.min(stepMs, 1_500)"],
+    scenario: "right after a pause",
+    failure: twoHolders,
+  },
+  {
+    name: "counts its lease from the response",
+    file: "lease.js",
+    change: ["attemptSinceMs + grant.leaseMs", "nowMs + grant.leaseMs"],
+    scenario: "from when it sent",
+    failure: twoHolders,
+  },
+  {
+    name: "measures time on the wall clock alone",
+    file: "elapsed.js",
+    change: [
+      "const { base, baseElapsedMs } = before;",
+      "return { ...before, elapsedMs: sample.wallMs - before.base.wallMs };",
+    ],
+    scenario: "wall clock is set back",
+    failure: twoHolders,
+  },
+  {
+    name: "retries an acquire with a new claim ID",
+    file: "requests.js",
+    change: [
+      "const failure = route.follow(result);",
+      'const failure = route.follow(result); if (failure && request.body?.claimId) request.body.claimId += "0";',
+    ],
+    scenario: "response to an acquire",
+    failure: /not-acquired/,
+  },
+  {
+    name: "does not release a cancelled claim",
+    file: "claim-attempt.js",
+    change: ["async #giveUp() {", "async #giveUp() { return;"],
+    scenario: "ghost grant",
+    failure: /the ghost grant/,
+  },
+  {
+    name: "replaces invalid Unicode in names",
+    file: "holdfast.js",
+    change: [
+      "async lock(resources, options = {}) {",
+      "async lock(resources, options = {}) { resources = resources.toWellFormed();",
+    ],
+    scenario: "not valid Unicode",
+    failure: /expected undefined/,
+  },
+  {
+    name: "does not compare the endpoints' cluster IDs",
+    file: "cluster-id-check.js",
+    change: ["endpoints.length < 2", "true"],
+    scenario: "two clusters",
+    failure: /waiting for the rejection/,
+  },
+];
+
+/** Copies the library, seeds the bug, and returns a driver that uses the copy. */
+export function driverWithBug(bug: SeededBug): DriverCommand {
+  const copy = join(root, "test/.artifacts/conformance", `bug-${seededBugs.indexOf(bug)}`);
+  rmSync(copy, { recursive: true, force: true });
+  for (const part of ["index.js", "api", "base", "clients/typescript"])
+    cpSync(join(root, "dist", part), join(copy, part), { recursive: true });
+  const path = join(copy, "clients/typescript", bug.file);
+  const text = readFileSync(path, "utf8");
+  const [from, to] = bug.change;
+  if (text.split(from).length !== 2) throw new Error(`${bug.file} must contain "${from}" exactly once`);
+  writeFileSync(path, text.replace(from, to));
+  return { ...nodeDriver("typescript.mjs"), environment: { CONFORMANCE_LIBRARY: join(copy, "index.js") } };
+}
