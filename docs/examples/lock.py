@@ -1,4 +1,5 @@
-"""A lock from Python. The client is one file, src/clients/python/holdfast.py: copy it beside your program."""
+"""A lock from Python. Install the client first: pip install ./src/clients/python"""
+
 import sys
 
 from holdfast import Holdfast

@@ -153,7 +153,7 @@ it("the package contains its supporting files, including those that the README l
   const linked = [...readme.matchAll(/\]\((?!https?:)([^)#]+)/g)].map(([, path]) => path ?? "");
 
   expect(linked.length).toBeGreaterThan(10);
-  const clients = ["src/clients/python/holdfast.py", "src/clients/go/holdfast.go"];
+  const clients = ["src/clients/python/holdfast/__init__.py", "src/clients/go/holdfast.go"];
   const needed = [...linked, ...clients, "docs/deploy/systemd/holdfast@.service", "docs/cluster.schema.json"];
   expect(needed.filter((path) => !existsSync(join(installed, path)))).toEqual([]);
 });

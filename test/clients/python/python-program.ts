@@ -1,4 +1,4 @@
-/** Runs Python programs that use src/clients/python/holdfast.py. */
+/** Runs Python programs that use the client in src/clients/python. */
 import { type ChildProcessByStdio, execFileSync, spawn } from "node:child_process";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";

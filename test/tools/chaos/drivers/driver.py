@@ -1,4 +1,4 @@
-"""A program for `npm run chaos` that uses src/clients/python/holdfast.py. It works under locks that programs in other languages take, too.
+"""A program for `npm run chaos` that uses the Python client. It works under locks that programs in other languages take, too.
 
 Each line that it writes is a use of the resource, which is answered with a line, or the time for which it believed that it had a lock. It
 ends when its standard input does.

@@ -1,6 +1,6 @@
 /**
- * Tests src/clients/python/holdfast.py against a cluster, together with the TypeScript client. Skipped if
- * python3 is not installed.
+ * Tests the Python client against a cluster, together with the TypeScript client. Tests that need no failover
+ * run concurrently, so each uses its own lock names. Skipped if python3 is not installed.
  */
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
@@ -10,9 +10,9 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { createHoldfast, type Holdfast } from "../../../src/index.ts";
+import { hasPython, Program } from "../../clients/python/python-program.ts";
 import { bodyOf, Cluster, holdfast as command, eventually } from "../../e2e/cluster.ts";
 import { root } from "../../support/root.ts";
-import { hasPython, Program } from "./python-program.ts";
 
 let cluster: Cluster;
 let library: Holdfast;
@@ -23,17 +23,17 @@ function python(code: string, endpoints = cluster.urls): Program {
   return new Program([file], { HOLDFAST_ENDPOINTS: endpoints.join() });
 }
 
-describe.skipIf(!hasPython)("the Python client", () => {
-  beforeAll(async () => {
-    cluster = await Cluster.start();
-    library = createHoldfast({ endpoints: cluster.urls, label: "typescript", lockDelayMs: 0 });
-  });
+beforeAll(async () => {
+  cluster = await Cluster.start();
+  library = createHoldfast({ endpoints: cluster.urls, label: "typescript", lockDelayMs: 0 });
+});
 
-  afterAll(async () => {
-    await library.close();
-    await cluster.destroy();
-  });
+afterAll(async () => {
+  await library.close();
+  await cluster.destroy();
+});
 
+describe.skipIf(!hasPython).concurrent("the Python client", () => {
   it("runs the example from the docs, which acquires and releases a lock", async () => {
     const program = new Program([join(root, "docs/examples/lock.py"), "1"], {
       HOLDFAST_ENDPOINTS: cluster.urls.join(),
@@ -206,7 +206,9 @@ print(ended)`);
     });
     await once(proxy.listen(0, "127.0.0.1"), "listening");
     const { port } = proxy.address() as AddressInfo;
-    const program = python('with Holdfast().lock("py/late"): print("held")', [`http://127.0.0.1:${port}`]);
+    const program = python('with Holdfast().lock("py/reopened"): print("held")', [
+      `http://127.0.0.1:${port}`,
+    ]);
 
     expect(await program.ended, program.output).toBe(0);
     expect([program.output, isFirst]).toEqual(["held\n", false]);
@@ -306,53 +308,6 @@ with Holdfast(as_="release 42") as h:
     ]);
   });
 
-  it("works through followers and keeps its lock when the leader is killed", async () => {
-    const leader = await cluster.leaderToKill();
-    const followers = cluster.nodes.filter((node) => node !== leader).map(({ url }) => url);
-    const program = python(
-      `
-with Holdfast() as h, h.lock("over a death") as lock:
-    print("held")
-    time.sleep(3)
-    lock.check()
-    with h.permits("python/pool", 2, capacity=3): print("permits")
-print("released")`,
-      followers,
-    );
-    await program.waitForOutput("held");
-    await leader.kill();
-
-    expect(await program.ended, program.output).toBe(0);
-    expect(program.output).toBe("held\npermits\nreleased\n");
-    leader.start();
-    await cluster.ready(leader);
-  });
-
-  it("discovers the other nodes and keeps its lock when the only configured endpoint dies", async () => {
-    const leader = await cluster.leaderToKill();
-    const program = python(
-      `
-import sys
-with Holdfast() as h, h.lock("one named") as lock:
-    while len(h._nodes.origins) < 3: time.sleep(0.05)
-    print("knows them")
-    sys.stdin.read()
-    renewed = h._session.until
-    while h._session.until == renewed and not lock.lost.wait(0.05): pass
-    lock.check()
-    print("renewed")`,
-      [leader.url],
-    );
-    await program.waitForOutput("knows them");
-    await leader.kill();
-    program.stop();
-
-    expect(await program.ended, program.output).toBe(0);
-    expect(program.output).toBe("knows them\nrenewed\n");
-    leader.start();
-    await cluster.ready(leader);
-  });
-
   it("accepts endpoints without http:// and rejects invalid endpoints immediately", async () => {
     const program = python(
       `
@@ -377,9 +332,9 @@ for wrong in ("redis://127.0.0.1:6379", "127.0.0.1:port", "http://", "7400", ","
 
   it("ignores discovered plain HTTP nodes if all configured endpoints use TLS", async () => {
     const program = python(`
-from holdfast import _Nodes
+from holdfast._nodes import Nodes
 for named in ("https://a", "https://a,http://b"):
-    nodes = _Nodes(named, None, None, 1)
+    nodes = Nodes(named, None, None, 1)
     nodes.ask = lambda *_, **__: (200, {"members": [{"http": "http://c"}, {"http": "https://d"}, {"id": "e"}]})
     nodes._learn()
     nodes.ask = lambda *_, **__: (403, {"code": "forbidden"})
@@ -805,5 +760,54 @@ except HoldfastError as error: print(error.code, error)`,
     expect(program.output).toMatch(
       /^unavailable no node answers \(connection refused\); asked: http:.*ENDPOINTS/,
     );
+  });
+});
+
+describe.skipIf(!hasPython)("the Python client during a failover", () => {
+  it("works through followers and keeps its lock when the leader is killed", async () => {
+    const leader = await cluster.leaderToKill();
+    const followers = cluster.nodes.filter((node) => node !== leader).map(({ url }) => url);
+    const program = python(
+      `
+with Holdfast() as h, h.lock("over a death") as lock:
+    print("held")
+    time.sleep(3)
+    lock.check()
+    with h.permits("python/pool", 2, capacity=3): print("permits")
+print("released")`,
+      followers,
+    );
+    await program.waitForOutput("held");
+    await leader.kill();
+
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("held\npermits\nreleased\n");
+    leader.start();
+    await cluster.ready(leader);
+  });
+
+  it("discovers the other nodes and keeps its lock when the only configured endpoint dies", async () => {
+    const leader = await cluster.leaderToKill();
+    const program = python(
+      `
+import sys
+with Holdfast() as h, h.lock("one named") as lock:
+    while len(h._nodes.origins) < 3: time.sleep(0.05)
+    print("knows them")
+    sys.stdin.read()
+    renewed = h._session.until
+    while h._session.until == renewed and not lock.lost.wait(0.05): pass
+    lock.check()
+    print("renewed")`,
+      [leader.url],
+    );
+    await program.waitForOutput("knows them");
+    await leader.kill();
+    program.stop();
+
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("knows them\nrenewed\n");
+    leader.start();
+    await cluster.ready(leader);
   });
 });

@@ -1,0 +1,32 @@
+"""Distributed locks, semaphores and leader election on a Holdfast cluster.
+
+    from holdfast import Holdfast
+
+    with Holdfast() as holdfast, holdfast.lock("nightly/report", wait=60) as hold:
+        ...  # hold.fence is the fencing token, and hold.lost is set if the lock is lost
+
+`async with` does the same under asyncio. See docs/reference/python.md in the Holdfast repository.
+"""
+
+from ._changes import Leader
+from ._client import Holdfast
+from ._concurrency import AwaitableEvent
+from ._errors import HoldfastError, LockLost, NotAcquired
+from ._events import LockEvent
+from ._hold import Hold
+from ._lock import Lock
+from ._once import OnceResult
+from ._version import __version__ as __version__
+
+__all__ = [
+    "AwaitableEvent",
+    "Hold",
+    "Holdfast",
+    "HoldfastError",
+    "Leader",
+    "Lock",
+    "LockEvent",
+    "LockLost",
+    "NotAcquired",
+    "OnceResult",
+]

@@ -1,0 +1,274 @@
+"""The acquire protocol, written once for threads and for asyncio.
+
+An Acquisition advances in steps. A step sends requests and blocks, but never waits in a queue: it returns
+a Pause instead. A thread runs the steps itself. A task runs them on a worker and awaits each Pause, so a
+waiting task needs neither a thread nor a connection.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+import uuid
+from typing import Generator, NamedTuple, Optional, Tuple
+
+from ._arguments import Target, lock_path, name_of, trim
+from ._claims import POLL_SECONDS, Claim
+from ._clock import now
+from ._concurrency import AwaitableEvent
+from ._errors import HoldfastError, Json, NotAcquired, expect_success, lost_earlier_error, rejection_error
+from ._runtime import Runtime
+from ._session import Session
+from ._transport import Abandoned
+
+_WAIT_SECONDS_MAX = 86_400.0  # The API's limit for one claim. A cluster's settings may be lower.
+_BUSY_SECONDS = 0.5
+_UNSUPPORTED_SECONDS = 5.0
+_GIVE_UP_SECONDS = 2.0
+# The claim of a nested `holdfast run`, which covers only the processes inside that command.
+_SCOPED_PREFIX = "run_"
+
+
+class Pause(NamedTuple):
+    """Wait for the event, at most for `seconds`."""
+
+    event: AwaitableEvent
+    seconds: float | None
+    blocked_by: tuple[Json, ...] = ()
+
+
+class Grant(NamedTuple):
+    session: Session
+    claim: Claim
+    view: Json
+    notes: dict[str, str]
+    max_hold_until: float
+
+
+# When the request was sent, and the status and body of its response. None if the session ended first.
+_Outcome = Optional[Tuple[float, int, Json]]
+
+
+class Acquisition:
+    def __init__(self, runtime: Runtime, target: Target, wait: float | None, owner: str | None, is_own: bool):
+        self.grant: Grant | None = None
+        self.owner = owner
+        self._runtime, self._target, self._is_own = runtime, target, is_own
+        self._started = time.monotonic()
+        self._deadline = math.inf if wait is None else self._started + wait
+        self._wait_max = _WAIT_SECONDS_MAX
+        self._latest_since: int | None = None
+        self._current: tuple[Session, Claim] | None = None  # The claim that may be queued or held.
+        self._is_cancelled = False
+        self._steps = self._run()
+
+    def step(self) -> Pause | None:
+        """Returns None once `grant` is set. After any exception, the caller must call `cancel`."""
+        try:
+            return None if self._is_cancelled else next(self._steps, None)
+        finally:
+            if self._is_cancelled and self.cancel():  # The claim may be newer than the cancellation.
+                self.release()
+
+    def cancel(self) -> bool:
+        """Gives up without blocking, even during a step. Returns true if `release` should follow."""
+        self._is_cancelled = True
+        current = self._current
+        return current is not None and current[0].give_up(current[1])
+
+    def release(self) -> None:
+        """Releases the cancelled claim now, rather than after the next renewal."""
+        current = self._current
+        if current is not None:
+            current[0].release(current[1].id, _GIVE_UP_SECONDS)
+
+    @property
+    def _left(self) -> float:
+        return max(0, self._deadline - time.monotonic())
+
+    def _run(self) -> Generator[Pause, None, None]:
+        while True:
+            session = self._runtime.live_session()
+            claim = self._track(session, Claim(session.next_claim_id(), self._is_own))
+            if self._is_cancelled:  # Checked after `_track`, so that either side sees the other's write.
+                return
+            outcome = yield from self._submit(session, claim)
+            if outcome is not None and outcome[1] == 200 and outcome[2].get("state") == "held":
+                if self._accept(session, claim, outcome[0], outcome[2]):
+                    return
+                outcome = None
+            if self._is_cancelled:
+                return
+            if outcome is None:
+                session.end(session.loss_of(claim) or "its lease is over")
+                session.give_up(claim)
+                self._check_not_released(session, {})
+                continue
+            sent, status, body = outcome
+            if status >= 500:  # The outcome is unknown, so the claim stays current and gets released.
+                raise rejection_error(body)
+            session.remove(claim)
+            self._current = None
+            if self._adopt(session, sent, body):
+                return
+            delay = self._retry_delay(session, status, body)
+            if delay > 0:
+                yield Pause(AwaitableEvent(), delay)
+
+    def _track(self, session: Session, claim: Claim) -> Claim:
+        session.add(claim)
+        self._current = session, claim
+        return claim
+
+    def _submit(self, session: Session, claim: Claim) -> Generator[Pause, None, _Outcome]:
+        """Sends one claim, and follows it until it is granted or denied."""
+        wait = self._wait_max if self._deadline == math.inf else self._left
+        fields = {**self._target.fields, "claimId": claim.id, "waitMs": int(wait * 1000), "pollMs": 0}
+        if self.owner is not None:
+            fields["owner"] = self.owner
+        if self._latest_since is not None:  # A resubmitted claim must not displace a newer one.
+            fields["latestSince"] = self._latest_since
+        if session.name is None:
+            # A named holder's claim must end with its process, because the session may outlive that.
+            fields["onDisconnect"] = "keep"
+            session.poller.expect(claim)
+        sent = now()
+        status, body = session.nodes.ask("POST", self._target.path, fields, session.id)
+        session.poller.observe(body.get("revision", 0))
+        if status == 202 and "latest" in fields and self._latest_since is None:
+            self._latest_since = fields["latestSince"] = body["revision"]
+        if status == 202:
+            outcome = yield from self._wait(session, claim, tuple(body.get("blockedBy", ())))
+            if outcome is None:
+                return None
+            sent, status, body = outcome
+        session.poller.discard(claim)
+        if "maxHoldLeftMs" in body and now() - sent > 0.1:
+            # The time left counts from when the request was sent, and this request waited for the grant.
+            return self._fetch(session, claim, 0)
+        if status == 200 and body.get("reason") == "wait-timeout" and self._deadline < math.inf:
+            # The rejection of a resent acquire lists the blocking claims.
+            again = session.nodes.ask("POST", self._target.path, fields, session.id)
+            if again[0] == 423:
+                status, body = again
+            elif again[0] < 300 and session.give_up(claim):  # The cluster had forgotten the claim.
+                session.release(claim.id)
+        return sent, status, body
+
+    def _wait(
+        self, session: Session, claim: Claim, blocked_by: tuple[Json, ...]
+    ) -> Generator[Pause, None, _Outcome]:
+        if session.name is None:
+            session.poller.enqueue(claim)
+        is_polling = session.name is not None
+        while True:
+            if session.name is not None:
+                seconds: float | None = 0 if is_polling else 1
+            else:  # The cluster ends the wait. The timeout only covers a cluster that has stopped responding.
+                seconds = None if self._deadline == math.inf else self._left + 1
+            yield Pause(claim.changed, seconds, blocked_by)
+            claim.changed.clear()
+            if session.is_over:
+                return None
+            if claim.decision is not None:
+                return claim.decision[0], 200, claim.decision[1]
+            # A named holder polls each claim separately: the session's poll would also keep the claims of
+            # its dead processes queued. Waiters beyond the limit on long polls check once a second.
+            is_polling = session.name is not None and session.claim_polls.acquire(blocking=False)
+            try:
+                outcome = self._fetch(session, claim, POLL_SECONDS if is_polling else 0)
+            except HoldfastError as error:
+                if error.code != "unavailable" or self._left == 0:
+                    raise
+                claim.changed.set()  # The claim's state is still unknown, so fetch it again.
+                continue
+            finally:
+                if is_polling:
+                    session.claim_polls.release()
+            if outcome is None or outcome[1] != 202:
+                return outcome
+
+    def _fetch(self, session: Session, claim: Claim, seconds: int) -> _Outcome:
+        def stop() -> bool:
+            return self._is_cancelled or session.is_over
+
+        path, sent = f"/v1/claims/{claim.id}?pollMs={seconds * 1000}", now()
+        try:
+            status, body = session.nodes.ask("GET", path, session=session.id, held=seconds, stop=stop)
+        except Abandoned:
+            return None
+        if status == 404:
+            return sent, 200, {"state": "ended", "reason": "forgotten"}
+        if status >= 400 and status != 410:  # The claim may still be queued, so it must be released.
+            raise rejection_error(body)
+        return sent, status, body
+
+    def _accept(self, session: Session, claim: Claim, sent: float, view: Json) -> bool:
+        """Records the grant. Returns false if the session has ended first."""
+        notes = {}
+        for resource in view["resources"]:
+            if "lock" in resource:
+                name = resource["lock"]
+                is_omitted = resource.get("noteOmitted")  # The response had no room for the note.
+                source = expect_success(session.nodes.ask("GET", lock_path(name))) if is_omitted else resource
+                notes[name] = source.get("note", "")
+        if session.is_over:
+            return False
+        self.grant = Grant(session, claim, view, notes, sent + view.get("maxHoldLeftMs", math.inf) / 1000)
+        return True
+
+    def _adopt(self, session: Session, sent: float, problem: Json) -> bool:
+        """Shares the hold that the named holder already has, if it covers the request."""
+        if session.name is None or problem.get("code") != "already-held" or _is_scoped(problem):
+            return False
+        view = problem["claim"]
+        held = {name_of(each) for each in view["resources"]}
+        if not all(name in held or trim(name) in held for name in self._target.names):
+            raise rejection_error(problem)
+        claim = self._track(session, Claim(view["claimId"], is_own=False))
+        return self._accept(session, claim, sent, view)
+
+    def _retry_delay(self, session: Session, status: int, body: Json) -> float:
+        """Returns the delay before sending a new claim, or raises the error that ends the call."""
+        self._check_not_released(session, body)
+        name, is_ended = self._target.name, body.get("state") == "ended"
+        code = str(body.get("reason") if is_ended else body.get("code"))
+        if code == "claim-lost" and session.name is not None:
+            raise lost_earlier_error(session.acknowledge_losses() or [name], body)
+        if session.is_over or code.startswith("session-"):
+            session.end(body.get("detail", "its session has ended"))
+            return 0
+        if status == 422 and "/waitMs" in str(body.get("errors")):
+            if self._deadline == math.inf and self._wait_max == _WAIT_SECONDS_MAX:
+                settings = session.nodes.ask("GET", "/v1/cluster")[1].get("settings", {})
+                self._wait_max = min(settings.get("waitMsMax", 60_000) / 1000, _WAIT_SECONDS_MAX - 1)
+                return 0
+        elif code in ("already-held", "already-waiting"):
+            if session.name is None and self.owner is not None:
+                self.owner = str(uuid.uuid4())  # Without the enclosing holds, the claim simply queues.
+                return 0
+            if self._left > 0:  # Another process of the same named holder is in the way.
+                return min(_BUSY_SECONDS, self._left)
+            if code == "already-held":
+                raise NotAcquired("locked", f"{name} was not acquired: a nested `holdfast run` has it", body)
+        elif self._has_left_queue_early(body):
+            return 0
+        elif body.get("reason") == "version" and time.monotonic() - self._started < _UNSUPPORTED_SECONDS:
+            return 0.2  # A new cluster rejects newer fields until all members have confirmed their version.
+        raise rejection_error(body, name)
+
+    def _has_left_queue_early(self, body: Json) -> bool:
+        if body.get("reason") == "wait-timeout":  # An unlimited wait outlasts each of its claims.
+            return self._deadline == math.inf
+        return bool(body.get("forgotten")) or body.get("reason") in ("forgotten", "cancelled")
+
+    def _check_not_released(self, session: Session, body: Json) -> None:
+        """After `release_all`, a waiter must not start new work under the same named holder."""
+        is_closed = body.get("reason") == "session-closed" or body.get("ended", {}).get("reason") == "closed"
+        if session.name is not None and (is_closed or session.was_released):
+            text = f"{self._target.name} was not acquired: {session.name} was released"
+            raise NotAcquired("session-closed", text, body)
+
+
+def _is_scoped(problem: Json) -> bool:
+    return bool(problem["claim"]["claimId"].startswith(_SCOPED_PREFIX))

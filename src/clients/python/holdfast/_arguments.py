@@ -1,0 +1,120 @@
+"""Validates the arguments of the public API, and converts them to the HTTP API's fields."""
+
+from __future__ import annotations
+
+import math
+import numbers
+import unicodedata
+import urllib.parse
+from datetime import timedelta
+from typing import Any, Iterable, Mapping, NamedTuple, SupportsFloat, Union, cast
+
+from ._errors import Json
+
+Duration = Union[float, timedelta]
+Resource = Union[str, Mapping[str, Any]]
+
+
+class Target(NamedTuple):
+    """What a Lock requests."""
+
+    path: str
+    fields: Json
+    names: list[str]
+    lock_names: frozenset[str]  # Trimmed, and without semaphores.
+
+    @property
+    def name(self) -> str:
+        return ", ".join(self.names)
+
+
+def lock_target(name: str | Iterable[Resource], shared: bool, fields: Json) -> Target:
+    mode = "shared" if shared else None
+    if isinstance(name, str):
+        name = normalize("name", name)
+        fields = without_none({**fields, "mode": mode})
+        return Target(f"{lock_path(name)}:acquire", fields, [name], frozenset([trim(name)]))
+    if isinstance(name, (bytes, bytearray)) or not isinstance(name, Iterable):
+        raise TypeError(f"name must be a string or a list of resources, not {type(name).__name__}")
+    unique: dict[object, Json] = {}
+    for index, each in enumerate(name):
+        resource = _parse_resource(each, mode or "exclusive")
+        # A lock that is listed twice in the same mode counts once.
+        key = (resource["lock"], resource.get("mode", "exclusive")) if "lock" in resource else index
+        unique.setdefault(key, resource)
+    resources = list(unique.values())
+    locks = frozenset(trim(each["lock"]) for each in resources if "lock" in each)
+    fields = without_none({**fields, "resources": resources})
+    return Target("/v1/claims", fields, [name_of(each) for each in resources], locks)
+
+
+def semaphore_target(name: str, fields: Json) -> Target:
+    name = normalize("name", name)
+    return Target(f"/v1/semaphores/{quote(name)}:acquire", without_none(fields), [name], frozenset())
+
+
+def _parse_resource(resource: Resource, mode: str) -> Json:
+    if isinstance(resource, str):
+        return {"lock": normalize("name", resource), "mode": mode}
+    if not isinstance(resource, Mapping):
+        raise TypeError(f"a resource must be a string or a dict, not {type(resource).__name__}")
+    return {
+        key: normalize(key, value) if key in ("lock", "semaphore") else value
+        for key, value in resource.items()
+    }
+
+
+def name_of(resource: Json) -> str:
+    return str(resource.get("lock") or resource.get("semaphore", ""))
+
+
+def normalize(argument: str, name: str) -> str:
+    """macOS decomposes accented letters. Both forms are the same name."""
+    if not isinstance(name, str):
+        raise TypeError(f"{argument} must be a string, not {type(name).__name__}")
+    return unicodedata.normalize("NFC", name)
+
+
+def trim(name: str) -> str:
+    """The cluster ignores whitespace around each segment of a name."""
+    return "/".join(segment.strip() for segment in name.split("/"))
+
+
+def quote(name: str) -> str:
+    return urllib.parse.quote(name, safe="")
+
+
+def lock_path(name: str) -> str:
+    return f"/v1/locks/{quote(name)}"
+
+
+def check_type(argument: str, value: object, expected: type, description: str) -> None:
+    """Accepts None, which selects an argument's default."""
+    if value is not None and not isinstance(value, expected):
+        raise TypeError(f"{argument} must be {description}, not {type(value).__name__}")
+
+
+def seconds(argument: str, duration: Duration | None) -> float | None:
+    if isinstance(duration, timedelta):
+        return duration.total_seconds()
+    check_type(argument, duration, numbers.Number, "a number of seconds or a timedelta")
+    value = None if duration is None else float(cast(SupportsFloat, duration))
+    if value is not None and math.isnan(value):
+        raise ValueError(f"{argument} must not be NaN")
+    return value
+
+
+def milliseconds(argument: str, duration: Duration | None) -> int | None:
+    value = seconds(argument, duration)
+    if value is not None and math.isinf(value):
+        raise ValueError(f"{argument} must be finite")
+    return None if value is None else int(value * 1000)
+
+
+def metadata_field(metadata: Mapping[str, str] | None) -> dict[str, str] | None:
+    check_type("metadata", metadata, Mapping, "a dict of strings")
+    return None if metadata is None else dict(metadata)
+
+
+def without_none(fields: Json) -> Json:
+    return {key: value for key, value in fields.items() if value is not None}

@@ -1,0 +1,308 @@
+"""The Holdfast class: the entry point of the public API."""
+
+from __future__ import annotations
+
+import contextlib
+import inspect
+import math
+import numbers
+import os
+import socket
+import threading
+import time
+from typing import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping, TypeVar
+
+from . import _changes, _elections
+from ._arguments import (
+    Duration,
+    Resource,
+    Target,
+    check_type,
+    lock_target,
+    metadata_field,
+    milliseconds,
+    normalize,
+    seconds,
+    semaphore_target,
+    trim,
+    without_none,
+)
+from ._changes import ChangeSource, Leader, LeaderSource
+from ._concurrency import run_in_thread
+from ._errors import HoldfastError, Json, lost_earlier_error, rejection_error
+from ._events import Hook
+from ._fork import PerProcess
+from ._hold import Hold
+from ._lock import Lock
+from ._nodes import Nodes
+from ._once import Job, OnceResult
+from ._runtime import Runtime
+from ._session import Session, named_session_id
+
+T = TypeVar("T")
+
+_LABEL_LENGTH_MAX = 128
+
+
+class Holdfast:
+    """A client. Threads, tasks and forked processes may share it. Durations are seconds or timedeltas.
+
+    It connects on first use. All of its locks in one process share a session, which a thread renews. A hold
+    belongs to the process that acquired it: after a fork, it counts as lost in the child.
+
+    With `as_`, locks belong to that named holder, such as a pipeline's ID, across processes and machines.
+    They stay held until `release_all()`, or until no process has renewed them for `ttl`. Permits are still
+    released with their `with` block.
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Iterable[str] | None = None,
+        ttl: Duration | None = None,
+        lock_delay: Duration | None = None,
+        label: str | None = None,
+        token: str | None = None,
+        ca: str | os.PathLike[str] | None = None,
+        timeout: Duration | None = None,
+        as_: str | None = None,
+        *,
+        metadata: Mapping[str, str] | None = None,
+        on_lock: Hook | None = None,
+    ) -> None:
+        for argument, value in (("label", label), ("token", token), ("as_", as_)):
+            check_type(argument, value, str, "a string")
+        if on_lock is not None and (not callable(on_lock) or inspect.iscoroutinefunction(on_lock)):
+            raise TypeError("on_lock must be a synchronous function that takes a LockEvent")
+        nodes = self._nodes = Nodes(endpoints, token, ca, seconds("timeout", timeout))
+        name = self._name = as_ or None
+        closed = self._closed = threading.Event()
+        self._hook = on_lock
+        common = {
+            "lockDelayMs": milliseconds("lock_delay", lock_delay),
+            "label": label or _default_label(name),
+            "metadata": metadata_field(metadata),
+        }
+        fields = without_none({**common, "ttlMs": milliseconds("ttl", ttl)})
+        self._runtime = PerProcess(lambda: Runtime(nodes, fields, name, closed))
+        # A named holder's `once` takes its guard lock in a session that no other process shares.
+        self._guard_runtime = PerProcess(lambda: Runtime(nodes, without_none(common), None, closed))
+
+    def lock(
+        self,
+        name: str | Iterable[Resource],
+        wait: Duration | None = None,
+        shared: bool = False,
+        max_hold: Duration | None = None,
+        min_hold: Duration | None = None,
+        latest: str | None = None,
+        latest_number: int | None = None,
+        *,
+        lock_delay: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
+    ) -> Lock:
+        """Returns a lock, which is not yet acquired. Acquiring raises NotAcquired after `wait`.
+
+        `wait=0` tries once, and None waits indefinitely. A list is acquired atomically:
+        `lock(["acct/1", {"lock": "rates", "mode": "shared"}, {"semaphore": "db", "permits": 2}])`.
+
+        Of all waiters with the same `latest` key, only the newest stays queued, or the one with the highest
+        `latest_number`. The others raise NotAcquired.
+        """
+        check_type("latest", latest, str, "a string")
+        check_type("latest_number", latest_number, numbers.Number, "an integer")
+        fields = _claim_fields(max_hold, min_hold, lock_delay, metadata)
+        return self._create(
+            lock_target(name, shared, {**fields, "latest": latest, "latestNumber": latest_number}), wait
+        )
+
+    def permits(
+        self,
+        name: str,
+        count: int = 1,
+        capacity: int | None = None,
+        wait: Duration | None = None,
+        max_hold: Duration | None = None,
+        slots: bool = False,
+        *,
+        min_hold: Duration | None = None,
+        lock_delay: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
+    ) -> Lock:
+        """Returns permits of a semaphore, to be used like a lock. `capacity` creates a missing semaphore.
+
+        With `slots=True`, `Hold.slots` has the numbers of the permits, counted from 0.
+        """
+        check_type("count", count, numbers.Number, "an integer")
+        check_type("capacity", capacity, numbers.Number, "an integer")
+        fields = _claim_fields(max_hold, min_hold, lock_delay, metadata)
+        fields.update(permits=count, capacity=capacity, slots=slots or None)
+        return self._create(semaphore_target(name, fields), wait)
+
+    def once(
+        self,
+        name: str,
+        key: str | int,
+        work: Callable[[Hold], T],
+        *,
+        wait: Duration | None = None,
+        max_hold: Duration | None = None,
+    ) -> OnceResult[T]:
+        """Runs `work` under the lock, unless the job `key` has already succeeded.
+
+        An integer key is also skipped if a job with a higher number has succeeded.
+        """
+        job, started = Job(key), time.monotonic()
+        with self.lock(
+            normalize("name", name), wait, max_hold=max_hold
+        ) as hold, contextlib.ExitStack() as stack:
+            if self._name is not None:
+                hold._depend_on(stack.enter_context(self._guard(hold, wait, started)))
+            if not job.is_due(hold):
+                return OnceResult(False, None, hold.note)
+            result = _check_synchronous(work(hold), "once_async")
+            job.record(hold)
+            return OnceResult(True, result, hold.note)
+
+    async def once_async(
+        self,
+        name: str,
+        key: str | int,
+        work: Callable[[Hold], Awaitable[T]],
+        *,
+        wait: Duration | None = None,
+        max_hold: Duration | None = None,
+    ) -> OnceResult[T]:
+        job, started, workers = Job(key), time.monotonic(), self._runtime.get().workers
+        lock = self.lock(normalize("name", name), wait, max_hold=max_hold)
+        async with lock as hold, contextlib.AsyncExitStack() as stack:
+            if self._name is not None:
+                hold._depend_on(await stack.enter_async_context(self._guard(hold, wait, started)))
+            if not await workers.submit(lambda: job.is_due(hold)).result():
+                return OnceResult(False, None, hold.note)
+            hold.check()
+            result = await work(hold)
+            await workers.submit(lambda: job.record(hold)).finish()
+            return OnceResult(True, result, hold.note)
+
+    def elect(self, name: str, lead: Callable[[Hold], T], *, value: str | None = None) -> T:
+        """Runs `lead` once elected, and returns its result. Campaigns again if leadership was lost.
+
+        `lead` must stop when `lost` is set on its argument. Observers see `value`, such as an address.
+        """
+        return _elections.elect(
+            self._candidate(name, value), lambda term: _check_synchronous(lead(term), "elect_async")
+        )
+
+    async def elect_async(
+        self, name: str, lead: Callable[[Hold], Awaitable[T]], *, value: str | None = None
+    ) -> T:
+        """Like `elect`, but cancels `lead` when leadership is lost."""
+        return await _elections.elect_async(self._candidate(name, value), lead)
+
+    def observe(self, name: str) -> Iterator[Leader | None]:
+        """Yields an election's current leader and then each new one, or None while there is no leader."""
+        return _changes.iterate(LeaderSource(self._nodes, normalize("name", name)), self._closed)
+
+    def observe_async(self, name: str) -> AsyncIterator[Leader | None]:
+        return _changes.iterate_async(LeaderSource(self._nodes, normalize("name", name)), self._closed)
+
+    def changes(self, prefix: str = "", since: int | None = None) -> Iterator[Json]:
+        """Yields every change below `prefix` after the revision `since`, or from the start of iteration."""
+        return _changes.iterate(self._change_source(prefix, since), self._closed)
+
+    def changes_async(self, prefix: str = "", since: int | None = None) -> AsyncIterator[Json]:
+        return _changes.iterate_async(self._change_source(prefix, since), self._closed)
+
+    def release_all(self) -> None:
+        """Releases everything that the named holder has, in any process. Raises LockLost after a loss."""
+        if self._name is None:
+            raise HoldfastError("invalid", "release_all() needs a named holder (as_). Use close() instead.")
+        self._runtime.get().close_session(is_release=True)
+        path = f"/v1/sessions/{named_session_id(self._name)}"
+        status, view = self._nodes.ask("GET", path)
+        session = view["ended"] if status == 410 else view
+        loss = rejection_error(view, self._name) if status == 410 and session.get("lostHolds") else None
+        if status == 200 and session.get("ended"):
+            loss = lost_earlier_error(
+                [name for each in session["ended"] for name in each.get("names", [])], view
+            )
+        if status in (200, 410):
+            # With `createdAt`, a delayed duplicate cannot end the named holder's next session.
+            status, view = self._nodes.ask("DELETE", path, {"createdAt": session["createdAt"]})
+        if loss is not None:
+            raise loss
+        if status >= 400 and status != 404:
+            raise rejection_error(view)
+
+    async def release_all_async(self) -> None:
+        await run_in_thread(self.release_all).finish()
+
+    def close(self) -> None:
+        """Releases everything, except a named holder's locks. The client cannot be used afterward."""
+        self._closed.set()
+        self._runtime.get().close_session()
+        self._guard_runtime.get().close_session()
+        self._nodes.close()
+
+    async def close_async(self) -> None:
+        await run_in_thread(self.close).finish()
+
+    def __enter__(self) -> Holdfast:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> Holdfast:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close_async()
+
+    @property
+    def _session(self) -> Session | None:
+        return self._runtime.get().session
+
+    def _create(self, target: Target, wait: Duration | None) -> Lock:
+        return Lock(self._runtime, self._name, self._hook, target, seconds("wait", wait))
+
+    def _guard(self, hold: Hold, wait: Duration | None, started: float) -> Lock:
+        """Excludes the named holder's other processes, which share the hold on the job's lock."""
+        total = seconds("wait", wait)
+        left = math.inf if total is None else max(0, total - (time.monotonic() - started))
+        return Lock(self._guard_runtime, None, None, lock_target(f"{trim(hold.name)}#once", False, {}), left)
+
+    def _candidate(self, name: str, value: str | None) -> Lock:
+        check_type("value", value, str, "a string")
+        return self.lock(normalize("name", name), metadata=None if value is None else {"value": value})
+
+    def _change_source(self, prefix: str, since: int | None) -> ChangeSource:
+        check_type("since", since, int, "a revision")
+        return ChangeSource(self._nodes, "prefix", normalize("prefix", prefix), since)
+
+
+def _claim_fields(
+    max_hold: Duration | None,
+    min_hold: Duration | None,
+    lock_delay: Duration | None,
+    metadata: Mapping[str, str] | None,
+) -> Json:
+    return {
+        "maxHoldMs": milliseconds("max_hold", max_hold),
+        "minHoldMs": milliseconds("min_hold", min_hold),
+        "lockDelayMs": milliseconds("lock_delay", lock_delay),
+        "metadata": metadata_field(metadata),
+    }
+
+
+def _check_synchronous(result: T, alternative: str) -> T:
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError(f"The coroutine would run after the lock is released. Use {alternative} instead.")
+    return result
+
+
+def _default_label(name: str | None) -> str:
+    if name is None:
+        return f"{os.environ.get('USER') or 'python'}@{socket.gethostname()}"
+    return name if len(name) <= _LABEL_LENGTH_MAX else f"{name[:40]}\u2026{name[-80:]}"

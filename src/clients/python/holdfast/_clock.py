@@ -1,0 +1,34 @@
+"""The clock that measures leases. It may run fast, which ends a lease early, but never slow."""
+
+from __future__ import annotations
+
+import time
+
+# Smaller differences come from reading one clock after the other. They accumulate until they count.
+_JUMP_SECONDS_MIN = 0.05
+_BOOTTIME: int | None = getattr(time, "CLOCK_BOOTTIME", None)
+
+
+def _monotonic() -> float:
+    """Includes the time during which the machine is suspended, where the system has such a clock."""
+    return time.monotonic() if _BOOTTIME is None else time.clock_gettime(_BOOTTIME)
+
+
+# The wall clock's offset from the monotonic clock, and the seconds that only the wall clock has counted.
+# One tuple, so that threads replace both atomically.
+_offsets = time.time() - _monotonic(), 0.0
+
+
+def now() -> float:
+    """Advances with the monotonic clock or the wall clock, whichever advances more.
+
+    After a virtual machine has been paused, often only the wall clock is correct.
+    """
+    global _offsets
+    ahead, missed = _offsets
+    monotonic = _monotonic()
+    jump = time.time() - monotonic - ahead
+    if abs(jump) > _JUMP_SECONDS_MIN:
+        missed += max(0, jump)
+        _offsets = ahead + jump, missed
+    return monotonic + missed

@@ -1,0 +1,147 @@
+"""Connects the client's threads to event loops: an awaitable event and a bounded pool of workers.
+
+Submitted work always runs to its end, even if the awaiting task is cancelled or its loop is closed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import collections
+import contextlib
+import contextvars
+import threading
+import time
+from typing import Any, Callable, Generator, Generic, TypeVar
+
+T = TypeVar("T")
+
+_IDLE_SECONDS = 5.0
+
+# When the running job was submitted. Infinite outside a worker.
+submitted_at = contextvars.ContextVar("holdfast_submitted_at", default=float("inf"))
+
+
+def start_thread(work: Callable[[], object], role: str) -> threading.Thread:
+    """The thread gets an empty context, because some Python builds would copy the caller's."""
+    thread = threading.Thread(
+        target=contextvars.Context().run, args=(work,), daemon=True, name=f"holdfast-{role}"
+    )
+    thread.start()
+    return thread
+
+
+class AwaitableEvent(threading.Event):
+    """A `threading.Event` that asyncio tasks can also await, on any event loop."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._futures: dict[asyncio.Future[None], None] = {}
+
+    def set(self) -> None:
+        super().set()
+        for future in list(self._futures):
+            with contextlib.suppress(RuntimeError):  # The loop is closed.
+                future.get_loop().call_soon_threadsafe(_resolve, future)
+
+    async def wait_async(self, timeout: float | None = None) -> bool:
+        """Like `wait`, but does not block the event loop."""
+        loop = asyncio.get_running_loop()
+        future: asyncio.Future[None] = loop.create_future()
+        timer = None if timeout is None else loop.call_later(timeout, _resolve, future)
+        self._futures[future] = None  # Before the check, so that a concurrent `set` cannot be missed.
+        try:
+            if not self.is_set():
+                await future
+        finally:
+            del self._futures[future]
+            if timer is not None:
+                timer.cancel()
+        return self.is_set()
+
+    def __await__(self) -> Generator[Any, None, bool]:
+        return self.wait_async().__await__()
+
+
+def _resolve(future: asyncio.Future[None]) -> None:
+    if not future.done():
+        future.set_result(None)
+
+
+class Job(Generic[T]):
+    """A blocking call that runs on another thread."""
+
+    _value: T
+
+    def __init__(self, work: Callable[[], T]) -> None:
+        self.done = AwaitableEvent()
+        self._work = work
+        self._submitted_at = time.monotonic()
+        self._error: BaseException | None = None
+
+    def run(self) -> None:
+        submitted_at.set(self._submitted_at)
+        try:
+            self._value = self._work()
+        except BaseException as error:
+            self._error = error
+        self.done.set()
+
+    async def result(self) -> T:
+        await self.done
+        if self._error is not None:
+            raise self._error
+        return self._value
+
+    async def finish(self) -> T:
+        """Like `result`, but a cancelled task waits for the job before it propagates the cancellation."""
+        try:
+            return await self.result()
+        except asyncio.CancelledError:
+            await self.done
+            raise
+
+
+def run_in_thread(work: Callable[[], T]) -> Job[T]:
+    """Uses a dedicated thread, for work that must neither occupy a worker nor queue for one."""
+    job = Job(work)
+    start_thread(job.run, "job")
+    return job
+
+
+class Workers:
+    """Runs jobs in order on at most `limit` threads, which start on demand and exit when idle.
+
+    The loop's default executor would not do: the application can saturate it, and it delays exit.
+    """
+
+    def __init__(self, limit: int) -> None:
+        self._limit = limit
+        self._changed = threading.Condition()
+        self._jobs: collections.deque[Job[Any]] = collections.deque()
+        self._threads = self._idle = 0
+
+    def submit(self, work: Callable[[], T]) -> Job[T]:
+        job = Job(work)
+        with self._changed:
+            if len(self._jobs) >= self._idle and self._threads < self._limit:
+                try:
+                    start_thread(self._serve, "worker")
+                    self._threads += 1
+                except RuntimeError:  # No thread can be started. An existing one will run the job.
+                    if self._threads == 0:
+                        raise
+            self._jobs.append(job)
+            self._changed.notify()
+        return job
+
+    def _serve(self) -> None:
+        while True:
+            with self._changed:
+                self._idle += 1
+                self._changed.wait_for(lambda: self._jobs, _IDLE_SECONDS)
+                self._idle -= 1
+                if not self._jobs:
+                    self._threads -= 1
+                    return
+                job = self._jobs.popleft()
+            job.run()

@@ -1,0 +1,76 @@
+"""Leader election. The leader is the holder of a lock, and campaigns again after losing it."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from typing import Awaitable, Callable, TypeVar
+
+from ._errors import HoldfastError, LockLost
+from ._events import logger
+from ._hold import Hold
+from ._lock import Lock
+
+T = TypeVar("T")
+
+_RETRY_SECONDS = 0.5
+
+
+def elect(lock: Lock, lead: Callable[[Hold], T]) -> T:
+    while True:
+        term = None
+        try:
+            with lock as term:
+                return lead(term)
+        except Exception as error:
+            if not _should_campaign_again(lock, term, error):
+                raise
+        time.sleep(_RETRY_SECONDS)
+
+
+async def elect_async(lock: Lock, lead: Callable[[Hold], Awaitable[T]]) -> T:
+    while True:
+        term = None
+        try:
+            async with lock as term:
+                return await _lead_until_lost(term, lead)
+        except Exception as error:
+            if not _should_campaign_again(lock, term, error):
+                raise
+        await asyncio.sleep(_RETRY_SECONDS)
+
+
+async def _lead_until_lost(term: Hold, lead: Callable[[Hold], Awaitable[T]]) -> T:
+    leading = asyncio.ensure_future(lead(term))
+    lost = asyncio.ensure_future(term.lost.wait_async())
+    try:
+        await asyncio.wait([leading, lost], return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        lost.cancel()
+        await _cancel_and_wait(leading)
+    if leading.cancelled():
+        term.check()
+    return leading.result()
+
+
+async def _cancel_and_wait(task: asyncio.Future[T]) -> None:
+    """Waits even if it is cancelled itself, so that the lock outlasts the leader's cleanup."""
+    cancellation = None
+    while task.cancel():
+        try:
+            await asyncio.wait([task])
+        except asyncio.CancelledError as error:
+            cancellation = error
+    if cancellation is not None:
+        raise cancellation
+
+
+def _should_campaign_again(lock: Lock, term: Hold | None, error: Exception) -> bool:
+    if term is not None:  # An error of the current leader's own work propagates.
+        return term.lost.is_set()
+    if isinstance(error, LockLost) and lock._holder is None:  # Lost before the grant arrived.
+        return True
+    if isinstance(error, HoldfastError) and (error.code == "unavailable" or error.problem.get("retryable")):
+        logger.warning("The campaign for %s failed, retrying: %s", lock.name, error)
+        return True
+    return False

@@ -1,0 +1,40 @@
+"""Reports waits, grants, releases and losses to the `holdfast` logger and to the client's hook."""
+
+from __future__ import annotations
+
+import dataclasses
+import logging
+from typing import Callable, Literal
+
+from ._errors import Json
+
+logger = logging.getLogger("holdfast")
+logger.addHandler(logging.NullHandler())
+
+
+@dataclasses.dataclass(frozen=True)
+class LockEvent:
+    """Each "granted" event is followed by either "released" or "lost"."""
+
+    kind: Literal["waiting", "granted", "released", "lost"]
+    name: str
+    fence: int | None = None  # None while waiting.
+    waited: float = 0.0  # Seconds from the call to the grant.
+    held: float = 0.0  # Seconds from the grant to the release or loss.
+    reason: str | None = None  # Why the hold was lost.
+    blocked_by: tuple[Json, ...] = ()  # The claims that a waiter is queued behind.
+
+
+Hook = Callable[[LockEvent], object]
+
+
+def emit(hook: Hook | None, event: LockEvent) -> None:
+    if event.kind == "lost":
+        logger.warning("%s is lost: %s", event.name, event.reason)
+    else:
+        logger.debug("%s: %s (fence %s)", event.name, event.kind, event.fence)
+    if hook is not None:
+        try:
+            hook(event)
+        except Exception:  # A broken hook must not leak or lose a lock.
+            logger.exception("The on_lock hook failed")

@@ -1,0 +1,246 @@
+"""One caller's hold on a lock or on permits: its grant, its loss, its notes and its release."""
+
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import functools
+import sys
+import time
+from typing import TYPE_CHECKING, Literal
+
+from ._acquire import Grant
+from ._arguments import name_of, normalize, trim
+from ._concurrency import AwaitableEvent
+from ._errors import Json, expect_success, lost_error
+from ._events import LockEvent, emit
+from ._fork import detect_fork
+from ._owners import Caller, Owner, registry
+from ._pairing import PairedExit, pair_for
+
+if TYPE_CHECKING:
+    from ._lock import Lock
+    from ._session import Session
+
+_RELEASED = "it was released"
+
+
+class Hold:
+    """What one `with` block or `acquire` call holds. Any thread or task may use it."""
+
+    def __init__(self, lock: Lock) -> None:
+        self.name = lock.name
+        self.fence = 0
+        """The fencing token, which increases with every grant."""
+        self.sequencer = ""
+        self.sequencers: dict[str, str] = {}
+        self.slots: list[int] = []
+        """The numbers of the permits, with `slots=True`."""
+        self.notes: dict[str, str] = {}
+        self.lost = AwaitableEvent()
+        """Set when the hold is lost, before another client can be granted the lock."""
+        self._lock = lock
+        self._grant: Grant | None = None
+        self._why: str | None = "it was not taken"  # None exactly while the hold is valid.
+        self._caller: Caller | None = None
+        self._owner: Owner | None = None
+        self._permits_owner: str | None = None  # For permits that one process of a named holder has.
+        self._guard: Hold | None = None  # Another hold on which this one depends.
+        self._dependent: Hold | None = None
+        self._revision = 0
+        self._waited = self._granted_at = 0.0
+        self._is_left = False
+        # The caller's context, until the release or the loss has been reported. `pop` decides who does so.
+        self._unreported: list[contextvars.Context] = []
+
+    def __repr__(self) -> str:
+        return f"<Hold {self.name!r} fence={self.fence}: {self._why or 'held'}>"
+
+    def check(self) -> None:
+        """Raises LockLost if the hold is lost or released. Call it before a step that cannot be undone."""
+        loss = self._loss()
+        if loss is not None:
+            raise lost_error(self.name, loss)
+
+    def lose(self, why: str) -> None:
+        """Marks the hold as lost. It must still be released."""
+        if self._why is not None:
+            return
+        self._why = why
+        self.lost.set()
+        self._lock._lost.set()
+        if self._dependent is not None:
+            self._dependent.lose(why)
+        if self._unreported:
+            with contextlib.suppress(RuntimeError):  # Without a thread, the release reports the loss.
+                self._lock._runtime.get().notifier.submit(functools.partial(self._report_end, why))
+
+    @property
+    def note(self) -> str:
+        """The lock's note: what the last holder or this one wrote. For several locks, the first one's."""
+        return self.notes.get(self._note_key(None), "")
+
+    def write(self, text: str, name: str | None = None) -> None:
+        """Writes the note that the next holder gets, or removes it. `name` selects one of several locks."""
+        if not isinstance(text, str):
+            raise TypeError(f"text must be a string, not {type(text).__name__}")
+        expect_success(self._write_note(text, name, {}))
+
+    async def write_async(self, text: str, name: str | None = None) -> None:
+        await self._lock._runtime.get().workers.submit(lambda: self.write(text, name)).result()
+
+    def signed_sequencer(self, name: str | None = None) -> str:
+        """Returns the sequencer signed by a secured cluster. `name` selects one of several resources."""
+        view = expect_success(self._post("sign", {}))
+        signed = {name_of(each): str(each["sequencer"]) for each in view["resources"]}
+        return signed[trim(self._lock._target.names[0] if name is None else normalize("name", name))]
+
+    def release(self) -> None:
+        """Releases the hold. Idempotent. Raises LockLost if the hold was lost first."""
+        self._lock._exit(self, None)
+
+    async def release_async(self) -> None:
+        await self._lock._exit_async(self, None)
+
+    # Like its Lock, a hold can be entered, which takes another hold.
+    def __enter__(self) -> Hold:
+        frame = sys._getframe(1)
+        return self._lock._enter(pair_for(frame), frame)
+
+    def _exit(self, hold: Hold | None, error_type: object) -> None:
+        self._lock._exit(hold or (None if self._is_left else self), error_type)
+
+    if TYPE_CHECKING:
+
+        def __exit__(self, *error: object) -> None: ...
+
+    else:
+        __exit__ = PairedExit(_exit)
+
+    @property
+    def _session(self) -> Session:
+        assert self._grant is not None
+        return self._grant.session
+
+    @property
+    def _claim(self) -> str:
+        assert self._grant is not None
+        return self._grant.claim.id
+
+    def _loss(self) -> str | None:
+        detect_fork()
+        if self._why is None and self._grant is not None:
+            loss = self._session.loss_of(self._grant.claim) or (self._guard and self._guard._loss())
+            if loss or self.lost.is_set():
+                self.lose(loss or "`lost` was set")
+        return self._why
+
+    def _depend_on(self, guard: Hold) -> None:
+        self._guard, guard._dependent = guard, self
+        self.check()
+
+    def _post(self, verb: str, body: Json) -> tuple[int, Json]:
+        self.check()
+        session = self._session
+        status, view = session.nodes.ask("POST", f"/v1/claims/{self._claim}:{verb}", body, session.id)
+        if status == 410 or view.get("code") == "claim-lost":
+            self.lose(view["detail"])
+            self.check()
+        return status, view
+
+    def _write_note(self, text: str, name: str | None, conditions: Json) -> tuple[int, Json]:
+        key = self._note_key(name)
+        while True:
+            # `seen` keeps a delayed duplicate from overwriting a later write.
+            status, view = self._post(
+                "note", {**conditions, "note": text, "lock": key, "seen": self._revision}
+            )
+            self._revision = max(self._revision, view.get("claim", view).get("revision", 0))
+            if status == 200:
+                self.notes[key] = text
+            if view.get("code") != "note-conflict":  # A conflict means that another write came first.
+                return status, view
+
+    def _note_key(self, name: str | None) -> str:
+        names = self._lock._target.names if name is None else [normalize("name", name)]
+        return next((key for each in names for key in (each, trim(each)) if key in self.notes), names[0])
+
+    def _begin(self, grant: Grant, waited: float) -> None:
+        """Takes over a grant, on the caller's thread or task. Raises LockLost if it has already ended."""
+        view, names = grant.view, {trim(name) for name in self._lock._target.names}
+        resources = view["resources"]
+        self.sequencers = {name_of(each): each.get("sequencer") for each in resources}
+        self.sequencer, self.notes, self._revision = (
+            resources[0].get("sequencer"),
+            grant.notes,
+            view["revision"],
+        )
+        # A named holder's existing hold may cover more than this call requested.
+        self.slots = [slot for each in resources if name_of(each) in names for slot in each.get("slots", [])]
+        if not grant.claim.is_own:
+            self._permits_owner = None
+        self._waited, self._granted_at = waited, time.monotonic()
+        self._grant, self._why = grant, None
+        loss = grant.session.deliver(grant.claim, grant.max_hold_until, self.lose)
+        if loss is not None:
+            raise lost_error(self.name, loss)
+        self.fence = view["fence"]
+        emit(self._lock._hook, LockEvent("granted", self.name, self.fence, waited))
+        self._unreported.append(contextvars.copy_context())
+        if self._why is not None:  # Lost while the hook ran.
+            self._report_end(self._why)
+
+    def _unregister(self) -> None:
+        caller, self._caller = self._caller, None
+        if caller is not None:
+            registry.remove(caller, self)
+        self._lock._holds.pop(self, None)
+        if self._owner is not None:
+            self._owner.suspend(self)
+
+    def _stop(self) -> Release | None:
+        """Ends the hold in this process, without blocking. Returns None if that has already happened."""
+        self._loss()
+        with registry.mutex:
+            if self._is_left or self._grant is None:
+                return None
+            self._is_left, loss, self._why = True, self._why, self._why or _RELEASED
+        self._lock._last = self
+        self._unregister()
+        return Release(self, loss, self._session.give_up(self._grant.claim))
+
+    def _report_end(self, loss: str | None) -> None:
+        try:
+            context = self._unreported.pop()
+        except IndexError:
+            return
+        kind: Literal["released", "lost"] = "released" if loss is None else "lost"
+        event = LockEvent(
+            kind, self.name, self.fence, self._waited, time.monotonic() - self._granted_at, loss
+        )
+        context.run(emit, self._lock._hook, event)
+
+
+class Release:
+    """The rest of a release after `Hold._stop`. Only `send` blocks."""
+
+    def __init__(self, hold: Hold, loss: str | None, is_needed: bool) -> None:
+        self._hold, self._loss, self._is_needed = hold, loss, is_needed
+
+    def send(self) -> None:
+        hold = self._hold
+        response = hold._session.release(hold._claim) if self._is_needed else None
+        if response is None:
+            return
+        status, body = response
+        if status >= 400:
+            self._loss = self._loss or str(body.get("detail", status))
+            hold.lost.set()
+        elif hold._owner is not None:
+            hold._owner.remove(hold)
+
+    def report(self, error_type: object) -> None:
+        self._hold._report_end(self._loss)
+        # An exception from the `with` block is more useful than the loss.
+        if self._loss is not None and error_type is None:
+            raise lost_error(self._hold.name, self._loss)

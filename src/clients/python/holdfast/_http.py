@@ -1,0 +1,256 @@
+"""A minimal HTTP/1.1 client with persistent connections. It neither follows redirects nor retries.
+
+Unlike http.client, it can abandon a request at any stage, including connect and the TLS handshake: it
+waits in short slices, and between them calls `tick`, which raises to abandon the request.
+"""
+
+from __future__ import annotations
+
+import collections
+import errno
+import os
+import selectors
+import socket
+import ssl
+import time
+import urllib.parse
+import weakref
+from typing import Callable, NamedTuple, TypeVar
+
+from ._fork import in_child
+from ._version import __version__
+
+T = TypeVar("T")
+Tick = Callable[[], None]
+
+_SLICE_SECONDS = 0.1
+_SEND_SECONDS = 5.0
+# A NAT or firewall may have silently dropped a connection that has been idle for longer.
+_IDLE_SECONDS_MAX = 60.0
+_LINE_BYTES_MAX = 65_536
+_BODY_BYTES_MAX = 64 << 20
+
+
+class NotHttp(OSError):
+    """The peer's response is not valid HTTP."""
+
+
+class Disconnected(ConnectionError):
+    """The peer closed the connection before the response was complete."""
+
+
+class Request(NamedTuple):
+    method: str
+    path: str
+    headers: dict[str, str]
+    body: bytes = b""
+
+
+class Response(NamedTuple):
+    status: int
+    headers: dict[str, str]  # With lowercase names.
+    body: bytes
+
+
+class Pool:
+    """Keeps idle connections. It never has more connections than it has had concurrent requests."""
+
+    def __init__(self) -> None:
+        self._idle: collections.deque[_Connection] = collections.deque()
+        self._is_closed = False
+
+    def send(self, origin: str, tls: ssl.SSLContext | None, request: Request, tick: Tick) -> Response:
+        """The request must be idempotent: it is resent if the peer had closed the idle connection."""
+        connection = self._take(origin, tls)
+        if connection is not None:
+            try:
+                return self._exchange(connection, request, tick)
+            except (ConnectionError, ssl.SSLError):
+                pass
+        return self._exchange(_Connection(origin, tls), request, tick)
+
+    def close(self) -> None:
+        """Closes the idle connections. Later requests still work, but do not keep theirs."""
+        self._is_closed = True
+        self._take("", None)
+
+    def _take(self, origin: str, tls: ssl.SSLContext | None) -> _Connection | None:
+        while True:
+            try:
+                connection = self._idle.pop()
+            except IndexError:
+                return None
+            is_fresh = time.monotonic() - connection.used_at < _IDLE_SECONDS_MAX
+            if is_fresh and connection.origin == origin and connection.tls is tls:
+                return connection
+            connection.close()
+
+    def _exchange(self, connection: _Connection, request: Request, tick: Tick) -> Response:
+        try:
+            response = connection.exchange(request, tick)
+        except BaseException:
+            connection.close()
+            raise
+        if connection.is_reusable:
+            self._idle.append(connection)
+        else:
+            connection.close()
+        if self._is_closed:
+            self.close()
+        return response
+
+
+class _Connection:
+    def __init__(self, origin: str, tls: ssl.SSLContext | None) -> None:
+        self._socket: socket.socket | None = None
+        self.origin, self.tls = origin, tls
+        self.used_at = 0.0
+        self.is_reusable = False
+        self._url = urllib.parse.urlsplit(origin)
+        self._buffer = bytearray()
+        self._tick: Tick = _never
+        _connections.add(self)
+
+    def close(self) -> None:
+        if self._socket is not None:
+            self._socket.close()
+
+    __del__ = close
+
+    def exchange(self, request: Request, tick: Tick) -> Response:
+        self._tick = tick
+        stream = self._socket or self._open()
+        host = self._url.netloc.rpartition("@")[2]
+        lines = [
+            f"{request.method} {self._url.path}{request.path} HTTP/1.1",
+            f"host: {host if host.isascii() else host.encode('idna').decode()}",
+            f"user-agent: Python-holdfast/{__version__}",
+            f"content-length: {len(request.body)}",
+            *(f"{name}: {value}" for name, value in request.headers.items()),
+        ]
+        stream.settimeout(_SEND_SECONDS)
+        stream.sendall("\r\n".join(lines).encode() + b"\r\n\r\n" + request.body)
+        stream.settimeout(_SLICE_SECONDS)
+        try:
+            response = self._read_response()
+            while response.status < 200:
+                response = self._read_response()
+        except ValueError as error:
+            raise NotHttp(str(error)) from None
+        self.used_at, self._tick = time.monotonic(), _never
+        return response
+
+    def _open(self) -> socket.socket:
+        host, port = self._url.hostname, self._url.port or (443 if self.tls else 80)
+        *others, last = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+        for family, *_, address in others:
+            try:
+                stream = self._connect(family, address)
+                break
+            except OSError:
+                self.close()
+        else:
+            stream = self._connect(last[0], last[4])
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        stream.settimeout(_SLICE_SECONDS)
+        if self.tls is None:
+            return stream
+        secure = self.tls.wrap_socket(stream, server_hostname=host, do_handshake_on_connect=False)
+        self._socket = secure
+        self._patiently(secure.do_handshake)
+        return secure
+
+    def _connect(self, family: int, address: tuple[object, ...]) -> socket.socket:
+        stream = self._socket = socket.socket(family, socket.SOCK_STREAM)
+        stream.setblocking(False)
+        code = stream.connect_ex(address)
+        if code in (errno.EINPROGRESS, errno.EWOULDBLOCK):
+            with selectors.DefaultSelector() as selector:
+                selector.register(stream, selectors.EVENT_WRITE)
+                while not selector.select(_SLICE_SECONDS):
+                    self._tick()
+            code = stream.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+        if code != 0:
+            raise OSError(code, os.strerror(code))
+        return stream
+
+    def _patiently(self, operation: Callable[[], T]) -> T:
+        while True:
+            try:
+                return operation()
+            except socket.timeout:
+                pass
+            self._tick()
+
+    def _read_response(self) -> Response:
+        version, status, *_ = self._read_line().split(" ")
+        if not version.startswith("HTTP/1."):
+            raise ValueError("invalid status line")
+        headers = self._read_headers()
+        self.is_reusable = version == "HTTP/1.1" and "close" not in headers.get("connection", "").lower()
+        if int(status) < 200 or int(status) in (204, 304):
+            body = b""
+        elif "chunked" in headers.get("transfer-encoding", "").lower():
+            body = self._read_chunks()
+        elif "content-length" in headers:
+            body = self._read(int(headers["content-length"]))
+        else:
+            self.is_reusable = False
+            while self._receive():
+                pass
+            body = self._read(len(self._buffer))
+        return Response(int(status), headers, body)
+
+    def _read_headers(self) -> dict[str, str]:
+        fields = (line.partition(":") for line in iter(self._read_line, ""))
+        return {name.lower(): value.strip() for name, _, value in fields}
+
+    def _read_chunks(self) -> bytes:
+        body = bytearray()
+        while size := int(self._read_line().partition(";")[0], 16):
+            body += self._read(size)
+            self._read_line()
+        self._read_headers()
+        return bytes(body)
+
+    def _read_line(self) -> str:
+        while (end := self._buffer.find(b"\n")) < 0:
+            if len(self._buffer) > _LINE_BYTES_MAX:
+                raise ValueError("line too long")
+            if not self._receive():
+                raise Disconnected
+        return self._read(end + 1).decode("latin-1").rstrip("\r\n")
+
+    def _read(self, size: int) -> bytes:
+        while len(self._buffer) < size:
+            if not self._receive():
+                raise Disconnected
+        data = bytes(self._buffer[:size])
+        del self._buffer[:size]
+        return data
+
+    def _receive(self) -> bool:
+        """Returns false at the end of the stream."""
+        stream = self._socket
+        assert stream is not None
+        if len(self._buffer) > _BODY_BYTES_MAX:
+            raise ValueError("response too large")
+        if self._buffer:
+            self._tick()  # A response that trickles in must not outlast the deadline.
+        data = self._patiently(lambda: stream.recv(65_536))
+        self._buffer += data
+        return bool(data)
+
+
+def _never() -> None:
+    """The tick of an idle connection."""
+
+
+_connections: weakref.WeakSet[_Connection] = weakref.WeakSet()
+
+
+@in_child
+def _close_inherited() -> None:
+    """Closes the child's descriptors, which sends nothing and leaves the parent's connections intact."""
+    for connection in list(_connections):
+        connection.close()

@@ -1,0 +1,239 @@
+"""Routes requests to the cluster: follows redirects, retries on other nodes, and discovers members.
+
+Every request is idempotent, so a retry resends it unchanged.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import json
+import os
+import queue
+import socket
+import time
+import urllib.parse
+from typing import Callable, Iterable
+
+from ._concurrency import start_thread, submitted_at
+from ._credentials import Credentials
+from ._endpoints import explain_failure, parse_address, parse_endpoints
+from ._errors import HoldfastError, Json
+from ._fork import PerProcess
+from ._http import Pool, Request, Response
+from ._transport import Abandoned, Rerouted, Transport
+
+# These statuses say nothing about the request. 502 and 504 come from a proxy without a live node.
+_TRANSIENT = (307, 408, 502, 503, 504)
+_ATTEMPT_SECONDS = 5.0
+_REDIRECTS_MAX = 5
+# After a node was unreachable, followers are asked for this long to proxy renewals and releases.
+_PASS_ON_SECONDS = 30.0
+_DISCOVERY_SECONDS = 60.0
+
+
+class Nodes:
+    def __init__(
+        self,
+        endpoints: str | Iterable[str] | None,
+        token: str | None,
+        ca: str | os.PathLike[str] | None,
+        timeout: float | None,
+    ) -> None:
+        self._given = self.origins = parse_endpoints(endpoints)
+        self._current = self._given[0]  # Where requests start: usually the leader.
+        self._timeout = 10.0 if timeout is None else timeout
+        self._is_patient = timeout is not None  # The nodes may be starting together with the application.
+        self._has_responded = False
+        self._is_checked = len(self._given) < 2
+        self._discover_at = self._pass_on_until = 0.0
+        self._outage: tuple[float, str] | None = None  # The last timeout, unless a node has responded since.
+        token = token or os.environ.get("HOLDFAST_TOKEN")
+        token_file = None if token else os.environ.get("HOLDFAST_TOKEN_FILE")
+        credentials = Credentials(token, ca or os.environ.get("HOLDFAST_CA"), token_file)
+        credentials.load()
+        self._transport = PerProcess(lambda: Transport(credentials.renewed(), lambda: self.origins))
+
+    def ask(
+        self,
+        method: str,
+        path: str,
+        body: Json | None = None,
+        session: str | None = None,
+        held: float = 0,
+        timeout: float | None = None,
+        stop: Callable[[], bool] | None = None,
+    ) -> tuple[int, Json]:
+        """Retries the request until a response is final, and returns its status and body.
+
+        A node may keep the request open for `held` seconds. Raises Abandoned once `stop` returns true.
+        """
+        transport, outage = self._transport.get(), self._outage
+        if outage is not None and submitted_at.get() < outage[0]:
+            # This job has queued behind one that timed out. Without this, the timeouts would add up.
+            raise HoldfastError("unavailable", outage[1])
+        headers = {"holdfast-session": session} if session else {}
+        if body is not None:
+            headers["content-type"] = "application/json"
+        request = Request(method, path, headers, b"" if body is None else encode_json(body))
+        seconds = (self._timeout if timeout is None else timeout) + held
+        send = functools.partial(self._retry, transport, request, held, time.monotonic() + seconds, stop)
+        try:
+            if held:
+                return send(transport.polls)
+            if path == "/v1/sessions" or path.endswith(":keepalive"):
+                return send(transport.renewals)
+            try:
+                transport.permits.get(timeout=max(0, seconds))
+            except queue.Empty:
+                raise HoldfastError("unavailable", "no node responded to earlier requests in time") from None
+            try:
+                return send(transport.requests)
+            finally:
+                transport.permits.put(None)
+        except HoldfastError as error:
+            if error.code == "unavailable" and timeout is None:
+                self._outage = time.monotonic(), str(error)
+            raise
+
+    def _retry(
+        self,
+        transport: Transport,
+        request: Request,
+        held: float,
+        deadline: float,
+        stop: Callable[[], bool] | None,
+        pool: Pool,
+    ) -> tuple[int, Json]:
+        started, pause, redirects = time.monotonic(), 0.05, 0
+        origin = turn = self._current
+        hopeless: set[str] = set()
+        is_all_refused = True
+        while True:
+            if stop is not None and stop():
+                raise Abandoned
+            can_pass_on = request.method == "DELETE" or request.path.endswith(":keepalive")
+            if can_pass_on and time.monotonic() < self._pass_on_until:
+                request.headers["holdfast-pass-on"] = "yes"
+            timeout = max(0.1, min(_ATTEMPT_SECONDS + held, deadline - time.monotonic()))
+            try:
+                response = transport.attempt(pool, origin, request, timeout, stop)
+                is_all_refused = False
+                if response.status == 307 and redirects < _REDIRECTS_MAX:
+                    origin, redirects = _redirect_target(origin, response), redirects + 1
+                    continue
+                body = _parse_body(origin, response)
+                if response.status not in _TRANSIENT:
+                    self._current, self._has_responded, self._outage = origin, True, None
+                    self._maybe_discover()
+                    return response.status, body
+                reason = body.get("detail", f"{origin} responded with {response.status}")
+                pause = max(pause, min(2, body.get("retryAfterMs", 0) / 1000))
+            except Rerouted as rerouted:
+                reason, is_all_refused = f"{origin} did not respond", False
+                origin = turn = self._current = rerouted.origin
+                if time.monotonic() < deadline:
+                    continue
+            except (OSError, ValueError) as error:
+                reason, is_hopeless = explain_failure(origin, error)
+                is_all_refused &= isinstance(error, (ConnectionRefusedError, socket.gaierror))
+                self._pass_on_until = time.monotonic() + _PASS_ON_SECONDS
+                if is_hopeless:
+                    hopeless.add(origin)
+            origin = turn = self._rotate(turn, origin)
+            redirects, now = 0, time.monotonic()
+            is_late = now + pause >= deadline
+            # Before any node has ever responded, a failure is more likely a mistake than an outage.
+            is_new = not self._has_responded
+            if is_all_refused and (is_late or (is_new and not self._is_patient and now - started > 2)):
+                remedy = "Start a cluster with `holdfast dev`, or name its nodes in HOLDFAST_ENDPOINTS"
+                text = f"no node answers ({reason}); asked: {', '.join(self.origins)}. {remedy}"
+                raise HoldfastError("unavailable", text)
+            if is_late or (is_new and hopeless.issuperset(self.origins)):
+                raise HoldfastError("unavailable", f"no node completed the request: {reason}")
+            time.sleep(pause)
+            pause = min(0.4, 2 * pause)
+
+    def _rotate(self, turn: str, failed: str) -> str:
+        """Returns the node after `turn`, skipping the one that failed unless it is the only one."""
+        known = self.origins  # Another thread may replace the list.
+        start = known.index(turn) + 1 if turn in known else 0
+        following = next((each for each in known[start:] + known[:start] if each != failed), failed)
+        if self._current == failed:
+            self._current = following
+        return following
+
+    def check_one_cluster(self) -> None:
+        """With endpoints of two clusters, two processes could hold the same lock, one in each."""
+        if self._is_checked:
+            return
+        transport = self._transport.get()
+        found: dict[str, str] = {}
+
+        def identify(origin: str) -> None:
+            with contextlib.suppress(Exception):  # An endpoint that does not respond is no evidence.
+                view = transport.probe(origin, "/v1/cluster", 2, lambda: False)[1]
+                found[view["clusterId"]] = f"{origin} of {view.get('name') or view['clusterId']}"
+
+        threads = [start_thread(functools.partial(identify, each), "check") for each in self._given]
+        deadline = time.monotonic() + 0.3  # A dead endpoint must not delay the first lock for long.
+        for thread in threads:
+            thread.join(max(0, deadline - time.monotonic()))
+        if len(found) > 1:
+            clusters = " and ".join(list(found.values()))
+            text = f"the endpoints belong to two clusters, {clusters}: name the nodes of one cluster only"
+            raise HoldfastError("two-clusters", text)
+        self._is_checked = True
+
+    def _maybe_discover(self) -> None:
+        if time.monotonic() >= self._discover_at:
+            self._discover_at = time.monotonic() + _DISCOVERY_SECONDS
+            with contextlib.suppress(RuntimeError):  # The interpreter is exiting, or is out of threads.
+                start_thread(self._learn, "discovery")
+
+    def _learn(self) -> None:
+        try:
+            members = self.ask("GET", "/v1/cluster", timeout=2)[1]["members"]
+            learned = [parse_address(each["http"]) for each in members if "http" in each]
+        except Exception:  # The known nodes stay in use.
+            return
+        allows_plain = any(each.startswith("http:") for each in self._given)
+        usable = [each for each in learned if allows_plain or each.startswith("https:")]
+        self.origins = list(dict.fromkeys(self._given + usable))
+        self._transport.get().watch.members = members
+
+    def close(self) -> None:
+        self._transport.get().close()
+
+
+def encode_json(body: Json) -> bytes:
+    """Encodes as UTF-8. With ASCII escapes, the server would join two lone surrogates into one character."""
+    try:
+        return json.dumps(body, ensure_ascii=False).encode()
+    except UnicodeEncodeError as error:
+        text = f"A string contains the surrogate {error.object[error.start]!a}, which UTF-8 cannot encode."
+        raise HoldfastError("invalid", text) from None
+
+
+def _redirect_target(origin: str, response: Response) -> str:
+    parts = urllib.parse.urlsplit(response.headers.get("location", ""))
+    if parts.scheme not in ("http", "https") or not parts.netloc:
+        raise ValueError("the redirect has no valid location")
+    target = f"{parts.scheme}://{parts.netloc}"
+    if origin.startswith("https:") and parts.scheme != "https":
+        raise HoldfastError("insecure", f"{origin} redirects to {target}, which does not use TLS")
+    return target
+
+
+def _parse_body(origin: str, response: Response) -> Json:
+    with contextlib.suppress(ValueError):
+        body = json.loads(response.body)
+        if isinstance(body, dict):
+            return body
+    if response.status in _TRANSIENT:
+        return {}
+    if response.status < 300:
+        raise ValueError("the response is not a JSON object")
+    raise HoldfastError(
+        "not-holdfast", f"{origin} responded with {response.status}, but is not a Holdfast node"
+    )

@@ -1,0 +1,113 @@
+"""Tracks which thread or task has which holds, and chooses the `owner` for deadlock detection.
+
+The cluster assumes that an owner releases nothing while it waits. A thread alone does not guarantee that:
+it may have handed a hold to another thread, or left it in a suspended generator. A `with` statement whose
+frame is on the waiter's call stack does. Where that is not certain, a claim gets a new owner and waits,
+because a false rejection is worse than a wait that times out.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import uuid
+from types import FrameType
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from ._arguments import Target
+from ._session import named_session_id
+
+if TYPE_CHECKING:
+    from ._hold import Hold
+
+_OWNER_LENGTH_MAX = 128
+
+
+class Caller(NamedTuple):
+    thread: int
+    task: asyncio.Task[Any] | None
+
+
+def current_caller() -> Caller:
+    try:
+        return Caller(threading.get_ident(), asyncio.current_task())
+    except RuntimeError:  # No event loop runs on this thread.
+        return Caller(threading.get_ident(), None)
+
+
+class Registry:
+    """All holds of this process that are held or waiting, by caller, oldest first."""
+
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        # Never held across a wait, so it is harmless if it predates gevent's patch.
+        self.mutex = threading.RLock()
+        self.holds: dict[Caller, list[Hold]] = {}
+
+    def add(self, caller: Caller, hold: Hold) -> None:
+        with self.mutex:
+            self.holds[caller] = [*self.of(caller), hold]
+
+    def remove(self, caller: Caller, hold: Hold) -> None:
+        with self.mutex:
+            self.holds[caller] = [each for each in self.of(caller) if each is not hold]
+            if not self.holds[caller]:
+                del self.holds[caller]
+
+    def of(self, caller: Caller) -> list[Hold]:
+        return self.holds.get(caller, [])
+
+    def has_other_task(self, caller: Caller) -> bool:
+        """Returns true if another task on the caller's thread holds a lock or waits for one."""
+        return any(
+            other.thread == caller.thread
+            and other != caller
+            and not all(each.lost.is_set() for each in holds)
+            for other, holds in list(self.holds.items())
+        )
+
+
+registry = Registry()
+
+
+class Owner:
+    def __init__(self) -> None:
+        self.id = str(uuid.uuid4())
+        # The frame and lock names of each claim that the cluster may still count as this owner's. A frame
+        # is identified without a reference, which would keep an abandoned generator from being finalized.
+        self._claims: dict[object, tuple[object, frozenset[str]]] = {}
+
+    def add(self, key: object, frame: FrameType, target: Target) -> None:
+        self._claims[key] = _identify(frame), target.lock_names
+
+    def suspend(self, key: object) -> None:
+        """The claim's `with` block has ended. Until `remove`, the owner gets no further claims."""
+        self._claims[key] = None, frozenset()
+
+    def remove(self, key: object) -> None:
+        self._claims.pop(key, None)
+
+    def encloses(self, stack: set[object], target: Target) -> bool:
+        # A lock that the owner already holds would be rejected, whereas a shared lock may be nested.
+        claims = list(self._claims.values())
+        return all(frame in stack and names.isdisjoint(target.lock_names) for frame, names in claims)
+
+
+def choose_owner(enclosing: list[Owner], frame: FrameType, target: Target) -> Owner:
+    """Returns the owner for a `with` statement in `frame`, given the owners of the caller's holds."""
+    stack: set[object] = set()
+    current: FrameType | None = frame
+    while enclosing and current is not None:
+        stack.add(_identify(current))
+        current = current.f_back
+    return next((owner for owner in reversed(enclosing) if owner.encloses(stack, target)), None) or Owner()
+
+
+def named_owner(name: str) -> str:
+    return name if len(name) <= _OWNER_LENGTH_MAX else named_session_id(name)
+
+
+def _identify(frame: FrameType) -> object:
+    return id(frame), id(frame.f_code)

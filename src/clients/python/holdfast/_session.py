@@ -1,0 +1,263 @@
+"""A session and its lease.
+
+One thread renews the lease. A second thread watches the deadlines; it sends no requests and runs no
+application code, so that nothing can delay the report of a loss. Neither depends on an event loop.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import itertools
+import math
+import os
+import threading
+import uuid
+import weakref
+from typing import Callable
+
+from ._claims import Claim, ClaimPoller
+from ._clock import now
+from ._concurrency import start_thread
+from ._errors import HoldfastError, Json, expect_success
+from ._fork import in_child, inherited_reason
+from ._nodes import Nodes
+
+# After one of these responses to a release, the claim holds nothing.
+_RELEASED = (200, 404, 409, 410)
+_CLAIM_POLLS_MAX = 4
+
+
+class Session:
+    def __init__(self, nodes: Nodes, fields: Json, name: str | None) -> None:
+        self.nodes, self.name = nodes, name
+        self.id = named_session_id(name) if name else str(uuid.uuid4())
+        self.end_reason: str | None = None
+        self.was_released = False  # Whether a process of this named holder has released everything.
+        self.claim_polls = threading.Semaphore(_CLAIM_POLLS_MAX)  # Limits a named holder's long polls.
+        self._pid = os.getpid()
+        self._mutex = threading.Condition()  # Never held during a request.
+        self._stop = threading.Event()
+        self._claims: set[Claim] = set()
+        self._unreleased: dict[str, None] = {}  # Claims whose release the cluster has not confirmed.
+        self._is_retrying = self._is_closed = False
+        self._ended: dict[str, str] = {}  # Like `_revokes`, from the last renewal, by claim ID.
+        self._revokes: dict[str, tuple[float, str]] = {}
+        self._seen = 0
+        self._failure = "no node responded"
+        self._numbers = itertools.count(1)
+        sent, view = self._open(fields)
+        self._ref = view["sessionRef"]
+        self._extend(sent, view)
+        self.poller = ClaimPoller(nodes, self.id, view["revision"], self.end)
+        _sessions.add(self)
+        try:
+            start_thread(self._watch_deadlines, "deadlines")
+            start_thread(self._renew_until_over, "renewal")
+            if name is None:
+                start_thread(self.poller.run, "poll")
+        except BaseException:
+            self.end("its threads could not be started")
+            raise
+
+    def _open(self, fields: Json) -> tuple[float, Json]:
+        self.nodes.check_one_cluster()
+        while True:
+            sent = now()
+            response = self.nodes.ask("POST", "/v1/sessions", {**fields, "sessionId": self.id})
+            if response[0] != 410 or self.name is not None:
+                return sent, expect_success(response)
+            # An earlier attempt opened the session, its response was lost, and the session has ended since.
+            self.id = str(uuid.uuid4())
+
+    def _extend(self, sent: float, view: Json) -> None:
+        # The lease counts from when the request was sent, because the cluster may have received it at once.
+        self.until: float = sent + view["leaseMs"] / 1000
+        self._renew_at: float = sent + view["renewAfterMs"] / 1000
+
+    @property
+    def is_over(self) -> bool:
+        return self.end_reason is not None or now() >= self.until
+
+    def next_claim_id(self) -> str:
+        """The cluster rejects a delayed duplicate of a numbered ID even after it has forgotten the claim."""
+        return f"{self._ref}_{next(self._numbers)}" if self.name is None else str(uuid.uuid4())
+
+    def add(self, claim: Claim) -> None:
+        with self._mutex:
+            self._claims.add(claim)
+            self._apply_renewal(claim)
+            if self.end_reason is not None:
+                claim.lose(self.end_reason)
+
+    def deliver(self, claim: Claim, max_hold_until: float, on_loss: Callable[[str], None]) -> str | None:
+        """Starts reporting the claim's loss. Returns the reason instead if it is already lost."""
+        with self._mutex:
+            claim.limit(max_hold_until, "its max_hold is over")
+            loss = self.loss_of(claim)
+            if loss is None:
+                claim.on_loss = on_loss
+                if claim.until < math.inf:
+                    self._mutex.notify_all()
+            return loss
+
+    def loss_of(self, claim: Claim) -> str | None:
+        """Reads the clock itself, because the thread that watches the deadlines may not have run yet."""
+        if claim.loss is not None:
+            return claim.loss
+        if self.is_over:
+            return self.end_reason or "its lease is over"
+        return claim.until_reason if now() >= claim.until else None
+
+    def remove(self, claim: Claim) -> None:
+        """Forgets a claim under which nothing runs."""
+        self.poller.discard(claim)
+        with self._mutex:
+            self._claims.discard(claim)
+
+    def give_up(self, claim: Claim) -> bool:
+        """Removes a claim. Returns true if it needs a `release`, which renewals retry until it succeeds."""
+        is_own = claim.is_own and os.getpid() == self._pid
+        if is_own:
+            self._unreleased[claim.id] = None
+        self.remove(claim)
+        # A private session that is over expires with its claims. Other processes may renew a named one.
+        return is_own and (self.name is not None or not self.is_over)
+
+    def release(self, claim_id: str, timeout: float | None = None) -> tuple[int, Json] | None:
+        """Returns the response, or None if no node responded."""
+        try:
+            response = self.nodes.ask("DELETE", f"/v1/claims/{claim_id}", session=self.id, timeout=timeout)
+        except HoldfastError:
+            return None
+        if response[0] in _RELEASED:
+            self._unreleased.pop(claim_id, None)
+        return response
+
+    def _retry_releases(self) -> None:
+        try:
+            for claim_id in list(self._unreleased):
+                if os.getpid() != self._pid or (claim_id in self._unreleased and not self.release(claim_id)):
+                    break
+        finally:
+            self._is_retrying = False
+
+    def _watch_deadlines(self) -> None:
+        with self._mutex:
+            while self.end_reason is None:
+                current = now()
+                if current >= self.until:
+                    self.end(f"its session was not renewed in time: {self._failure}")
+                    return
+                # At most a second, because the wait does not count the time that the machine is suspended.
+                wake_at = min(self.until, current + 1)
+                for claim in list(self._claims):
+                    if current >= claim.until:
+                        claim.lose(claim.until_reason)
+                    else:
+                        wake_at = min(wake_at, claim.until)
+                self._mutex.wait(max(0.001, wake_at - now()))
+
+    def _renew_until_over(self) -> None:
+        while not self._stop.wait(max(0.01, self._renew_at - now())) and not self.is_over:
+            try:
+                self._renew()
+            except Exception as error:  # No failure ends the lease. Only the clock does.
+                self._failure, self._renew_at = str(error), now() + 0.05
+                continue
+            if self._unreleased and not self._is_retrying:
+                self._is_retrying = True
+                try:
+                    start_thread(self._retry_releases, "release")  # Renewals must not wait for releases.
+                except RuntimeError:
+                    self._is_retrying = False
+        if os.getpid() == self._pid:
+            self.end(f"its session was not renewed in time: {self._failure}")
+            if not self._is_closed or self.name is not None:
+                self._retry_releases()
+
+    def _renew(self) -> None:
+        sent = now()
+        timeout = max(0.5, (self.until - sent) / 2)  # Leaves time to try another route.
+        status, view = self.nodes.ask("POST", self._keepalive_path, {"seen": self._seen}, timeout=timeout)
+        if status in (404, 410):
+            self.was_released |= view.get("ended", {}).get("reason") == "closed"
+            self.end(view.get("detail", "its session has ended"))
+            return
+        expect_success((status, view))
+        with self._mutex:
+            self._ended = {each["claimId"]: each["reason"] for each in view.get("ended", [])}
+            self._revokes = {
+                each["claimId"]: (
+                    sent + each["leftMs"] / 1000,
+                    f"an operator took it back ({each['reason']})",
+                )
+                for each in view.get("revokes", [])
+            }
+            claims = list(self._claims) if self._ended or self._revokes else []
+            for claim in claims:
+                self._apply_renewal(claim)
+            # Only now, so that the new lease never covers a hold that this response has ended.
+            self._extend(sent, view)
+            # `seen` lets the next client have the lock, so it advances only when no caller is still inside
+            # an ended hold. A named holder cannot know that about its other processes.
+            if self.name is None and not any(claim.id in self._ended for claim in claims):
+                self._seen = view["revision"]
+            self._mutex.notify_all()
+
+    def _apply_renewal(self, claim: Claim) -> None:
+        if claim.id in self._revokes:
+            claim.limit(*self._revokes[claim.id])
+        if claim.id in self._ended:
+            claim.lose(f"the cluster ended it: {self._ended[claim.id]}")
+
+    @property
+    def _keepalive_path(self) -> str:
+        return f"/v1/sessions/{self.id}:keepalive"
+
+    def acknowledge_losses(self) -> list[str]:
+        """Lets a named holder acquire its lost locks again, and returns their names."""
+        status, view = self.nodes.ask("POST", self._keepalive_path, {})
+        if status != 200:  # The session has ended since.
+            return []
+        self.nodes.ask("POST", self._keepalive_path, {"seen": view["revision"]})
+        return [name for each in view.get("ended", []) for name in each.get("names", [])]
+
+    def end(self, reason: str) -> None:
+        """Ends the session in this process, and reports the loss of all its holds."""
+        with self._mutex:
+            self.end_reason = self.end_reason or reason
+            for claim in list(self._claims):
+                # The session may outlive the lease, and the cluster may still grant a queued claim.
+                if claim.on_loss is None and claim.is_own and claim.loss is None:
+                    self._unreleased[claim.id] = None
+                claim.lose(self.end_reason)
+            self._mutex.notify_all()
+        self._stop.set()
+        self.poller.stop()
+
+    def close(self) -> None:
+        self._is_closed = True
+        self.end("its Holdfast was closed")
+        if self.name is not None:
+            self._retry_releases()  # The process may exit next, and the session lives on.
+            return
+        with contextlib.suppress(HoldfastError):  # The session then expires.
+            self.nodes.ask("DELETE", f"/v1/sessions/{self.id}", timeout=2)
+
+
+def named_session_id(name: str) -> str:
+    return "as." + hashlib.sha256(name.encode()).hexdigest()[:40]
+
+
+_sessions: weakref.WeakSet[Session] = weakref.WeakSet()
+
+
+@in_child
+def _disown_sessions() -> None:
+    for session in list(_sessions):
+        session._mutex = (
+            threading.Condition()
+        )  # A thread that exists only in the parent may hold the old one.
+        session.end_reason = inherited_reason()
+        session.poller.disown()

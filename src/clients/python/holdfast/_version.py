@@ -1,0 +1,3 @@
+"""The package's version, which must equal the version in package.json."""
+
+__version__ = "0.3.0"

@@ -1,0 +1,79 @@
+"""Starts a temporary cluster with `holdfast dev`, for an application's tests."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import secrets
+import socket
+import subprocess
+import tempfile
+import threading
+from typing import Iterator, Sequence
+
+from ._errors import HoldfastError
+
+__all__ = ["dev_cluster"]
+
+_PEER_PORT_OFFSET = 10
+
+
+@contextlib.contextmanager
+def dev_cluster(
+    command: Sequence[str] = ("holdfast",), nodes: int = 1, timeout: float = 60
+) -> Iterator[list[str]]:
+    """Yields the endpoints of a new cluster, and deletes it afterward. `command` runs the Holdfast CLI."""
+    with tempfile.TemporaryDirectory(prefix="holdfast-") as folder, tempfile.TemporaryFile("w+") as errors:
+        options = [
+            "--nodes",
+            str(nodes),
+            "--port",
+            str(_free_port(nodes)),
+            "--data",
+            os.path.join(folder, "data"),
+        ]
+        try:
+            process = subprocess.Popen(
+                [*command, "dev", *options, "--output", "ndjson"],
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=errors,
+                encoding="utf-8",
+            )
+        except OSError as error:
+            raise HoldfastError(
+                "setup", f"Cannot run {command[0]}: {error}. Install the Holdfast CLI."
+            ) from None
+        with process:
+            try:
+                endpoints = _wait_until_ready(process, timeout)
+                if endpoints is None:
+                    errors.seek(0)
+                    raise HoldfastError("setup", f"`holdfast dev` did not start: {errors.read().strip()}")
+                yield endpoints
+            finally:
+                process.terminate()
+                process.communicate()
+
+
+def _wait_until_ready(process: subprocess.Popen[str], timeout: float) -> list[str] | None:
+    timer = threading.Timer(timeout, process.terminate)
+    timer.start()
+    try:
+        events = (json.loads(line) for line in process.stdout or () if line.startswith("{"))
+        return next((list(event["endpoints"]) for event in events if event.get("event") == "ready"), None)
+    finally:
+        timer.cancel()
+
+
+def _free_port(nodes: int) -> int:
+    """Returns a first port for `holdfast dev`, below the range that outgoing connections use."""
+    for _ in range(100):
+        first = 10_000 + secrets.randbelow(10_000)
+        with contextlib.suppress(OSError):
+            for port in (first + offset + node for offset in (0, _PEER_PORT_OFFSET) for node in range(nodes)):
+                with socket.socket() as probe:
+                    probe.bind(("127.0.0.1", port))
+            return first
+    raise HoldfastError("setup", "Cannot find free ports on 127.0.0.1.")
