@@ -1,8 +1,9 @@
 /**
- * Writes a release to `release/`: the npm package, its SBOM, a Linux archive that includes Node.js, and their checksums. The archive gets the
- * Node.js that runs this script, if that is portable; `--no-archive` skips it. The same sources and Node.js give byte-identical files.
+ * Writes a release to `release/`: the npm package, its SBOM, a Linux archive that includes Node.js, the Python wheel and sdist, and their
+ * checksums. The archive gets the Node.js that runs this script, if that is portable; `--no-archive` skips it. The same sources, Node.js and
+ * Python give byte-identical files.
  */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
   copyFileSync,
@@ -104,11 +105,21 @@ function maybeMakeArchive() {
   pack(name, `${name}.tar.gz`);
 }
 
+function maybeMakePythonPackages() {
+  if (spawnSync("python3", ["-c", "import sys; sys.exit(sys.version_info < (3, 8))"]).status !== 0) {
+    process.stderr.write("no Python wheel or sdist: python3 (3.8 or later) is not on the PATH\n");
+    return;
+  }
+  process.stderr.write("the Python wheel and sdist …\n");
+  run("python3", "-B", "src/clients/python/build_backend.py", release);
+}
+
 try {
   rmSync(release, { recursive: true, force: true });
   mkdirSync(release);
   makePackage();
   if (!options["no-archive"]) maybeMakeArchive();
+  maybeMakePythonPackages();
 
   const sums = readdirSync(release).map((file) => {
     const hash = createHash("sha256").update(readFileSync(join(release, file)));

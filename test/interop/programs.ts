@@ -24,6 +24,8 @@ export const condaForge = {
   helm: "kubernetes-helm",
   "kube-apiserver": "kubernetes-server",
   kubectl: "kubernetes-client",
+  // The tools for the Python client. They are pinned, because each release of a linter finds new problems.
+  ruff: "ruff=0.16.9 mypy=2.3.0 pytest=9.1.1 gevent=26.4.0 opentelemetry-sdk=1.45.1 pip",
   terraform: "terraform",
   tofu: "opentofu",
   traefik: "traefik",

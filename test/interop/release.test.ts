@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type CliResult, endAll, startFile, temporaryDirectory, until } from "../cli/process.ts";
+import { hasPython } from "../clients/python/python-program.ts";
 import type { Cluster } from "../e2e/cluster.ts";
 import { copyClone, expectPackageRuns } from "../e2e/packed.ts";
 import { startShortCluster } from "../e2e/run-harness.ts";
@@ -81,7 +82,7 @@ describe.skipIf(!canRelease)("a release", () => {
     for (const name of ["x64", "arm64"]) {
       const path = join(folder, `release/holdfast-1-linux-${name}.tar.gz`);
       if (name !== nodeArchitecture) writeFileSync(path, "");
-      else symlinkSync(join(release, files.find((file) => file.endsWith(".tar.gz")) ?? ""), path);
+      else symlinkSync(join(release, files.find((file) => file.includes("-linux-")) ?? ""), path);
     }
     const dockerfile = readFileSync(join(root, "docs/deploy/containers/Dockerfile"), "utf8");
     const [, unpack = ""] = /^RUN ([^]*?)\n\n/m.exec(dockerfile) ?? [];
@@ -96,7 +97,7 @@ describe.skipIf(!canRelease)("a release", () => {
     const sums = readFileSync(join(release, "SHA256SUMS"), "utf8").trim().split("\n");
     const others = files.filter((name) => name !== "SHA256SUMS");
 
-    expect(others).toHaveLength(3);
+    expect(others).toHaveLength(hasPython ? 5 : 3);
     expect(sums).toEqual(
       others.map((name) => {
         const hash = createHash("sha256").update(readFileSync(join(release, name)));
@@ -234,7 +235,7 @@ describe.skipIf(!canRelease)("a release", () => {
     const bin = join(temporary.path, "bin");
     mkdirSync(directory);
     mkdirSync(bin);
-    const archive = files.find((name) => name.endsWith(".tar.gz")) ?? "";
+    const archive = files.find((name) => name.includes("-linux-")) ?? "";
     execFileSync("tar", ["-xzf", join(release, archive), "-C", directory]);
     symlinkSync(join(directory, archive.replace(".tar.gz", ""), "bin/holdfast"), join(bin, "holdfast"));
     for (const name of ["sh", "readlink", "echo"]) symlinkSync(`/bin/${name}`, join(bin, name));
@@ -267,7 +268,7 @@ it("a release build on macOS produces the npm package but no Linux archive", () 
   const asMac = 'data:text/javascript,Object.defineProperty(process,"platform",{value:"darwin"})';
   execFileSync(process.execPath, ["--import", asMac, "release.mjs"], { cwd: clone, stdio: "ignore" });
 
-  const files = readdirSync(join(clone, "release")).filter((name) => name.endsWith("gz"));
+  const files = readdirSync(join(clone, "release")).filter((name) => /^holdfast-.*gz$/.test(name));
   const tarball = join(clone, "release", files[0] ?? "");
   const manifest = execFileSync("tar", ["-xzOf", tarball, "package/package.json"], { encoding: "utf8" });
   temporary.remove();

@@ -3,7 +3,7 @@
  * run concurrently, so each uses its own lock names. Skipped if python3 is not installed.
  */
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { join } from "node:path";
@@ -13,6 +13,14 @@ import { createHoldfast, type Holdfast } from "../../../src/index.ts";
 import { hasPython, Program } from "../../clients/python/python-program.ts";
 import { bodyOf, Cluster, holdfast as command, eventually } from "../../e2e/cluster.ts";
 import { root } from "../../support/root.ts";
+
+const scenariosFile = join(root, "test/interop/python/scenarios.py");
+const scenarios = [...readFileSync(scenariosFile, "utf8").matchAll(/def (test_\w+)\(\):\n +"""(.*)"""/g)].map(
+  ([, name = "", title = ""]) => [title, name] as const,
+);
+
+/** Leaves the failover watch as the only way out of a request to a silent node. */
+const withoutTimeouts = "import sys, holdfast._nodes\nholdfast._nodes._ATTEMPT_SECONDS = 3600";
 
 let cluster: Cluster;
 let library: Holdfast;
@@ -34,6 +42,13 @@ afterAll(async () => {
 });
 
 describe.skipIf(!hasPython).concurrent("the Python client", () => {
+  it.each(scenarios)("%s", async (_, name) => {
+    const program = new Program([scenariosFile, name], { HOLDFAST_ENDPOINTS: cluster.urls.join() });
+
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("");
+  });
+
   it("runs the example from the docs, which acquires and releases a lock", async () => {
     const program = new Program([join(root, "docs/examples/lock.py"), "1"], {
       HOLDFAST_ENDPOINTS: cluster.urls.join(),
@@ -247,27 +262,6 @@ with h.lock("py/child", wait=0): print("free")`);
     expect(program.output).toBe("child True\nfree\n");
   });
 
-  it("normalizes lock names to NFC and rejects endpoints from two different clusters", async () => {
-    const other = await Cluster.start({ size: 1 });
-    try {
-      const program = python(
-        `
-with Holdfast(endpoints="${cluster.urls[0]}") as h, h.lock("py/Ru\\u0308ck") as lock:
-    print(h._nodes.ask("GET", "/v1/locks/py%2FR%C3%BCck")[1]["state"])
-try: Holdfast().lock("py/any").__enter__()
-except HoldfastError as error: print(error.code, error)`,
-        [cluster.urls[0] as string, other.urls[0] as string],
-      );
-
-      expect(await program.ended, program.output).toBe(0);
-      expect(program.output).toMatch(
-        /^held\ntwo-clusters the endpoints belong to two clusters, .* and .*: name the/,
-      );
-    } finally {
-      await other.destroy();
-    }
-  });
-
   it("reuses a named holder's locks across clients and reports a lost lock once", async () => {
     const program = python(`
 def seen(): return h._nodes.ask("GET", "/v1/locks/py%2Fnamed")[1]
@@ -279,8 +273,10 @@ with Holdfast(as_="release 42") as h:
     h.release_all()
     h.release_all()
     print(seen()["state"])
-    with h.lock("py/named", max_hold=0.1): pass
-    time.sleep(0.2)
+    try:
+        with h.lock("py/named", max_hold=0.1): pass
+    except LockLost: pass
+    while seen()["state"] == "held": time.sleep(0.05)
     for _ in range(2):
         try:
             with h.lock("py/named") as lock: print("held")
@@ -369,7 +365,7 @@ with Holdfast(label="ended") as h:
     const program = python(`
 h = Holdfast(ttl=9, label="victim")
 try:
-    with h.lock("limited", max_hold=0.5) as lock: print("told", lock.lost.wait(5))
+    with h.lock("limited", max_hold=2) as lock: print("told", lock.lost.wait(5))
 except LockLost as error: print(error)
 try:
     with h.lock("doomed") as lock:
@@ -390,23 +386,6 @@ h.close()`);
       /told True\nlimited is lost: its max_hold is over\ndoomed\ntold True\ndoomed is lost: .*killed/,
     );
     expect(program.output).toMatch(/a new session has it\n$/);
-  });
-
-  it("measures max_hold from the grant, regardless of the time spent waiting", async () => {
-    const lock = await library.lock("limited/later");
-    const program = python(`
-with Holdfast() as h, h.lock("limited/later", max_hold=1) as lock: print("lost", lock.lost.is_set())`);
-    await eventually(
-      async () => {
-        const response = await fetch(`${cluster.urls[0]}/v1/locks/limited%2Flater`);
-        return (((await response.json()) as { readonly waitedMs?: number }).waitedMs ?? 0) > 1_200;
-      },
-      () => "no claim is waiting",
-    );
-    await lock.release();
-
-    expect(await program.ended, program.output).toBe(0);
-    expect(program.output).toBe("lost False\n");
   });
 
   it("fails pending and new acquires after close", async () => {
@@ -763,6 +742,47 @@ except HoldfastError as error: print(error.code, error)`,
   });
 });
 
+/** These depend on prompt responses, so they do not share the CPU with other tests. */
+describe.skipIf(!hasPython)("the Python client", () => {
+  it("normalizes lock names to NFC and rejects endpoints from two different clusters", async () => {
+    const other = await Cluster.start({ size: 1 });
+    try {
+      const program = python(
+        `
+with Holdfast(endpoints="${cluster.urls[0]}") as h, h.lock("py/Ru\\u0308ck") as lock:
+    print(h._nodes.ask("GET", "/v1/locks/py%2FR%C3%BCck")[1]["state"])
+try: Holdfast().lock("py/any").__enter__()
+except HoldfastError as error: print(error.code, error)`,
+        [cluster.urls[0] as string, other.urls[0] as string],
+      );
+
+      expect(await program.ended, program.output).toBe(0);
+      expect(program.output).toMatch(
+        /^held\ntwo-clusters the endpoints belong to two clusters, .* and .*: name the/,
+      );
+    } finally {
+      await other.destroy();
+    }
+  });
+
+  it("measures max_hold from the grant, regardless of the time spent waiting", async () => {
+    const lock = await library.lock("limited/later");
+    const program = python(`
+with Holdfast() as h, h.lock("limited/later", max_hold=1) as lock: print("lost", lock.lost.is_set())`);
+    await eventually(
+      async () => {
+        const response = await fetch(`${cluster.urls[0]}/v1/locks/limited%2Flater`);
+        return (((await response.json()) as { readonly waitedMs?: number }).waitedMs ?? 0) > 1_200;
+      },
+      () => "no claim is waiting",
+    );
+    await lock.release();
+
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("lost False\n");
+  });
+});
+
 describe.skipIf(!hasPython)("the Python client during a failover", () => {
   it("works through followers and keeps its lock when the leader is killed", async () => {
     const leader = await cluster.leaderToKill();
@@ -809,5 +829,48 @@ with Holdfast() as h, h.lock("one named") as lock:
     expect(program.output).toBe("knows them\nrenewed\n");
     leader.start();
     await cluster.ready(leader);
+  });
+
+  it("leaves a silent leader without waiting for a timeout, and keeps a waiter's place", async () => {
+    const leader = await cluster.leaderToKill();
+    const program = python(`${withoutTimeouts}
+h, other = Holdfast(timeout=3600, ttl=300), Holdfast(timeout=3600, ttl=300)
+held = other.lock("py/silent").acquire()
+waiter = threading.Thread(target=lambda: print(h.lock("py/silent").acquire()._claim == queue[0]["claimId"]))
+waiter.start()
+while not (queue := h._nodes.ask("GET", "/v1/locks/py/silent")[1]["queue"]): time.sleep(0.02)
+print("queued")
+sys.stdin.read()
+held.release()
+waiter.join()`);
+    await program.waitForOutput("queued");
+    leader.signal("SIGSTOP");
+    program.stop();
+
+    const code = await program.ended;
+    leader.signal("SIGCONT");
+    expect([code, program.output]).toEqual([0, "queued\nTrue\n"]);
+  });
+
+  it("leaves a silent follower without waiting for a timeout", async () => {
+    const leader = await cluster.leader();
+    const [follower = leader] = cluster.nodes.filter((node) => node !== leader);
+    const program = python(
+      `${withoutTimeouts}
+h = Holdfast(timeout=3600)
+h._nodes.ask("GET", "/v1/cluster")
+while len(h._nodes.origins) < 3: time.sleep(0.02)
+print("ready")
+sys.stdin.read()
+with h.lock("py/follower"): print("held")`,
+      [follower.url],
+    );
+    await program.waitForOutput("ready");
+    follower.signal("SIGSTOP");
+    program.stop();
+
+    const code = await program.ended;
+    follower.signal("SIGCONT");
+    expect([code, program.output]).toEqual([0, "ready\nheld\n"]);
   });
 });

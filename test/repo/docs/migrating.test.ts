@@ -52,7 +52,9 @@ const python = codeIn(3).flatMap((text) => [...text.matchAll(/\b(?:holdfast|lock
 test.each([...new Set(python.map(([, member, option]) => member ?? option ?? ""))])(
   "%s in docs/guides/migrating.md exists in the Python client",
   (name) => {
-    const source = ["_client", "_lock"].map((file) => read(`src/clients/python/holdfast/${file}.py`)).join("");
+    const source = ["_client", "_lock"]
+      .map((file) => read(`src/clients/python/holdfast/${file}.py`))
+      .join("");
     expect(source).toMatch(new RegExp(`def ${name}\\(|[(, ]${name}: `));
   },
 );

@@ -1,0 +1,492 @@
+"""Scenarios for client.test.ts, which runs each in its own process: `scenarios.py NAME`.
+
+A scenario is a function whose name starts with `test_`. Its docstring is the test's title. Scenarios share a
+cluster, so `A` and `B` are lock names that no other process uses.
+"""
+
+import asyncio
+import contextlib
+import contextvars
+import gc
+import inspect
+import logging
+import os
+import pickle
+import random
+import resource
+import signal
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+
+from holdfast import Holdfast, HoldfastError, Leader, LockLost, NotAcquired, _http
+from holdfast.fencing import FenceError, FenceGuard
+
+PREFIX = f"scenario-{os.getpid()}/"
+A, B = PREFIX + "a", PREFIX + "b"
+h, other = Holdfast(lock_delay=0, label="h"), Holdfast(lock_delay=0, label="other")
+
+
+def view(name):
+    return other._nodes.ask("GET", f"/v1/locks/{name}")[1]
+
+
+def until(condition):
+    while not condition():
+        time.sleep(0.02)
+
+
+async def until_async(condition):
+    while not condition():
+        await asyncio.sleep(0.02)
+
+
+def wait_for_queue(name, length=1):
+    until(lambda: view(name)["queueLength"] == length)
+
+
+def revoke(name):
+    claim_id = view(name)["holders"][0]["claimId"]
+    assert other._nodes.ask("POST", f"/v1/claims/{claim_id}:revoke", {"reason": "test"})[0] < 300
+
+
+def spawn(work, *arguments):
+    return ThreadPoolExecutor(1).submit(work, *arguments)
+
+
+@contextlib.contextmanager
+def raises(error_type, text=""):
+    try:
+        yield
+    except error_type as error:
+        assert text in f"{getattr(error, 'code', '')} {error}", error
+    else:
+        raise AssertionError(f"{error_type.__name__} was not raised")
+
+
+def test_connections():
+    """reuses its connections"""
+    opened = []
+    h.lock(A).acquire().release()
+    sys.addaudithook(lambda event, _: opened.append(event) if event == "socket.connect" else None)
+    for _ in range(30):
+        h.lock(A).acquire().release()
+    assert len(opened) < 10, len(opened)
+
+
+async def test_many_waiters():
+    """serves 1,000 waiting tasks with a bounded number of threads and sockets"""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (64, 64))
+
+    async def read():
+        async with h.lock(A, shared=True) as hold:
+            return hold.fence
+
+    async with h.lock(B):
+        async with h.lock(A):
+            tasks = [asyncio.ensure_future(read()) for _ in range(1000)]
+            await until_async(lambda: view(A)["queueLength"] == 1000)
+            assert threading.active_count() < 30
+        assert len(set(await asyncio.gather(*tasks))) == 1000
+    assert view(A)["state"] == "free"
+
+
+def test_no_descriptors():
+    """renews its lease when the process has no file descriptors left"""
+    client = Holdfast(ttl=9)
+    with client.lock(A) as hold:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (0, 0))
+        before = client._session.until
+        until(lambda: client._session.until > before or hold.lost.is_set())
+        hold.check()
+
+
+async def test_blocked_loop():
+    """renews while the event loop is blocked, and withholds a grant that was revoked meanwhile"""
+    client = Holdfast(ttl=6, lock_delay=0)
+    blocker = other.lock(A).acquire()
+    waiter = asyncio.ensure_future(client.lock(A).acquire_async())
+    await until_async(lambda: client._session and client._session.poller._queued)
+    await asyncio.sleep(0)
+    blocker.release()
+    until(lambda: not client._session.poller._queued)
+    revoke(A)
+    until(lambda: client._session._ended)
+    with raises(LockLost):
+        await waiter
+    async with other.lock(A):
+        pass
+
+
+async def test_cancellation():
+    """leaves no claim behind, whenever and however often a task is cancelled"""
+    inside = []
+
+    async def work():
+        async with h.lock(A):
+            assert not inside
+            inside.append(1)
+            try:
+                await asyncio.sleep(0.001)
+            finally:
+                inside.pop()
+
+    async def cancel_randomly():
+        for _ in range(15):
+            task = asyncio.ensure_future(work())
+            for _ in range(random.randint(1, 3)):
+                await asyncio.sleep(random.random() * 0.03)
+                task.cancel()
+            with contextlib.suppress(asyncio.CancelledError):
+                await task
+
+    await asyncio.gather(*(cancel_randomly() for _ in range(8)))
+    async with other.lock(A):
+        assert not h._session._claims and not h._session.is_over
+
+
+def test_interrupt():
+    """leaves the queue when a waiting thread is interrupted"""
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    with other.lock(A):
+        spawn(lambda: (wait_for_queue(A), signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)))
+        with raises(KeyboardInterrupt), h.lock(A):
+            pass
+        wait_for_queue(A, 0)
+
+
+def test_lost_responses():
+    """retries idempotently when the first response to every request is lost"""
+    send, seen = _http.Pool.send, set()
+
+    def drop_first(pool, origin, tls, request, tick):
+        response, key = send(pool, origin, tls, request, tick), (request.method, request.path, request.body)
+        if request.method != "GET" and response.status != 307 and key not in seen:
+            seen.add(key)
+            raise ConnectionResetError
+        return response
+
+    _http.Pool.send = drop_first
+    with h.permits(B, capacity=1, wait=0), h.lock(A, wait=0) as hold:
+        hold.write("1")
+    assert (view(A)["state"], view(A)["note"]) == ("free", "1")
+
+
+def test_unreachable_leader():
+    """renews and releases through a follower when it cannot reach the leader"""
+    client, send = Holdfast(ttl=9), _http.Pool.send
+    with client.lock(A) as hold:
+        leader, before = client._nodes._current, client._session.until
+
+        def cut(pool, origin, *rest):
+            if origin == leader:
+                raise ConnectionRefusedError
+            return send(pool, origin, *rest)
+
+        _http.Pool.send = cut
+        until(lambda: client._session.until > before or hold.lost.is_set())
+    _http.Pool.send = send
+    assert view(A)["state"] == "free"
+
+
+async def test_outage():
+    """fails all queued tasks after one timeout when no node responds"""
+    client, sent = Holdfast(timeout=1), []
+    async with client.lock(A):
+        pass
+
+    def refuse(pool, origin, tls, request, tick):
+        sent.append(request.path)
+        raise ConnectionRefusedError
+
+    _http.Pool.send = refuse
+    tasks = [client.lock(f"{A}/{number}").acquire_async() for number in range(200)]
+    errors = await asyncio.gather(*tasks, return_exceptions=True)
+    assert {error.code for error in errors} == {"unavailable"}
+    assert len({path for path in sent if path.endswith(":acquire")}) < 100
+
+
+async def test_deadlock():
+    """rejects nested locks in opposite order, on threads and in tasks"""
+
+    def cross():
+        with other.lock(B), other.lock(A):
+            pass
+
+    with h.lock(A):
+        crossing = spawn(cross)
+        wait_for_queue(A)
+        with raises(NotAcquired, "deadlock"), h.lock(B):
+            pass
+    crossing.result()
+    async with h.lock(A):
+        crossing = spawn(cross)
+        wait_for_queue(A)
+        with raises(NotAcquired, "deadlock"):
+            async with h.lock(B):
+                pass
+    crossing.result()
+
+
+def test_no_false_deadlock():
+    """waits instead of reporting a deadlock if another thread can release the hold"""
+
+    def cross():
+        with other.lock(B), other.lock(A):
+            pass
+
+    def suspended():
+        with h.lock(A):
+            yield
+
+    def in_generator():
+        generator = suspended()
+        next(generator)
+        return generator.close
+
+    def in_stack():
+        stack = contextlib.ExitStack()
+        stack.enter_context(h.lock(A))
+        return stack.close
+
+    for take in (in_generator, in_stack, lambda: h.lock(A).acquire().release):
+        with h.lock(PREFIX + "outer"):
+            release, crossing = take(), spawn(cross)
+            wait_for_queue(A)
+            spawn(lambda release=release: (wait_for_queue(B), release()))
+            with h.lock(B):
+                crossing.result()
+
+
+def test_abandoned_generator():
+    """releases the hold of a generator that is garbage collected"""
+
+    def suspended():
+        with h.lock(A):
+            yield
+
+    next(suspended())
+    gc.collect()
+    assert view(A)["state"] == "free"
+
+
+async def test_async_api():
+    """awaits writes, releases and losses"""
+    client = Holdfast(ttl=6, lock_delay=0)
+    hold = await client.lock(A).acquire_async()
+    await hold.write_async("row 1")
+    await hold.release_async()
+    with raises(LockLost, "revoked"):
+        async with client.lock(A) as hold:
+            assert hold.note == "row 1" and not await hold.lost.wait_async(0)
+            revoke(A)
+            async with other.lock(A):
+                assert hold.lost.is_set()
+            await hold.lost
+
+
+async def test_named_waiters():
+    """cancels a named holder's waiting tasks, and serves more of them than it has long polls"""
+    named = Holdfast(as_=PREFIX, ttl=60)
+
+    async def use():
+        async with named.permits(B, capacity=6):
+            pass
+
+    def queue_length():
+        return other._nodes.ask("GET", f"/v1/semaphores/{B}")[1]["queueLength"]
+
+    with other.lock(A), other.permits(B, 6, capacity=6):
+        waiter = asyncio.ensure_future(named.lock(A).acquire_async())
+        await until_async(lambda: view(A)["queueLength"] == 1)
+        waiter.cancel()
+        await until_async(lambda: view(A)["queueLength"] == 0)
+        tasks = [asyncio.ensure_future(use()) for _ in range(6)]
+        await until_async(lambda: queue_length() == 6)
+    await asyncio.gather(*tasks)
+    assert view(A)["state"] == "free"
+    await named.release_all_async()
+
+
+async def test_decorator():
+    """locks each call of a decorated function, and rejects generators"""
+    lock = h.lock(A, wait=timedelta(minutes=1), max_hold=timedelta(hours=1))
+
+    @lock
+    def plain(number):
+        return number, view(A)["state"]
+
+    @lock
+    async def awaited():
+        return view(A)["state"]
+
+    assert (plain(1), await awaited(), plain.__name__) == ((1, "held"), "held", "plain")
+    with raises(TypeError, "generator"):
+        lock(lambda: (yield))
+    with raises(TypeError, "coroutine"):
+        lock(lambda: awaited())()
+    assert view(A)["state"] == "free"
+
+
+def test_acquire_and_release():
+    """acquires and releases explicitly, on any thread"""
+    lock = h.lock(A, metadata={"job": "7"})
+    hold = lock.acquire()
+    assert view(A)["holders"][0]["metadata"] == {"job": "7"}
+    spawn(lock.release).result()
+    hold.release()
+    assert view(A)["state"] == "free"
+    with raises(RuntimeError, "already released"):
+        lock.release()
+
+
+def test_arguments():
+    """names the argument that has a wrong type"""
+    for argument, call in {
+        "name": lambda: h.lock(42),
+        "a resource": lambda: h.lock([42]),
+        "wait": lambda: h.lock(A, wait="60s"),
+        "count": lambda: h.permits(A, "2"),
+        "ttl": lambda: Holdfast(ttl="15s"),
+        "endpoints": lambda: Holdfast(7400),
+        "on_lock": lambda: Holdfast(on_lock=test_decorator),
+        "key": lambda: h.once(A, 1.5, print),
+    }.items():
+        with raises(TypeError, f"{argument} must be"):
+            call()
+
+
+def test_pickle():
+    """pickles its errors"""
+    for error_type in (HoldfastError, NotAcquired, LockLost, FenceError):
+        error = pickle.loads(pickle.dumps(error_type("code", "text", {"a": 1})))
+        assert (type(error), error.code, str(error), error.problem) == (error_type, "code", "text", {"a": 1})
+
+
+async def test_hook():
+    """reports waits, grants, releases and losses in each caller's context, even if the hook raises"""
+    request, events, records = contextvars.ContextVar("request"), [], []
+
+    def hook(event):
+        events.append((request.get(), event.kind))
+        raise ValueError
+
+    async def handle(name, **options):
+        request.set(name)
+        async with client.lock(A, **options) as hold:
+            await until_async(lambda: ("second", "waiting") in events)
+            if options:
+                hold.lose("a test")
+                await until_async(lambda: ("second", "lost") in events)
+
+    logging.getLogger("holdfast").addFilter(records.append)
+    client = Holdfast(on_lock=hook)
+    first = asyncio.ensure_future(handle("first"))
+    await until_async(lambda: events)
+    with raises(LockLost):
+        await asyncio.gather(first, handle("second", max_hold=600))
+    assert [kind for name, kind in events if name == "first"] == ["granted", "released"]
+    assert [kind for name, kind in events if name == "second"] == ["waiting", "granted", "lost"]
+    assert f"{A} is lost: a test" in [record.getMessage() for record in records]
+
+
+async def test_once():
+    """runs a job once per key or rising number, and again after a failure"""
+    assert [h.once(A, key, lambda _: 7).ran for key in ("mon", "tue", "mon")] == [True, True, False]
+    with raises(ZeroDivisionError):
+        h.once(A, "wed", lambda _: 1 / 0)
+    assert (await h.once_async(A, "wed", lambda _: asyncio.sleep(0, 7))).result == 7
+    assert [h.once(B, number, id).note for number in (5, 3, 6)] == ["5", "5", "6"]
+    with raises(HoldfastError, "not a number"):
+        h.once(A, 1, id)
+
+
+def test_named_once():
+    """runs a job once among parallel clients of one named holder"""
+    clients = [Holdfast(as_=PREFIX, ttl=60) for _ in range(3)]
+    jobs = [spawn(each.once, A, "key", lambda _: wait_for_queue(f"{A}%23once", 2)) for each in clients]
+    assert sorted(job.result().ran for job in jobs) == [False, False, True]
+    clients[0].release_all()
+
+
+def test_election():
+    """elects a leader, reports it to observers, and campaigns again after a loss"""
+    leaders, terms = other.observe(A), []
+    assert next(leaders) is None
+
+    def lead(term):
+        terms.append(term.fence)
+        assert next(filter(None, leaders)) == Leader("10.0.0.1", "h", term.fence)
+        if len(terms) == 1:
+            term.lose("a test")
+        return len(terms)
+
+    assert h.elect(A, lead, value="10.0.0.1") == 2
+    assert next(leaders) is None
+
+
+async def test_async_election():
+    """cancels an async leader that loses its lock, and holds the lock through a cancelled leader's cleanup"""
+    terms, states = [], []
+
+    async def lead(term):
+        terms.append(term)
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.sleep(0.05)
+            states.append(view(A)["state"])
+
+    campaign = asyncio.ensure_future(h.elect_async(A, lead))
+    await until_async(lambda: terms)
+    terms[0].lose("a test")
+    await until_async(lambda: len(terms) == 2)
+    assert (await other.observe_async(A).__anext__()).fence == terms[1].fence
+    campaign.cancel()
+    await asyncio.wait([campaign])
+    assert campaign.cancelled() and states == ["held", "held"] and view(A)["state"] == "free"
+
+
+async def test_changes():
+    """yields changes in order, resumes after a revision, and ends when the client is closed"""
+    since = view(A)["revision"]
+    h.lock(A).acquire().release()
+    changes = h.changes(PREFIX, since)
+    held, ended = next(changes), next(changes)
+    assert (held["state"], ended["state"]) == ("held", "ended")
+    async for change in h.changes_async(PREFIX, held["revision"]):
+        assert change == ended
+        await h.close_async()
+    assert list(changes) == []
+
+
+def test_fencing():
+    """rejects stale, foreign and malformed sequencers"""
+    store, holds = {}, []
+    for lock in (h.lock(A), h.lock(A, shared=True), h.lock(A, shared=True), h.permits(B, capacity=1)):
+        with lock as hold:
+            holds.append(hold)
+    writer, reader, later_reader, permit = holds
+    for hold in (writer, later_reader, reader):
+        with FenceGuard(store).use(A, hold.sequencer):
+            pass
+    assert store == {A: (writer.fence, later_reader.fence)}
+    for code, name, presented in [
+        ("stale", A, writer.sequencer),
+        ("stale", A, writer.fence),
+        ("missing", A, None),
+        ("malformed", A, writer.sequencer.replace("hf1.", "hf1.A")),
+        ("other-lock", B, writer.sequencer),
+        ("unordered", B, permit.sequencer),
+    ]:
+        with raises(FenceError, code), FenceGuard(store).use(name, presented):
+            pass
+    with raises(FenceError, "other-cluster"), FenceGuard(cluster_id="x").use(A, writer.sequencer):
+        pass
+
+
+if __name__ == "__main__":
+    scenario = globals()[sys.argv[1]]
+    asyncio.run(scenario()) if inspect.iscoroutinefunction(scenario) else scenario()
