@@ -6,8 +6,8 @@ from holdfast import Holdfast, LockEvent
 
 
 def record(event: LockEvent) -> None:
-    attributes = {"lock.name": event.name, "lock.waited": event.waited, "lock.held": event.held}
-    trace.get_current_span().add_event(f"lock {event.kind}", attributes)
+    span = trace.get_current_span()
+    span.add_event(f"lock {event.kind}", {"name": event.name, "waited": event.waited, "held": event.held})
 
 
 tracer = trace.get_tracer(__name__)

@@ -95,17 +95,22 @@ async def test_many_waiters():
 
 def test_no_descriptors():
     """renews its lease when the process has no file descriptors left"""
-    client = Holdfast(ttl=9)
+    client = Holdfast()
     with client.lock(A) as hold:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (0, 0))
-        before = client._session.until
-        until(lambda: client._session.until > before or hold.lost.is_set())
+        resource.setrlimit(resource.RLIMIT_NOFILE, (64, 64))
+        before, descriptors = client._session.until, []
+        while client._session.until == before and not hold.lost.wait(0.2):
+            with contextlib.suppress(OSError):
+                while True:
+                    descriptors.append(os.dup(0))
+        for descriptor in descriptors:
+            os.close(descriptor)
         hold.check()
 
 
 async def test_blocked_loop():
     """renews while the event loop is blocked, and withholds a grant that was revoked meanwhile"""
-    client = Holdfast(ttl=6, lock_delay=0)
+    client = Holdfast(ttl=12, lock_delay=0)
     blocker = other.lock(A).acquire()
     waiter = asyncio.ensure_future(client.lock(A).acquire_async())
     await until_async(lambda: client._session and client._session.poller._queued)
@@ -176,7 +181,7 @@ def test_lost_responses():
 
 def test_unreachable_leader():
     """renews and releases through a follower when it cannot reach the leader"""
-    client, send = Holdfast(ttl=9), _http.Pool.send
+    client, send = Holdfast(), _http.Pool.send
     with client.lock(A) as hold:
         leader, before = client._nodes._current, client._session.until
 
@@ -193,7 +198,7 @@ def test_unreachable_leader():
 
 async def test_outage():
     """fails all queued tasks after one timeout when no node responds"""
-    client, sent = Holdfast(timeout=1), []
+    client, sent = Holdfast(), []
     async with client.lock(A):
         pass
 
@@ -201,7 +206,7 @@ async def test_outage():
         sent.append(request.path)
         raise ConnectionRefusedError
 
-    _http.Pool.send = refuse
+    _http.Pool.send, client._nodes._timeout = refuse, 1
     tasks = [client.lock(f"{A}/{number}").acquire_async() for number in range(200)]
     errors = await asyncio.gather(*tasks, return_exceptions=True)
     assert {error.code for error in errors} == {"unavailable"}
@@ -274,7 +279,7 @@ def test_abandoned_generator():
 
 async def test_async_api():
     """awaits writes, releases and losses"""
-    client = Holdfast(ttl=6, lock_delay=0)
+    client = Holdfast(ttl=12, lock_delay=0)
     hold = await client.lock(A).acquire_async()
     await hold.write_async("row 1")
     await hold.release_async()

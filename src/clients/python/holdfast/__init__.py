@@ -14,17 +14,17 @@ from ._concurrency import AwaitableEvent
 from ._errors import HoldfastError, LockLost, NotAcquired
 from ._events import LockEvent
 from ._hold import Hold
-from ._lock import Lock
+from ._lock import Lock as Lock
 from ._once import OnceResult
 from ._version import __version__ as __version__
 
+# Without Lock, so that `import *` does not shadow threading.Lock.
 __all__ = [
     "AwaitableEvent",
     "Hold",
     "Holdfast",
     "HoldfastError",
     "Leader",
-    "Lock",
     "LockEvent",
     "LockLost",
     "NotAcquired",

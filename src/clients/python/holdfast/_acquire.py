@@ -235,7 +235,7 @@ class Acquisition:
         code = str(body.get("reason") if is_ended else body.get("code"))
         if code == "claim-lost" and session.name is not None:
             raise lost_earlier_error(session.acknowledge_losses() or [name], body)
-        if session.is_over or code.startswith("session-"):
+        if session.is_over or code.startswith("session-") or body.get("missing") == "session":
             session.end(body.get("detail", "its session has ended"))
             return 0
         if status == 422 and "/waitMs" in str(body.get("errors")):

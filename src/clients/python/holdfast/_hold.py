@@ -130,7 +130,9 @@ class Hold:
     def _loss(self) -> str | None:
         detect_fork()
         if self._why is None and self._grant is not None:
-            loss = self._session.loss_of(self._grant.claim) or (self._guard and self._guard._loss())
+            loss = self._session.loss_of(self._grant.claim)
+            if loss is None and self._guard is not None and not self._guard._is_left:
+                loss = self._guard._loss()
             if loss or self.lost.is_set():
                 self.lose(loss or "`lost` was set")
         return self._why

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import collections
 import errno
+import math
 import os
 import selectors
 import socket
@@ -25,6 +26,7 @@ Tick = Callable[[], None]
 
 _SLICE_SECONDS = 0.1
 _SEND_SECONDS = 5.0
+_ADDRESS_SECONDS = 2.0  # How long to try one of a host's addresses before the next.
 # A NAT or firewall may have silently dropped a connection that has been idle for longer.
 _IDLE_SECONDS_MAX = 60.0
 _LINE_BYTES_MAX = 65_536
@@ -145,12 +147,12 @@ class _Connection:
         *others, last = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
         for family, *_, address in others:
             try:
-                stream = self._connect(family, address)
+                stream = self._connect(family, address, time.monotonic() + _ADDRESS_SECONDS)
                 break
             except OSError:
                 self.close()
         else:
-            stream = self._connect(last[0], last[4])
+            stream = self._connect(last[0], last[4], math.inf)
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         stream.settimeout(_SLICE_SECONDS)
         if self.tls is None:
@@ -160,15 +162,18 @@ class _Connection:
         self._patiently(secure.do_handshake)
         return secure
 
-    def _connect(self, family: int, address: tuple[object, ...]) -> socket.socket:
+    def _connect(self, family: int, address: tuple[object, ...], deadline: float) -> socket.socket:
         stream = self._socket = socket.socket(family, socket.SOCK_STREAM)
         stream.setblocking(False)
         code = stream.connect_ex(address)
         if code in (errno.EINPROGRESS, errno.EWOULDBLOCK):
-            with selectors.DefaultSelector() as selector:
+            # Unlike epoll and kqueue, these selectors need no file descriptor.
+            with getattr(selectors, "PollSelector", selectors.SelectSelector)() as selector:
                 selector.register(stream, selectors.EVENT_WRITE)
                 while not selector.select(_SLICE_SECONDS):
                     self._tick()
+                    if time.monotonic() >= deadline:
+                        raise socket.timeout
             code = stream.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if code != 0:
             raise OSError(code, os.strerror(code))

@@ -25,6 +25,7 @@ from ._transport import Abandoned, Rerouted, Transport
 
 # These statuses say nothing about the request. 502 and 504 come from a proxy without a live node.
 _TRANSIENT = (307, 408, 502, 503, 504)
+_SERVED_BY_ANY_NODE = ("/v1/cluster", "/v1/changes")
 _ATTEMPT_SECONDS = 5.0
 _REDIRECTS_MAX = 5
 # After a node was unreachable, followers are asked for this long to proxy renewals and releases.
@@ -124,7 +125,9 @@ class Nodes:
                     continue
                 body = _parse_body(origin, response)
                 if response.status not in _TRANSIENT:
-                    self._current, self._has_responded, self._outage = origin, True, None
+                    self._has_responded, self._outage = True, None
+                    if not request.path.startswith(_SERVED_BY_ANY_NODE):
+                        self._current = origin
                     self._maybe_discover()
                     return response.status, body
                 reason = body.get("detail", f"{origin} responded with {response.status}")
