@@ -12,12 +12,11 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, type TestContext } from "vitest";
 import { until } from "../cli/process.ts";
-import { createGoProject, goEnvironment, goSkipReason } from "../clients/go/go.ts";
 import { readManual } from "../support/manual.ts";
 import { root } from "../support/root.ts";
 import { Cluster } from "./cluster.ts";
 
-const page = readManual("reference/python.md", "reference/go.md", "reference/other-languages.md");
+const page = readManual("reference/python.md", "reference/other-languages.md");
 let cluster: Cluster;
 
 beforeAll(async () => {
@@ -49,7 +48,6 @@ type Language = typeof java;
 
 function skipUnlessInstalled({ command: [name = ""], version }: Language, skip: TestContext["skip"]): void {
   const { status, stdout: installed } = spawnSync(name, [version], { encoding: "utf8" });
-  if (name === "go") skip(goSkipReason !== undefined, goSkipReason);
   skip(status !== 0, `\`${name}\` is not on the PATH`);
   skip(name === "dotnet" && Number.parseInt(installed, 10) < 10, "dotnet is older than 10");
 }
@@ -57,7 +55,6 @@ function skipUnlessInstalled({ command: [name = ""], version }: Language, skip: 
 /** Runs the program `text` against the node at `url`. Rejects unless it exits with 0. */
 function run({ language, file, command: [name = "", ...args] }: Language, text: string, url: string) {
   const folder = mkdtempSync(join(cluster.directory, language));
-  createGoProject(folder);
   // Disable native AOT, for which .NET would download a compiler.
   const first = language === "csharp" ? "#:property PublishAot=false\n" : "";
   writeFileSync(join(folder, file), first + text.replace(/http:\/\/127\.0\.0\.1:740\d/g, url));
@@ -69,13 +66,12 @@ function run({ language, file, command: [name = "", ...args] }: Language, text: 
     NuGetAudit: "false",
   };
   const own = { HOLDFAST_ENDPOINTS: url, PYTHONPATH: join(root, "src/clients/python") };
-  const env = { ...process.env, ...goEnvironment, ...dotnetEnvironment, ...own };
+  const env = { ...process.env, ...dotnetEnvironment, ...own };
   return promisify(execFile)(name, [...args, file], { cwd: folder, env });
 }
 
 it.for([
   { language: "python", file: "nightly.py", command: ["python3"], version: "--version" },
-  { language: "go", file: "nightly.go", command: ["go", "run"], version: "version" },
   java,
   csharp,
 ])("the $language example waits for the lock, acquires it and releases it", async (program, { skip }) => {

@@ -1,4 +1,4 @@
-// A program for `npm run chaos` that uses src/clients/go/holdfast.go. It does what driver.py does.
+// A program for `npm run chaos` that uses src/clients/go. It does what driver.py does.
 package main
 
 import (
@@ -14,7 +14,7 @@ import (
 	"time"
 	"unsafe"
 
-	"nightly/holdfast"
+	"example.com/holdfast"
 )
 
 type fields = map[string]any

@@ -1,19 +1,21 @@
 /**
- * Runs the test suite for src/clients/go/holdfast.go (go/holdfast_test.go) against a cluster while nodes are
- * killed or paused. Skipped if `go` is not installed.
+ * Runs the Go client's tests: those inside the module, and the `*_test.go` files of this folder, which need a
+ * cluster whose nodes can be killed or paused. Skipped if `go` is not installed.
  */
-import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type RunningProcess, run, startFile } from "../../cli/process.ts";
 import { Cluster, holdfast } from "../../e2e/cluster.ts";
+import { readManual } from "../../support/manual.ts";
 import { root } from "../../support/root.ts";
-import { createGoProject, goEnvironment, goSkipReason } from "./go.ts";
+import { goEnvironment, goModule, goSkipReason } from "./go.ts";
 
 let cluster: Cluster;
 
 function go(...args: readonly string[]): Promise<unknown> {
-  return startFile("go", args, { environment: goEnvironment, cwd: join(cluster.directory, "go") }).ended;
+  const environment = { ...goEnvironment, HOLDFAST_BIN: join(root, "bin/holdfast.js") };
+  return startFile("go", args, { environment, cwd: join(cluster.directory, "go") }).ended;
 }
 
 function start(
@@ -21,7 +23,7 @@ function start(
   endpoint: string,
   environment: Readonly<Record<string, string>> = {},
 ): RunningProcess {
-  const args = ["-test.run", `^${test}`, "-test.v", "-test.timeout", "2m"];
+  const args = ["-test.run", `^${test}`, "-test.v", "-test.parallel", "32", "-test.timeout", "2m"];
   const all = { HOLDFAST_ENDPOINTS: endpoint, ...environment };
   return startFile(join(cluster.directory, "go/program"), args, { environment: all });
 }
@@ -39,25 +41,48 @@ describe.skipIf(goSkipReason !== undefined)("the Go client", () => {
     writeFileSync(cluster.configPath, config.replace(/^(# )?security: .*$/m, security));
     for (const node of cluster.nodes) node.start();
     const folder = join(cluster.directory, "go");
-    createGoProject(folder);
-    copyFileSync(join(root, "test/clients/go/holdfast_test.go"), join(folder, "holdfast/holdfast_test.go"));
+    cpSync(goModule, folder, { recursive: true });
+    cpSync(join(root, "test/interop/go"), folder, { recursive: true });
     // The first run compiles the standard library.
-    expect(await go("test", "-c", "-o", "program", "./holdfast")).toMatchObject({ code: 0 });
+    expect(await go("test", "-c", "-o", "program", ".")).toMatchObject({ code: 0 });
     await cluster.leader();
   }, 600_000);
 
   afterAll(() => cluster.destroy());
 
-  it("passes gofmt and go vet", async () => {
-    const format = startFile("gofmt", ["-l", join(cluster.directory, "go")]);
+  it.concurrent("passes gofmt and go vet", async () => {
+    const format = startFile("gofmt", ["-l", goModule, join(root, "test/interop/go")]);
     expect(await format.ended).toMatchObject({ code: 0, stdout: "" });
     expect(await go("vet", "./...")).toMatchObject({ code: 0 });
   });
 
-  it("passes its own test suite against a healthy cluster", async () => {
+  it.concurrent("checks sequencers with the fencing package, on a cluster started by holdfasttest", async () => {
+    expect(await go("test", "-vet=off", "./fencing")).toMatchObject({ code: 0 });
+  });
+
+  it.concurrent("installs into an empty project and takes a lock, as the manual describes", async () => {
+    const page = readManual("reference/go.md");
+    const blockOf = (language: string): string => page.split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
+    const cwd = join(cluster.directory, "project");
+    mkdirSync(cwd);
+    writeFileSync(join(cwd, "main.go"), blockOf("go"));
+    const install = blockOf("sh").replace("/path/to/holdfast", '"$CLONE"');
+    const environment = { ...goEnvironment, CLONE: root, HOLDFAST_ENDPOINTS: cluster.urls.join() };
+
+    const { ended } = startFile("sh", ["-ec", `go mod init nightly\n${install}go run .`], {
+      environment,
+      cwd,
+    });
+
+    expect(await ended).toMatchObject({ code: 0, stdout: expect.stringMatching(/^held.*fence\D+\d+/) });
+    const lock = await fetch(`${cluster.urls[0]}/v1/locks/nightly`);
+    expect(await lock.json()).toMatchObject({ state: "free" });
+  });
+
+  it.concurrent("passes its own test suite against a healthy cluster", async () => {
     const leader = await cluster.leader();
     const follower = cluster.urls.find((url) => url !== leader.url) ?? "";
-    expect(await start("TestAlone", follower).ended).toMatchObject(passed);
+    expect(await start("(TestAlone|Example)", follower).ended).toMatchObject(passed);
   });
 
   it("preserves mutual exclusion between two processes when the leader is killed", async () => {

@@ -1,6 +1,6 @@
-/** Helpers for building Go programs that use src/clients/go/holdfast.go. */
+/** Helpers for building Go programs that use src/clients/go. */
 import { spawnSync } from "node:child_process";
-import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "../../support/root.ts";
 
@@ -26,12 +26,11 @@ function skipReasonOf(versionOutput: string): string | undefined {
     : undefined;
 }
 
-/**
- * Creates a Go module in `folder` and adds the client to it, as described in
- * docs/reference/other-languages.md.
- */
+export const goModule = join(root, "src/clients/go");
+
+/** Creates a Go module in `folder` that requires the client from this checkout. */
 export function createGoProject(folder: string): void {
-  mkdirSync(join(folder, "holdfast"), { recursive: true });
-  copyFileSync(join(root, "src/clients/go/holdfast.go"), join(folder, "holdfast/holdfast.go"));
-  writeFileSync(join(folder, "go.mod"), "module nightly\n\ngo 1.21\n");
+  const client = `require example.com/holdfast v0.0.0\n\nreplace example.com/holdfast => ${JSON.stringify(goModule)}`;
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, "go.mod"), `module nightly\n\ngo 1.21\n\n${client}\n`);
 }

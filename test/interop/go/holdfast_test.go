@@ -1,5 +1,5 @@
-// Tests of src/clients/go/holdfast.go against a cluster. go.test.ts builds them together with that file, and runs them: TestAlone… at once, and each of
-// the others while it does something to the nodes.
+// Tests of src/clients/go against a cluster. go.test.ts builds them inside a copy of that package. It runs TestAlone… against a healthy
+// cluster, and each of the others while it disrupts or secures the nodes.
 package holdfast
 
 import (
@@ -134,7 +134,7 @@ func TestAloneSaysForWhomItWaited(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(background)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == "GET" && strings.HasPrefix(r.URL.Path, "/v1/claims/") {
+		if r.Method == "GET" && strings.HasSuffix(r.URL.Path, "/claims") {
 			cancel()
 			<-r.Context().Done()
 		}
@@ -272,7 +272,7 @@ func between(t *testing.T, handle func(w http.ResponseWriter, r *http.Request, l
 	t.Helper()
 	client := newClient(t, Options{})
 	mustLock(t, client, t.Name()) // Now the client knows who leads.
-	target, _ := url.Parse(client.nodes.pick())
+	target, _ := url.Parse(client.nodes.pick(map[string]bool{}, false))
 	leader := httputil.NewSingleHostReverseProxy(target)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, leader) }))
 	t.Cleanup(server.Close)
@@ -313,7 +313,7 @@ func TestAloneRepeatsWithTheSameIds(t *testing.T) {
 		_, err := client.Lock(background, "unsteady")
 		result <- err
 	}()
-	for i := 0; i < 3; i++ { // The cluster cancels a claim when the connection of its client breaks.
+	for i := 0; i < 3; i++ { // The wait must survive broken connections.
 		until(func() bool { return look(t, "unsteady").QueueLength == 1 })
 		server.CloseClientConnections()
 	}
@@ -353,7 +353,7 @@ func TestAloneSaysThatNobodyHeardOfAnUnlock(t *testing.T) {
 			leader.ServeHTTP(w, r)
 			return
 		}
-		lock.session.end(errStoodStill)
+		lock.session.end(errPaused)
 		<-r.Context().Done()
 	})
 	lock = mustLock(t, newClient(t, Options{Endpoints: []string{server.URL}}), "unheard")
@@ -474,6 +474,9 @@ func TestAloneCloseLeavesNothing(t *testing.T) {
 	}
 	if err := kept.Unlock(); !errors.Is(err, ErrClosed) {
 		t.Errorf("Unlock after Close: %v", err)
+	}
+	if err := kept.Err(); !errors.Is(err, ErrLost) {
+		t.Errorf("Err after Close: %v", err)
 	}
 	if view := look(t, "closed%20with%20its%20client"); view.State != "free" {
 		t.Error(view.State)

@@ -1,0 +1,171 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"strings"
+	"time"
+)
+
+// claimWaitMax is the longest wait that the API allows for one claim. A call that waits longer sends another claim.
+const claimWaitMax = 24 * time.Hour
+
+// Lock waits until the lock is held. If ctx ends first, the client leaves the queue, and the error names the holder and wraps ctx.Err().
+// Once Lock has returned, ctx has no effect on the lock.
+//
+// Locks are not reentrant. If ctx derives from Lock.Context, a wait that could never succeed fails with ErrDeadlock. Otherwise, as with
+// sync.Mutex, a goroutine that acquires the same lock twice waits for itself.
+func (c *Client) Lock(ctx context.Context, name string, options ...LockOption) (*Lock, error) {
+	return c.acquire(ctx, []Resource{{Name: name}}, claimWaitMax, options)
+}
+
+// TryLock is like Lock, but returns ErrLocked instead of waiting.
+func (c *Client) TryLock(ctx context.Context, name string, options ...LockOption) (*Lock, error) {
+	return c.acquire(ctx, []Resource{{Name: name}}, 0, options)
+}
+
+// LockAll acquires up to 64 resources atomically. It holds none of them while it waits, so their order cannot cause a deadlock.
+func (c *Client) LockAll(ctx context.Context, resources []Resource, options ...LockOption) (*Lock, error) {
+	return c.acquire(ctx, resources, claimWaitMax, options)
+}
+
+// TryLockAll is like LockAll, but returns ErrLocked instead of waiting.
+func (c *Client) TryLockAll(ctx context.Context, resources []Resource, options ...LockOption) (*Lock, error) {
+	return c.acquire(ctx, resources, 0, options)
+}
+
+// acquisition is the state of one call, which may send several claims.
+type acquisition struct {
+	*claimSpec
+	client     *Client
+	wait       time.Duration
+	isDetached bool   // The call does not use the owner in its context.
+	blocked    *Error // Set once the call has waited.
+}
+
+func (c *Client) acquire(ctx context.Context, resources []Resource, wait time.Duration, options []LockOption) (*Lock, error) {
+	spec, err := newClaimSpec(resources, options)
+	if err != nil {
+		return nil, err
+	}
+	begun := time.Now()
+	a := &acquisition{claimSpec: spec, client: c, wait: wait}
+	for {
+		s, err := c.live(ctx)
+		if err != nil {
+			return nil, a.failure(ctx, err)
+		}
+		l, last, err := a.attempt(ctx, s)
+		if err == nil {
+			l.announce(ctx, time.Since(begun))
+			return l, nil
+		}
+		if ctx.Err() == nil && c.ctx.Err() == nil {
+			err = a.prepareRetry(ctx, s, last, err)
+		}
+		if err != nil {
+			return nil, a.failure(ctx, err)
+		}
+	}
+}
+
+// failure names the holder if the caller gave up while waiting.
+func (a *acquisition) failure(ctx context.Context, err error) error {
+	if ctx.Err() == nil || a.blocked == nil {
+		return err
+	}
+	a.blocked.cause = ctx.Err()
+	return a.blocked
+}
+
+// attempt sends one claim. If it returns an error, the claim has ended or is being released, so it cannot become a ghost grant.
+func (a *acquisition) attempt(ctx context.Context, s *session) (*Lock, response, error) {
+	l := s.register(ctx, a)
+	ctx, stop := joined(ctx, l.ctx)
+	defer stop()
+	body := maps.Clone(a.fields)
+	body["claimId"], body["waitMs"], body["pollMs"] = l.claim, a.wait.Milliseconds(), 0
+	if a.client.isNamed() {
+		a.addNamedFields(body)
+	} else {
+		body["owner"], body["onDisconnect"] = l.owner.id, "keep"
+	}
+	sent := a.client.clock.now()
+	last, err := a.client.nodes.ask(ctx, request{method: "POST", path: "/v1/claims", session: s.id, body: body})
+	isRejected := last.Code != "" && hasCode(err, last.Code) && last.Code != "internal" && !last.isRetried
+	if a.client.isNamed() && hasCode(err, "already-held") && a.isCoveredBy(last.Claim) {
+		last.claimView, err = last.Claim, nil
+	}
+	if err == nil && last.State == "waiting" {
+		a.reportWait(ctx, last.claimView)
+		last.claimView, err = l.awaitDecision(ctx, last.Revision)
+	}
+	if err == nil && last.State == "held" {
+		if err = l.accept(ctx, a.resources, last.claimView, sent); err == nil {
+			return l, last, nil
+		}
+	}
+	s.forget(l)
+	if isRejected || err == nil || a.client.isNamed() {
+		// Other clients of a named holder may be using the claim. If none is, the cluster cancels it, because its poll has ended.
+		s.disown(l)
+	} else {
+		a.client.run(func() { l.release(func(error) {}) })
+	}
+	if err == nil {
+		if last.Reason == "max-hold" {
+			s.renewSoon()
+			return nil, last, lostError(a.name, errMaxHold)
+		}
+		err = notAcquired(a.name, last.Reason, last.claimView)
+	} else if last.Code == "locked" {
+		err = notAcquired(a.name, last.Code, last.claimView)
+	}
+	return nil, last, err
+}
+
+func (a *acquisition) reportWait(ctx context.Context, claim claimView) {
+	isFirst := a.blocked == nil
+	a.blocked = notAcquired(a.name, "wait-timeout", claim)
+	if !isFirst {
+		return
+	}
+	if a.fields["latest"] != nil { // A resubmitted claim must not displace a newer one.
+		a.fields["latestSince"] = claim.Revision
+	}
+	a.client.emit(ctx, Event{Kind: Waiting, Name: a.name, Holder: claim.blocker()})
+}
+
+// prepareRetry returns nil if the call should send another claim after err, and otherwise the error for the caller.
+func (a *acquisition) prepareRetry(ctx context.Context, s *session, last response, err error) error {
+	rejection := rejectionIn(err)
+	if rejection != nil && (strings.HasPrefix(rejection.Code, "session-") || last.Code == "not-found" && s.isUnknown(ctx)) {
+		s.end(err)
+	}
+	switch {
+	case !s.isLive():
+		if why := rejectionIn(context.Cause(s.ctx)); a.client.isNamed() && why != nil && strings.HasSuffix(why.Reason, "closed") {
+			// The holder's work is over, so this call must not start a new session under its name.
+			return notAcquired(a.name, "locked", claimView{Reason: "session-closed"})
+		}
+		return nil
+	case rejection == nil || errors.Is(err, ErrLost):
+		return err
+	case hasCode(err, "cancelled", "wait-timeout", "forgotten"), last.Code == "claim-conflict" && last.Forgotten,
+		last.Code == "claim-ended" && last.Reason != "revoked":
+		return nil
+	case last.Code == "invalid" && strings.Contains(rejection.Detail, "waitMs"):
+		cluster, failure := a.client.nodes.ask(ctx, request{method: "GET", path: "/v1/cluster", isDirect: true})
+		if longest := milliseconds(cluster.Settings.WaitMsMax); failure == nil && longest < a.wait {
+			a.wait = longest
+			return nil
+		}
+	case a.client.isNamed():
+		return a.prepareNamedRetry(ctx, s, last, err)
+	case !a.isDetached && a.needsOwnOwner(last):
+		a.isDetached = true
+		return nil
+	}
+	return err
+}

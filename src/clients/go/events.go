@@ -1,0 +1,90 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+)
+
+// EventKind is the type of an Event.
+type EventKind string
+
+// A call reports Waiting at most once. Each Granted is followed by exactly one of Released and Lost.
+const (
+	Waiting  EventKind = "waiting"
+	Granted  EventKind = "granted"
+	Released EventKind = "released"
+	Lost     EventKind = "lost"
+)
+
+// Event is passed to Options.OnEvent.
+type Event struct {
+	Kind   EventKind
+	Name   string
+	Holder string        // Waiting: the label of the client that blocks the call, if any.
+	Fence  int64         // All kinds except Waiting.
+	Waited time.Duration // Granted: the duration of the call.
+	Held   time.Duration // Released and Lost: the time since the grant.
+	Err    error         // Lost: the cause. Released: set if no node has confirmed the release.
+}
+
+func (c *Client) emit(ctx context.Context, event Event) {
+	ctx = context.WithoutCancel(ctx)
+	if logger := c.options.Logger; logger != nil {
+		level, attributes := slog.LevelDebug, []any{"name", event.Name}
+		if event.Fence != 0 {
+			attributes = append(attributes, "fence", event.Fence)
+		}
+		if event.Err != nil {
+			level, attributes = slog.LevelWarn, append(attributes, "error", event.Err)
+		}
+		logger.Log(ctx, level, "holdfast: lock "+string(event.Kind), attributes...)
+	}
+	if c.options.OnEvent == nil {
+		return
+	}
+	defer func() { // A panic would leave a granted lock without a caller to unlock it.
+		if value := recover(); value != nil {
+			logger := c.options.Logger
+			if logger == nil {
+				logger = slog.Default()
+			}
+			logger.ErrorContext(ctx, "holdfast: OnEvent panicked", "panic", fmt.Sprint(value))
+		}
+	}()
+	c.options.OnEvent(ctx, event)
+}
+
+func (c *Client) warn(ctx context.Context, message string, err error) {
+	if c.options.Logger != nil {
+		c.options.Logger.WarnContext(ctx, message, "error", err)
+	}
+}
+
+// announce reports the grant, and arranges for a loss to be reported on a goroutine of its own, where a slow hook delays no renewal.
+func (l *Lock) announce(ctx context.Context, waited time.Duration) {
+	c := l.session.client
+	if c.options.OnEvent == nil && c.options.Logger == nil {
+		return
+	}
+	l.callerCtx, l.grantedAt = ctx, time.Now()
+	c.emit(ctx, Event{Kind: Granted, Name: l.name, Fence: l.fence, Waited: waited})
+	context.AfterFunc(l.ctx, func() {
+		if cause := context.Cause(l.ctx); errors.Is(cause, ErrLost) {
+			l.reportEnd(cause)
+		}
+	})
+}
+
+func (l *Lock) reportEnd(err error) {
+	if l.callerCtx == nil || l.isEndReported.Swap(true) {
+		return
+	}
+	event := Event{Kind: Released, Name: l.name, Fence: l.fence, Held: time.Since(l.grantedAt), Err: err}
+	if errors.Is(err, ErrLost) {
+		event.Kind = Lost
+	}
+	l.session.client.emit(l.callerCtx, event)
+}

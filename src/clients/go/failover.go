@@ -1,0 +1,153 @@
+package holdfast
+
+// A dead machine refuses nothing, so requests to it would wait for their timeouts. While any attempt is slow, the client therefore keeps
+// one long poll at another node. That node responds when it knows the leader of a later term, or when the follower in use has gone silent.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+const slowAfter = 250 * time.Millisecond
+
+var errAbandoned = errors.New("no response, and another node reports a failover")
+
+type slowAttempt struct {
+	origin  string
+	term    int64 // The term known when the attempt was sent, or 0.
+	abandon context.CancelCauseFunc
+	isOver  bool
+}
+
+// attempt sends the request to one node, and returns errAbandoned if that node is found to be dead or deposed first.
+func (n *nodes) attempt(ctx context.Context, origin string, r request, timeout time.Duration) (response, error) {
+	ctx, abandon := context.WithCancelCause(ctx)
+	defer abandon(nil)
+	n.mutex.Lock()
+	slow := &slowAttempt{origin: origin, term: n.term, abandon: abandon}
+	n.mutex.Unlock()
+	delay := slowAfter
+	if r.isRenewal { // The leader batches keepalives for up to 250 ms, and idle holders must not all start to poll.
+		delay = min(time.Second, timeout/2)
+	}
+	timer := time.AfterFunc(delay, func() { n.addSlow(slow) })
+	result, err := n.send(ctx, origin, r, r.canPassOn && n.needsProxy(origin), timeout)
+	if !timer.Stop() {
+		n.removeSlow(slow)
+	}
+	if err != nil && context.Cause(ctx) == errAbandoned {
+		err = errAbandoned
+	}
+	return result, err
+}
+
+func (n *nodes) addSlow(slow *slowAttempt) {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if slow.isOver {
+		return
+	}
+	n.slow[slow] = struct{}{}
+	if n.stopWatch == nil {
+		var ctx context.Context
+		ctx, n.stopWatch = context.WithCancel(context.Background())
+		go n.watchFailover(ctx)
+	}
+}
+
+func (n *nodes) removeSlow(slow *slowAttempt) {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	slow.isOver = true
+	delete(n.slow, slow)
+	if len(n.slow) == 0 && n.stopWatch != nil {
+		n.stopWatch()
+		n.stopWatch = nil
+	}
+}
+
+func (n *nodes) watchFailover(ctx context.Context) {
+	for turn, backoff := 0, slowAfter; ctx.Err() == nil; turn++ {
+		origin, r := n.nextPoll(turn)
+		if origin == "" {
+			sleep(ctx, slowAfter)
+			continue
+		}
+		view, err := n.send(ctx, origin, r, false, r.held+2*time.Second)
+		switch {
+		case view.Code == "invalid" || view.Code == "overloaded": // The node is too old for the poll, or has too many.
+			sleep(ctx, time.Minute)
+		case err != nil || view.status != 200:
+			sleep(ctx, backoff)
+			backoff = min(2*backoff, 8*time.Second)
+		default:
+			if backoff = slowAfter; !n.handleView(origin, view.clusterView) {
+				sleep(ctx, slowAfter)
+			}
+		}
+	}
+}
+
+// nextPoll chooses a node without slow attempts. It returns an empty origin if there is none.
+func (n *nodes) nextPoll(turn int) (string, request) {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	isSlow, afterTerm := map[string]bool{}, n.term
+	for slow := range n.slow {
+		isSlow[slow.origin], afterTerm = true, min(afterTerm, slow.term)
+	}
+	others := slices.DeleteFunc(slices.Clone(n.known), func(origin string) bool { return isSlow[origin] })
+	if len(others) == 0 {
+		return "", request{}
+	}
+	slices.SortStableFunc(others, func(a, b string) int { return n.unreachable[a].Compare(n.unreachable[b]) })
+	r := request{method: "GET", path: "/v1/cluster", isDirect: true}
+	if afterTerm > 0 && len(n.members) > 0 { // Otherwise the client must fetch them first.
+		r.held = pollDuration
+		r.path += fmt.Sprintf("?afterTerm=%d&pollMs=%d", afterTerm, r.held.Milliseconds())
+		if i := slices.IndexFunc(n.members, func(m memberView) bool { return isSlow[m.origin()] }); i >= 0 {
+			r.path += "&member=" + queryEscape(n.members[i].ID)
+		}
+	}
+	return others[turn%len(others)], r
+}
+
+// handleView abandons the attempts at a deposed leader or a silent follower. It returns true if the next poll differs from this one.
+func (n *nodes) handleView(polled string, view clusterView) bool {
+	if view.Leader == "" {
+		return false
+	}
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	hasNews := len(n.members) == 0 && len(view.Members) > 0 || view.Term > n.term
+	n.adoptMembers(view.Members)
+	leader, isSilent := "", map[string]bool{}
+	for _, member := range view.Members {
+		if isSilent[member.origin()] = member.isSilentFollower(); member.ID == view.Leader {
+			leader = member.origin()
+		}
+	}
+	next := polled // It redirects if the leader's address is not one that the client may use.
+	if slices.Contains(n.known, leader) {
+		next = leader
+	}
+	if view.Term > n.term {
+		n.leader, n.term = next, view.Term
+	}
+	for slow := range n.slow {
+		isDeposed := slow.term > 0 && view.Term > slow.term && slow.origin != leader
+		if isDeposed || isSilent[slow.origin] {
+			if n.leader == "" || n.leader == slow.origin {
+				n.leader = next
+			}
+			slow.abandon(errAbandoned)
+		}
+		if view.Term > slow.term {
+			slow.term, hasNews = view.Term, true
+		}
+	}
+	return hasNews
+}

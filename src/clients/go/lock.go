@@ -1,0 +1,283 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Lock is a granted lock, set of permits, or atomic multi-lock acquisition.
+type Lock struct {
+	name, claim string
+	fence       int64
+	session     *session
+	owner       *owner
+	guard       atomic.Pointer[Lock] // While set, losing that lock loses this one. See once.
+	decided     chan claimView       // From the session's poll. An empty view means that the claim must be fetched.
+	ctx         context.Context      // Ends when the lock is lost or unlocked.
+	cancel      context.CancelCauseFunc
+
+	until      time.Duration // When a revoke or MaxHold ends the hold. The session's mutex guards this and untilCause.
+	untilCause error
+
+	mutex     sync.Mutex // Guards the next two fields. Never acquire the session's mutex while holding it.
+	resources []resourceView
+	contexts  map[context.Context]context.CancelCauseFunc
+
+	writing  sync.Mutex // Serializes note writes, and guards revision.
+	revision int64      // The claim's latest known revision.
+
+	callerCtx     context.Context // For events.
+	grantedAt     time.Time
+	isEndReported atomic.Bool
+
+	unlock   sync.Once
+	unlocked chan struct{} // Closed once result is set.
+	result   error
+}
+
+func newLock(s *session, name string) *Lock {
+	l := &Lock{name: name, session: s, until: math.MaxInt64, decided: make(chan claimView, 1), unlocked: make(chan struct{})}
+	l.ctx, l.cancel = context.WithCancelCause(context.Background())
+	return l
+}
+
+// accept takes over a grant that was requested at the time sent. It returns an error if the hold is no longer valid.
+func (l *Lock) accept(ctx context.Context, requested []Resource, claim claimView, sent time.Duration) error {
+	s := l.session
+	s.mutex.Lock()
+	delete(s.pending, l.claim)
+	delete(s.waiting, l)
+	if s.client.isNamed() { // The grant may be that of another claim of the same holder.
+		l.claim = claim.ClaimID
+		s.applyRenewal(l)
+	}
+	s.mutex.Unlock()
+	if now := s.client.clock.now(); claim.MaxHoldLeftMs != nil && now-sent > 100*time.Millisecond {
+		// The time left counts from the request, so without a fresh one the wait would shorten the hold.
+		var err error
+		if claim, err = l.fetch(ctx, 0); err != nil {
+			return err
+		} else if claim.State != "held" {
+			return lostError(l.name, errors.New("the cluster ended it: "+claim.Reason))
+		}
+		sent = now
+	}
+	l.fence, l.revision = claim.Fence, claim.Revision
+	for _, r := range requested {
+		i := indexOf(claim.Resources, r.Name)
+		if i < 0 {
+			return fmt.Errorf("the cluster's grant does not include %s", r.Name)
+		}
+		granted := claim.Resources[i]
+		if granted.NoteOmitted {
+			found, err := s.client.nodes.ask(ctx, request{method: "GET", path: lockPath(granted.Lock)})
+			if err != nil {
+				return err
+			}
+			granted.Note = found.Note
+		}
+		l.resources = append(l.resources, granted)
+	}
+	if claim.MaxHoldLeftMs != nil {
+		s.mutex.Lock()
+		l.limit(sent+milliseconds(*claim.MaxHoldLeftMs), errMaxHold)
+		s.mutex.Unlock()
+	}
+	return l.Err()
+}
+
+// Name returns the name of the lock or semaphore. After LockAll, it returns all names, separated by commas.
+func (l *Lock) Name() string { return l.name }
+
+// Fence returns the fencing token, which increases with every grant. Send it with each write that the lock protects, so that the resource
+// can reject a stale holder.
+func (l *Lock) Fence() int64 { return l.fence }
+
+// Sequencer returns a string that identifies this grant. A resource can check it with the cluster or with package fencing. After LockAll,
+// it is that of the first resource.
+func (l *Lock) Sequencer() string { return l.granted()[0].Sequencer }
+
+// Sequencers returns the sequencer of each resource, by name.
+func (l *Lock) Sequencers() map[string]string { return sequencersOf(l.granted()) }
+
+// SignedSequencers is like Sequencers, but has the cluster sign them, for a resource that cannot trust its clients. The cluster must have
+// certificates.
+func (l *Lock) SignedSequencers(ctx context.Context) (map[string]string, error) {
+	if err := l.Err(); err != nil {
+		return nil, err
+	}
+	ctx, stop := joined(ctx, l.ctx)
+	defer stop()
+	signed, err := l.post(ctx, ":sign", map[string]any{})
+	if err != nil {
+		return nil, err
+	}
+	return sequencersOf(signed.Resources), nil
+}
+
+func sequencersOf(resources []resourceView) map[string]string {
+	sequencers := map[string]string{}
+	for _, r := range resources {
+		sequencers[r.name()] = r.Sequencer
+	}
+	return sequencers
+}
+
+// Slots returns the numbers of permits that were requested with slots. No other current holder has the same numbers.
+func (l *Lock) Slots() []int {
+	var slots []int
+	for _, r := range l.granted() {
+		slots = append(slots, r.Slots...)
+	}
+	return slots
+}
+
+func (l *Lock) granted() []resourceView {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	return slices.Clone(l.resources)
+}
+
+// Context returns a copy of ctx that also ends when the lock is lost or unlocked; context.Cause reports why. Use it for the work under the
+// lock, and to acquire further locks, which enables deadlock detection.
+func (l *Lock) Context(ctx context.Context) context.Context {
+	ctx, cancel := context.WithCancelCause(withHeld(ctx, l))
+	_ = l.Err()
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	if l.ctx.Err() != nil {
+		cancel(context.Cause(l.ctx))
+		return ctx
+	}
+	if l.contexts == nil {
+		l.contexts = map[context.Context]context.CancelCauseFunc{}
+	}
+	l.contexts[ctx] = cancel
+	context.AfterFunc(ctx, func() { // A lock that is held for days must not retain every context that has ended.
+		l.mutex.Lock()
+		defer l.mutex.Unlock()
+		delete(l.contexts, ctx)
+	})
+	return ctx
+}
+
+// Err returns nil while the lock can be relied on. Call it before an irreversible step. It reads the clock, so it is correct even right
+// after the process was paused.
+func (l *Lock) Err() error {
+	if guard := l.guard.Load(); guard != nil {
+		if err := guard.Err(); errors.Is(err, ErrLost) {
+			l.end(err)
+		}
+	}
+	s := l.session
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if now := s.client.clock.now(); !s.isLiveLocked(now) {
+		l.lose(context.Cause(s.ctx))
+	} else if now >= l.until {
+		l.lose(l.untilCause)
+	}
+	return context.Cause(l.ctx)
+}
+
+// Unlock releases the lock. Call it on a lost lock too, once the work has stopped: it returns ErrLost, and the next holder waits less. If
+// no node responds, it returns ErrUnavailable, and the client keeps retrying. Unlock is idempotent.
+func (l *Lock) Unlock() error {
+	l.unlock.Do(l.startUnlock)
+	timer := time.NewTimer(l.session.client.nodes.timeout)
+	defer timer.Stop()
+	var err error
+	select {
+	case <-l.unlocked:
+		err = l.result
+	case <-timer.C:
+		if err = context.Cause(l.ctx); !errors.Is(err, ErrLost) {
+			err = fmt.Errorf("%w: %s is not unlocked yet", ErrUnavailable, l.name)
+		}
+	}
+	l.reportEnd(err)
+	return err
+}
+
+func (l *Lock) startUnlock() {
+	s := l.session
+	_ = l.Err()
+	l.end(fmt.Errorf("%s was unlocked", l.name))
+	s.forget(l)
+	if cause := context.Cause(l.ctx); errors.Is(cause, ErrLost) {
+		l.result = cause
+	}
+	finish := func(err error) {
+		if l.result == nil {
+			l.result = err
+		}
+		close(l.unlocked)
+	}
+	if s.client.isNamed() {
+		s.mutex.Lock()
+		if l.result != nil {
+			s.reported[l.claim] = true
+		}
+		s.mutex.Unlock()
+		finish(nil)
+	} else if !s.client.run(func() { l.release(finish) }) {
+		finish(nil) // Close releases it.
+	}
+}
+
+// release ends the claim in the cluster, whether it is held, waiting or still in flight. It calls report exactly once: when a node has
+// confirmed the end, or when the session has ended.
+func (l *Lock) release(report func(error)) {
+	s := l.session
+	r := request{method: "DELETE", path: "/v1/claims/" + l.claim, session: s.id, timeout: 24 * time.Hour, canPassOn: true}
+	for s.ctx.Err() == nil {
+		released, err := s.client.nodes.ask(s.ctx, r)
+		if err == nil || slices.Contains([]int{404, 409, 410}, released.status) && released.Code != "" {
+			if err != nil || errors.Is(context.Cause(l.ctx), ErrLost) {
+				s.renewSoon()
+			}
+			if err != nil {
+				err = lostError(l.name, err)
+			}
+			s.disown(l)
+			report(err)
+			return
+		}
+		sleep(s.ctx, retryPause) // Giving up would leave the lock held for as long as the session is renewed.
+	}
+	report(fmt.Errorf("%w: %w", ErrUnavailable, context.Cause(s.ctx)))
+	if !isSessionOver(context.Cause(s.ctx)) { // Cluster time stops during an outage, so the session may outlive its lease.
+		_, _ = s.client.nodes.ask(s.client.ctx, r)
+	}
+}
+
+// limit moves the hold's deadline forward. The caller holds the session's mutex.
+func (l *Lock) limit(until time.Duration, cause error) {
+	if until < l.until {
+		l.until, l.untilCause = until, cause
+		signal(l.session.wake)
+	}
+}
+
+func (l *Lock) lose(why error) {
+	if l.ctx.Err() == nil {
+		l.end(lostError(l.name, why))
+	}
+}
+
+// end cancels the lock's contexts synchronously, so that they have ended before any release is sent.
+func (l *Lock) end(cause error) {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	l.cancel(cause)
+	for _, cancel := range l.contexts {
+		cancel(context.Cause(l.ctx))
+	}
+	l.contexts = nil
+}

@@ -1,0 +1,189 @@
+package holdfast
+
+import (
+	"context"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// unreachableFor is how long a node that did not respond is avoided, unless it responds again.
+const unreachableFor = 30 * time.Second
+
+// nodes tracks the cluster's members and chooses the node for each attempt.
+type nodes struct {
+	transport
+	given      []string
+	timeout    time.Duration
+	hasTimeout bool          // The caller set Options.Timeout, perhaps because the nodes start together with the application.
+	slots      chan struct{} // One element per short request in flight.
+
+	mutex        sync.Mutex
+	known        []string // The given and the discovered addresses. Replaced, never modified.
+	members      []memberView
+	leader       string // The node to try first, as of term. Empty after it has failed.
+	term         int64
+	unreachable  map[string]time.Time
+	hasResponded bool
+	servedAt     time.Time // When a short request last completed.
+	isChecked    bool      // All given endpoints are known to belong to one cluster.
+	slow         map[*slowAttempt]struct{}
+	stopWatch    context.CancelFunc // Set while slow is not empty.
+}
+
+func newNodes(options Options) (*nodes, error) {
+	n := &nodes{
+		timeout: options.Timeout, hasTimeout: options.Timeout != 0, slots: make(chan struct{}, callsMax),
+		unreachable: map[string]time.Time{}, slow: map[*slowAttempt]struct{}{},
+	}
+	if !n.hasTimeout {
+		n.timeout = 10 * time.Second
+	}
+	endpoints := options.Endpoints
+	if len(endpoints) == 0 {
+		endpoints = strings.Split(os.Getenv("HOLDFAST_ENDPOINTS"), ",")
+	}
+	for _, each := range endpoints {
+		if each = strings.TrimSpace(each); each != "" {
+			address, err := addressOf(each)
+			if err != nil {
+				return nil, err
+			}
+			n.given = append(n.given, address)
+		}
+	}
+	if len(n.given) == 0 { // The nodes that `holdfast dev` starts.
+		n.given = []string{"http://127.0.0.1:7400", "http://127.0.0.1:7401", "http://127.0.0.1:7402"}
+	}
+	n.known = n.given
+	return n, n.configure(options)
+}
+
+// pick returns the leader if it is known, and otherwise the next node that the request has not tried. A request that a follower can proxy
+// avoids an unreachable leader.
+func (n *nodes) pick(tried map[string]bool, canPassOn bool) string {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if n.leader != "" && !(canPassOn && time.Since(n.unreachable[n.leader]) < unreachableFor) {
+		return n.leader
+	}
+	untried := slices.DeleteFunc(slices.Clone(n.known), func(origin string) bool { return tried[origin] })
+	if len(untried) == 0 {
+		clear(tried)
+		untried = n.known
+	}
+	// Reachable nodes have the zero time, so they come first.
+	origin := slices.MinFunc(untried, func(a, b string) int { return n.unreachable[a].Compare(n.unreachable[b]) })
+	tried[origin] = true
+	return origin
+}
+
+// needsProxy reports whether the node should forward a request to the leader, because the client may be unable to reach it.
+func (n *nodes) needsProxy(origin string) bool {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	for other, failedAt := range n.unreachable {
+		if other != origin && time.Since(failedAt) < unreachableFor {
+			return true
+		}
+	}
+	return false
+}
+
+// recordResponse notes that origin is reachable, and that leader, if not empty, is the node to use as of the term.
+func (n *nodes) recordResponse(origin, leader string, term int64) {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	delete(n.unreachable, origin)
+	n.hasResponded = true
+	if leader != "" {
+		n.leader, n.term = leader, term
+	}
+}
+
+func (n *nodes) recordFailure(origin string, isUnreachable bool) {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if n.leader == origin {
+		n.leader = ""
+	}
+	if delete(n.unreachable, origin); isUnreachable {
+		n.unreachable[origin] = time.Now()
+	}
+}
+
+// checkCluster rejects endpoints of two clusters, with which two processes could hold the same lock. It waits only briefly, so that a dead
+// node does not delay the first lock. It returns false if it needed responses and got none.
+func (n *nodes) checkCluster(ctx context.Context) (hasResponded bool, err error) {
+	n.mutex.Lock()
+	isNeeded := !n.isChecked && len(n.given) > 1
+	n.mutex.Unlock()
+	if !isNeeded {
+		return true, nil
+	}
+	views := make([]response, len(n.given))
+	var all sync.WaitGroup
+	for i, origin := range n.given {
+		all.Add(1)
+		go func(i int, origin string) {
+			defer all.Done()
+			views[i], _ = n.send(ctx, origin, request{method: "GET", path: "/v1/cluster", isDirect: true}, false, 300*time.Millisecond)
+		}(i, origin)
+	}
+	all.Wait()
+	first, count := -1, 0
+	for i, view := range views {
+		if view.ClusterID == "" {
+			continue
+		}
+		if count++; first < 0 {
+			first = i
+		} else if view.ClusterID != views[first].ClusterID {
+			both := n.given[first] + " in " + views[first].ClusterID + " and " + n.given[i] + " in " + view.ClusterID
+			return true, &Error{Code: "two-clusters", Detail: "the endpoints belong to two clusters, " + both + ": list the nodes of only one"}
+		}
+	}
+	if count == 0 {
+		return false, nil
+	}
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	n.isChecked = count == len(n.given)
+	n.adoptMembers(views[first].Members)
+	if n.leader == "" { // Do not start with an endpoint that has just failed to respond.
+		n.leader, n.term = n.given[first], views[first].Term
+	}
+	return true, nil
+}
+
+// discover refreshes the members' addresses until ctx ends. After a failure, the known ones stay in use.
+func (n *nodes) discover(ctx context.Context) {
+	for pause := time.Duration(0); sleep(ctx, pause); {
+		pause = 5 * time.Second
+		if cluster, err := n.ask(ctx, request{method: "GET", path: "/v1/cluster", timeout: 2 * time.Second, isDirect: true}); err == nil {
+			n.mutex.Lock()
+			n.adoptMembers(cluster.Members)
+			n.mutex.Unlock()
+			pause = time.Minute
+		}
+	}
+}
+
+// adoptMembers ignores addresses without TLS if all given ones have it. The caller holds the mutex.
+func (n *nodes) adoptMembers(members []memberView) {
+	if len(members) == 0 {
+		return
+	}
+	allowsPlain := slices.ContainsFunc(n.given, func(origin string) bool { return !isTLS(origin) })
+	known := slices.Clone(n.given)
+	for _, member := range members {
+		if origin := member.origin(); origin != "" && !slices.Contains(known, origin) && (allowsPlain || isTLS(origin)) {
+			known = append(known, origin)
+		}
+	}
+	n.known, n.members = known, members
+}
+
+func isTLS(origin string) bool { return strings.HasPrefix(origin, "https:") }

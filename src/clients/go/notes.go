@@ -1,0 +1,76 @@
+package holdfast
+
+import (
+	"context"
+	"slices"
+)
+
+// Note returns the note that the previous holder left, or the last one written through this lock. After LockAll, it is that of the first
+// lock.
+func (l *Lock) Note() string { return l.NoteOf(l.firstLock()) }
+
+// NoteOf is like Note, for one lock of a multi-lock acquisition.
+func (l *Lock) NoteOf(name string) string {
+	resources := l.granted()
+	if i := indexOf(resources, name); i >= 0 {
+		return resources[i].Note
+	}
+	return ""
+}
+
+// Write replaces the lock's note, which the next holder receives. An empty string removes it. The note must be valid UTF-8, and the lock
+// must be held exclusively. If the lock was lost, Write returns ErrLost.
+func (l *Lock) Write(text string) error { return l.WriteNote(l.firstLock(), text) }
+
+// WriteNote is like Write, for one lock of a multi-lock acquisition.
+func (l *Lock) WriteNote(name, text string) error {
+	return l.write(name, text, map[string]any{})
+}
+
+func (l *Lock) firstLock() string {
+	resources := l.granted()
+	return resources[max(0, slices.IndexFunc(resources, func(r resourceView) bool { return r.Lock != "" }))].name()
+}
+
+// write writes a note. The body has any further fields of the request.
+func (l *Lock) write(name, text string, body map[string]any) error {
+	if err := checkUTF8("note", text); err != nil {
+		return err
+	}
+	i := indexOf(l.granted(), name)
+	if i < 0 {
+		return invalid("The hold does not include " + name + ".")
+	}
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	body["note"], body["lock"] = text, l.granted()[i].name()
+	for {
+		if err := l.Err(); err != nil {
+			return err
+		}
+		body["seen"] = l.revision // Prevents a delayed duplicate from overwriting a later note.
+		written, err := l.post(l.ctx, ":note", body)
+		if written.Code == "note-conflict" {
+			l.revision = written.Claim.Revision
+			continue
+		}
+		if err == nil {
+			l.revision = written.Revision
+			l.mutex.Lock()
+			l.resources[i].Note = text
+			l.mutex.Unlock()
+		}
+		return err
+	}
+}
+
+// post sends a request on the held claim, and marks the lock as lost if the response shows that it is.
+func (l *Lock) post(ctx context.Context, verb string, body map[string]any) (response, error) {
+	r := request{method: "POST", path: "/v1/claims/" + l.claim + verb, session: l.session.id, body: body}
+	result, err := l.session.client.nodes.ask(ctx, r)
+	if slices.Contains([]string{"claim-lost", "claim-ended", "session-expired"}, result.Code) {
+		l.lose(err)
+		err = l.Err()
+	}
+	return result, err
+}

@@ -1,0 +1,139 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+)
+
+// Work runs under a lock. Its context ends when the lock is lost. It must not call Unlock.
+type Work func(ctx context.Context, lock *Lock) error
+
+// Once runs work under the lock, unless a job with this key has already succeeded there. It reports whether work was called. If work fails
+// or the process dies, the next caller runs the job again. The lock's note records the success, as with `holdfast run --once`.
+func (c *Client) Once(ctx context.Context, name, key string, work Work, options ...LockOption) (ran bool, err error) {
+	if key == "" {
+		return false, invalid("The key must not be empty.")
+	} else if err := checkUTF8("key", key); err != nil {
+		return false, err
+	}
+	return c.once(ctx, name, job{note: key}, work, options)
+}
+
+// OnceNewer is like Once, but skips the job if one with the same or a higher number has succeeded, as with `holdfast run --newer`.
+func (c *Client) OnceNewer(ctx context.Context, name string, number int64, work Work, options ...LockOption) (ran bool, err error) {
+	if number < 0 || number > jobNumberMax {
+		return false, invalid("The number must be between 0 and 2^53 - 1.")
+	}
+	return c.once(ctx, name, job{note: strconv.FormatInt(number, 10), number: uint64(number), isNumbered: true}, work, options)
+}
+
+// jobNumberMax is the highest number that clients in all languages can compare.
+const jobNumberMax = 1<<53 - 1
+
+type job struct {
+	note       string
+	number     uint64
+	isNumbered bool
+}
+
+func (c *Client) once(ctx context.Context, name string, j job, work Work, options []LockOption) (ran bool, err error) {
+	run := func(ctx context.Context, l *Lock) error {
+		if isDue, err := j.reserve(ctx, l); err != nil || !isDue {
+			return err
+		} else if err := l.Err(); err != nil {
+			return err
+		}
+		ran = true
+		if err := work(ctx, l); err != nil {
+			return err
+		}
+		return j.record(l)
+	}
+	l, err := c.Lock(ctx, name, options...)
+	if err != nil {
+		return false, err
+	}
+	if !c.isNamed() {
+		err = l.runAndUnlock(ctx, run)
+		return ran, err
+	}
+	// All clients of a named holder share the hold, so a guard lock in a private session serializes their jobs.
+	err = l.runAndUnlock(ctx, func(ctx context.Context, _ *Lock) error {
+		guard, err := c.unnamed.Lock(ctx, l.firstLock()+"#once")
+		if err != nil {
+			return err
+		}
+		l.guard.Store(guard)
+		return guard.runAndUnlock(ctx, func(ctx context.Context, _ *Lock) error {
+			defer l.guard.Store(nil)
+			return run(ctx, l)
+		})
+	})
+	return ran, err
+}
+
+// runAndUnlock runs work and then unlocks, even if work panics. A loss is reported even if work succeeded.
+func (l *Lock) runAndUnlock(ctx context.Context, work Work) (err error) {
+	defer func() {
+		if unlockErr := l.Unlock(); errors.Is(unlockErr, ErrLost) && !errors.Is(err, ErrLost) {
+			err = errors.Join(unlockErr, err)
+		}
+	}()
+	return work(l.Context(ctx), l)
+}
+
+// reserve reports whether the job must run. If so, it has reserved space to record the success.
+func (j job) reserve(ctx context.Context, l *Lock) (bool, error) {
+	// Read first, so that a finished job is skipped even if no space is left for notes.
+	note, err := l.currentNote(ctx)
+	if err != nil {
+		return false, err
+	}
+	if isDue, err := j.isDueAfter(note); err != nil || !isDue {
+		return false, err
+	}
+	reserved, err := l.post(ctx, ":reserve-note", map[string]any{"lock": l.firstLock(), "note": j.note, "once": !j.isNumbered})
+	if err != nil || reserved.Done {
+		return false, err
+	}
+	return j.isDueAfter(reserved.Note)
+}
+
+func (j job) isDueAfter(note string) (bool, error) {
+	if note == j.note || note == "" || !j.isNumbered {
+		return note != j.note, nil
+	}
+	last, err := strconv.ParseUint(note, 10, 53)
+	if err != nil {
+		return false, invalid(fmt.Sprintf(`The lock's note is %q, which is not a number. Remove it with Write("").`, note))
+	}
+	return last < j.number, nil
+}
+
+// record ignores the caller's context, because a job that has succeeded must not run again. It never lowers a recorded number.
+func (j job) record(l *Lock) error {
+	if !j.isNumbered {
+		return l.write(l.firstLock(), j.note, map[string]any{"once": true})
+	}
+	for {
+		current, err := l.currentNote(l.ctx)
+		if err != nil {
+			return err
+		}
+		note := j.note
+		if isDue, err := j.isDueAfter(current); err == nil && !isDue {
+			note = current
+		}
+		if err := l.write(l.firstLock(), note, map[string]any{"replaces": current}); !hasCode(err, "note-changed") {
+			return err
+		}
+	}
+}
+
+// currentNote reads the note from the cluster. The one in the grant may be stale if other processes share the hold.
+func (l *Lock) currentNote(ctx context.Context) (string, error) {
+	found, err := l.session.client.nodes.ask(ctx, request{method: "GET", path: lockPath(l.firstLock())})
+	return found.Note, err
+}

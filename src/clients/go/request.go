@@ -1,0 +1,196 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"syscall"
+	"time"
+)
+
+const redirectsMax = 5
+
+type request struct {
+	method, path string
+	session      string
+	body         map[string]any
+	held         time.Duration // How long a node may keep the request open.
+	timeout      time.Duration // Default: the client's.
+	isDirect     bool          // Any node serves it, so its response does not identify the leader.
+	isRenewal    bool
+	canPassOn    bool // A follower can proxy it to the leader.
+}
+
+// isCall reports whether the request counts toward callsMax.
+func (r request) isCall() bool { return r.held == 0 && !r.isRenewal && !r.isDirect }
+
+// retries is the state of one request across its attempts.
+type retries struct {
+	begun, end  time.Time
+	pause       time.Duration
+	redirects   int
+	failure     error           // The most informative failure so far.
+	tried       map[string]bool // In this round.
+	isPermanent map[string]bool // Endpoints that will always fail in the same way.
+	hasListener bool            // Some endpoint has done more than refuse the connection.
+}
+
+// ask retries the request, unchanged, until a response is final. It follows redirects, and tries another node after a failure. A rejection
+// is returned as an *Error, together with its response.
+func (n *nodes) ask(ctx context.Context, r request) (response, error) {
+	if r.timeout == 0 {
+		r.timeout = n.timeout
+	}
+	now := time.Now()
+	state := retries{begun: now, end: now.Add(r.timeout + r.held), tried: map[string]bool{}, isPermanent: map[string]bool{}}
+	for redirect := ""; ; {
+		if !n.takeSlot(ctx, r, &state) {
+			return response{}, state.giveUp(ctx)
+		}
+		origin := redirect
+		if origin == "" {
+			origin = n.pick(state.tried, r.canPassOn)
+		}
+		result, err := n.attempt(ctx, origin, r, max(100*time.Millisecond, min(attemptTimeout+r.held, time.Until(state.end))))
+		isTransient := slices.Contains([]int{307, 408, 502, 503, 504}, result.status) || result.Code == "tls-required"
+		isFinal := err == nil && (result.status < 300 || result.Code != "" && !isTransient)
+		n.returnSlot(r, isFinal)
+		redirect = ""
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return response{}, state.giveUp(ctx)
+		case result.Reason == "version" && time.Since(state.begun) < min(r.timeout, 5*time.Second):
+			// A new cluster rejects newer fields until all members have reported their version.
+			sleep(ctx, retryPause)
+			continue
+		case isFinal:
+			return n.finish(origin, r, result, state.failure != nil)
+		case result.status == http.StatusTemporaryRedirect && state.redirects < redirectsMax:
+			if redirect, err = addressOf(result.location); err != nil || isTLS(origin) && !isTLS(redirect) {
+				return response{}, fmt.Errorf("%s redirects to %q, which is no node with TLS", origin, redirect)
+			}
+			state.redirects++
+			n.recordResponse(origin, redirect, result.term)
+			continue
+		}
+		n.recordFailure(origin, err != nil)
+		pause := state.recordFailure(origin, result, err, isTransient)
+		if time.Until(state.end) <= pause || n.isFutile(&state) || !sleep(ctx, pause) {
+			return response{}, state.giveUp(ctx)
+		}
+	}
+}
+
+func (n *nodes) finish(origin string, r request, result response, isRetried bool) (response, error) {
+	leader := origin
+	if r.isDirect {
+		leader = ""
+	}
+	n.recordResponse(origin, leader, result.term)
+	if result.isRetried = isRetried; result.status < 300 {
+		return result, nil
+	}
+	rejection := &Error{Code: result.Code, Reason: result.Reason, Detail: result.Detail, Holder: result.blocker()}
+	if rejection.Reason == "" {
+		rejection.Reason = result.Ended.session.Reason
+	}
+	return result, rejection
+}
+
+// takeSlot waits until a short request may be sent. Time in this queue counts toward the timeout only while no request completes.
+func (n *nodes) takeSlot(ctx context.Context, r request, state *retries) bool {
+	if ctx.Err() != nil || !r.isCall() {
+		return ctx.Err() == nil
+	}
+	for queuedAt := time.Now(); ; {
+		hasSlot := false
+		timer := time.NewTimer(max(time.Until(state.end), 100*time.Millisecond))
+		select {
+		case n.slots <- struct{}{}:
+			hasSlot = true
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+		timer.Stop()
+		n.mutex.Lock()
+		progress := n.servedAt.Sub(queuedAt)
+		n.mutex.Unlock()
+		if progress > 0 {
+			state.end, queuedAt = state.end.Add(progress), queuedAt.Add(progress)
+		}
+		if hasSlot || progress <= 0 || ctx.Err() != nil {
+			return hasSlot
+		}
+	}
+}
+
+func (n *nodes) returnSlot(r request, isServed bool) {
+	if !r.isCall() {
+		return
+	}
+	if isServed {
+		n.mutex.Lock()
+		n.servedAt = time.Now()
+		n.mutex.Unlock()
+	}
+	<-n.slots
+}
+
+// recordFailure returns the pause before the next attempt.
+func (s *retries) recordFailure(origin string, result response, err error, isTransient bool) time.Duration {
+	var lookup *net.DNSError
+	s.hasListener = s.hasListener || !errors.Is(err, syscall.ECONNREFUSED) && !errors.As(err, &lookup)
+	s.redirects = 0
+	switch {
+	case err != nil:
+		why, isPermanent := explain(origin, err)
+		if s.failure == nil || !errors.Is(err, context.DeadlineExceeded) { // A timeout explains less than an earlier failure.
+			s.failure = why
+		}
+		s.isPermanent[origin] = isPermanent
+	case result.Code == "":
+		s.failure, s.isPermanent[origin] = fmt.Errorf("%s answers %d, but not as a node", origin, result.status), !isTransient
+	default:
+		s.failure, s.isPermanent[origin] = fmt.Errorf("%s: %s", origin, result.Detail), result.Code == "tls-required"
+	}
+	if errors.Is(err, errAbandoned) {
+		return 0
+	}
+	longest := time.Second
+	if time.Since(s.begun) < 5*time.Second { // An election is usually over by then.
+		longest = retryPause
+	}
+	s.pause = min(max(2*s.pause, 25*time.Millisecond), longest)
+	if result.Code == "overloaded" {
+		return max(s.pause, min(2*time.Second, milliseconds(result.RetryAfterMs)))
+	}
+	return s.pause
+}
+
+// isFutile detects a misconfiguration before any node has responded: all endpoints fail permanently, or nothing has listened for two
+// seconds and the caller has set no timeout.
+func (n *nodes) isFutile(s *retries) bool {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	mayRecover := slices.ContainsFunc(n.known, func(origin string) bool { return !s.isPermanent[origin] })
+	return !n.hasResponded && (!mayRecover || !s.hasListener && !n.hasTimeout && time.Since(s.begun) > 2*time.Second)
+}
+
+func (s *retries) giveUp(ctx context.Context) error {
+	failure := s.failure
+	switch {
+	case failure == nil && ctx.Err() != nil:
+		return context.Cause(ctx)
+	case failure == nil:
+		failure = errors.New("earlier requests got no response")
+	case !s.hasListener:
+		failure = fmt.Errorf("%w; start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS", failure)
+	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("%w: %w (%w)", ErrUnavailable, failure, context.Cause(ctx))
+	}
+	return fmt.Errorf("%w: %w", ErrUnavailable, failure)
+}

@@ -1,0 +1,272 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+var (
+	// errPaused is why a lease ends although no renewal has failed.
+	errPaused  = errors.New("the process was paused, or no node responded")
+	errMaxHold = errors.New("its maximum hold time elapsed")
+)
+
+// session is one session in the cluster. One goroutine renews it, and another enforces its deadlines (Guarantees §1, rule 9).
+type session struct {
+	client  *Client
+	id, ref string
+	ctx     context.Context // Ends with the session.
+	cancel  context.CancelCauseFunc
+	wake    chan struct{} // Signals a new deadline.
+	renew   chan struct{} // Requests an early renewal.
+
+	mutex       sync.Mutex
+	until       time.Duration // The end of the lease, on the client's clock.
+	failure     error         // Why the last renewal failed.
+	renewal     response      // The last renewal, which was sent at renewalSent.
+	renewalSent time.Duration
+	claims      int64
+	locks       map[*Lock]struct{} // Requested, or granted and not yet unlocked.
+	pending     map[string]*Lock   // Requested, by claim ID.
+	reported    map[string]bool    // A named holder's lost claims that Unlock has already reported.
+	waiters
+}
+
+// open opens a session, or joins that of a named holder.
+func (c *Client) open(ctx context.Context) (*session, error) {
+	hasResponded, err := c.nodes.checkCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	id := newID()
+	if c.isNamed() {
+		id = namedSessionID(c.options.As)
+	}
+	body := map[string]any{"label": c.options.Label}
+	if c.options.TTL != 0 {
+		body["ttlMs"] = c.options.TTL.Milliseconds()
+	}
+	if len(c.options.Metadata) > 0 {
+		body["metadata"] = c.options.Metadata
+	}
+	for isRepeated := false; ; isRepeated = true {
+		body["sessionId"] = id
+		sent := c.clock.now()
+		opened, err := c.nodes.ask(ctx, request{method: "POST", path: "/v1/sessions", body: body})
+		if err == nil && !hasResponded { // The nodes have started since the first check.
+			hasResponded = true
+			_, err = c.nodes.checkCluster(ctx)
+		}
+		switch {
+		case opened.Ended.session.LostHolds && c.isNamed():
+			return nil, lostError("everything held by "+c.options.As, err)
+		case opened.Code == "session-expired" && !c.isNamed(): // An attempt whose response was lost opened it, and it has ended since.
+			id = newID()
+		case err != nil:
+			return nil, err
+		case isRepeated || c.clock.now()-sent < milliseconds(opened.LeaseMs)/2: // Otherwise little is left, and resending renews it.
+			return c.startSession(id, sent, opened), nil
+		}
+	}
+}
+
+func (c *Client) startSession(id string, sent time.Duration, opened response) *session {
+	s := &session{
+		client: c, id: id, ref: opened.SessionRef,
+		wake: make(chan struct{}, 1), renew: make(chan struct{}, 1),
+		until: sent + milliseconds(opened.LeaseMs), failure: errPaused,
+		locks: map[*Lock]struct{}{}, pending: map[string]*Lock{}, reported: map[string]bool{},
+		waiters: waiters{waiting: map[*Lock]struct{}{}},
+	}
+	s.ctx, s.cancel = context.WithCancelCause(c.ctx)
+	c.run(s.enforceDeadlines)
+	c.run(func() { s.keepAlive(sent + milliseconds(opened.RenewAfterMs)) })
+	c.run(func() { c.nodes.discover(s.ctx) })
+	return s
+}
+
+// register creates a claim before its request is sent, because a poll or renewal may report on it before the response arrives.
+func (s *session) register(ctx context.Context, a *acquisition) *Lock {
+	l := newLock(s, a.name)
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	// The cluster rejects a delayed duplicate of a numbered claim forever. The clients of a named holder cannot share a counter.
+	s.claims++
+	if l.claim = fmt.Sprintf("%s_%d", s.ref, s.claims); s.client.isNamed() {
+		l.claim = newID()
+	}
+	if l.owner = s.ownerIn(ctx); l.owner == nil || a.isDetached {
+		l.owner = &owner{id: l.claim}
+	}
+	l.owner.claims++
+	s.locks[l], s.pending[l.claim] = struct{}{}, l
+	if s.ctx.Err() != nil {
+		l.lose(context.Cause(s.ctx))
+	}
+	return l
+}
+
+// forget records that no work runs under the claim, so that its end may be acknowledged.
+func (s *session) forget(l *Lock) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	delete(s.locks, l)
+	delete(s.pending, l.claim)
+	delete(s.waiting, l)
+}
+
+func (s *session) end(why error) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	s.endLocked(why)
+}
+
+func (s *session) endLocked(why error) {
+	s.cancel(why)
+	for l := range s.locks {
+		l.lose(context.Cause(s.ctx))
+	}
+}
+
+func (s *session) isLive() bool {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	return s.isLiveLocked(s.client.clock.now())
+}
+
+// isLiveLocked ends the session if its lease has run out.
+func (s *session) isLiveLocked(now time.Duration) bool {
+	if s.ctx.Err() == nil && now >= s.until {
+		s.endLocked(fmt.Errorf("the session was not renewed in time: %w", s.failure))
+	}
+	return s.ctx.Err() == nil
+}
+
+// enforceDeadlines reports every loss in time. It sends no requests, so a slow response cannot delay it.
+func (s *session) enforceDeadlines() {
+	for left := s.checkDeadlines(); left > 0; left = s.checkDeadlines() {
+		sleepUnless(s.ctx, left, s.wake)
+	}
+	s.end(context.Cause(s.ctx))
+}
+
+// checkDeadlines ends whatever is due. It returns the time until the next check, or 0 if the session has ended.
+func (s *session) checkDeadlines() time.Duration {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	now := s.client.clock.now()
+	if !s.isLiveLocked(now) {
+		return 0
+	}
+	// At most a second, because timers do not advance while the machine is suspended.
+	next := min(s.until, now+time.Second)
+	for l := range s.locks {
+		if now >= l.until {
+			l.lose(l.untilCause)
+		} else {
+			next = min(next, l.until)
+		}
+	}
+	return next - now
+}
+
+// keepAlive renews the session, first at the time due. A failed renewal does not end the lease; only the clock does.
+func (s *session) keepAlive(due time.Duration) {
+	var seen int64
+	for sleepUnless(s.ctx, due-s.client.clock.now(), s.renew) {
+		sent := s.client.clock.now()
+		renewal, err := s.sendRenewal(s.ctx, seen)
+		if err != nil {
+			if s.ctx.Err() == nil {
+				s.client.warn(s.ctx, "holdfast: session renewal failed, retrying", err)
+			}
+			due = s.client.clock.now() + retryPause/2
+			continue
+		}
+		due = sent + milliseconds(renewal.RenewAfterMs)
+		if upTo := s.acknowledgeable(renewal); upTo > seen {
+			seen, due = upTo, 0 // Other clients are blocked until the acknowledgment arrives.
+		}
+	}
+}
+
+// renewSoon lets the cluster reassign a lost lock without waiting for the next regular renewal.
+func (s *session) renewSoon() { signal(s.renew) }
+
+// isUnknown reports whether the cluster no longer has the session.
+func (s *session) isUnknown(ctx context.Context) bool {
+	_, err := s.sendRenewal(ctx, 0)
+	return isSessionOver(err)
+}
+
+// sendRenewal sends one keepalive and applies its result.
+func (s *session) sendRenewal(ctx context.Context, seen int64) (response, error) {
+	s.mutex.Lock()
+	sent := s.client.clock.now()
+	// Half of the remaining lease accepts a slow response, and still leaves time for another node.
+	timeout := min(max((s.until-sent)/2, 2*retryPause), attemptTimeout)
+	s.mutex.Unlock()
+	r := request{method: "POST", path: "/v1/sessions/" + s.id + ":keepalive", timeout: timeout, isRenewal: true, canPassOn: true}
+	r.body = map[string]any{"seen": seen}
+	renewal, err := s.client.nodes.ask(ctx, r)
+
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	switch {
+	case !s.isLiveLocked(s.client.clock.now()): // A late response does not revive the lease.
+		return renewal, context.Cause(s.ctx)
+	case isSessionOver(err):
+		s.endLocked(err)
+	case err != nil && ctx.Err() == nil:
+		s.failure = err
+	case err == nil:
+		// The lease counts from when the request was sent, because the cluster may have received it immediately.
+		s.until, s.failure = max(s.until, sent+milliseconds(renewal.LeaseMs)), errPaused
+		s.renewal, s.renewalSent = renewal, sent
+		for l := range s.locks {
+			s.applyRenewal(l)
+		}
+		signal(s.wake)
+	}
+	return renewal, err
+}
+
+// applyRenewal applies what the last renewal reported about the lock. The caller holds the mutex.
+func (s *session) applyRenewal(l *Lock) {
+	for _, revoke := range s.renewal.Revokes {
+		if revoke.ClaimID == l.claim {
+			l.limit(s.renewalSent+milliseconds(revoke.LeftMs), errors.New("an operator took it back ("+revoke.Reason+")"))
+		}
+	}
+	for _, end := range s.renewal.Ended.holds {
+		if end.ClaimID == l.claim {
+			l.lose(errors.New("the cluster ended it: " + end.Reason))
+		}
+	}
+}
+
+// acknowledgeable returns the revision to send as "seen", or 0. An acknowledgment lets the cluster reassign the locks, so it must exclude
+// holds under which work may still be running. The client of a named holder cannot know that.
+func (s *session) acknowledgeable(renewal response) int64 {
+	if len(renewal.Ended.holds) == 0 || s.client.isNamed() {
+		return 0
+	}
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	isInUse := map[string]bool{}
+	for l := range s.locks {
+		isInUse[l.claim] = true
+	}
+	var newest int64
+	limit := renewal.Revision
+	for _, end := range renewal.Ended.holds {
+		newest = max(newest, end.Revision)
+		if isInUse[end.ClaimID] {
+			limit = min(limit, end.Revision-1)
+		}
+	}
+	return min(newest, limit)
+}

@@ -1,0 +1,201 @@
+package holdfast
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// callsMax limits the short requests in flight, and so their connections.
+	callsMax = 16
+	// attemptTimeout allows for a name lookup, which takes 5 s if a DNS server is down.
+	attemptTimeout = 6 * time.Second
+)
+
+// transport sends one request to one node. Renewals have their own connections, so that other traffic cannot starve them.
+type transport struct {
+	calls, polls, renewals *http.Transport
+	tokenFile, caFile      string
+	tls                    *tls.Config
+
+	credentials sync.Mutex // Guards the next two fields.
+	token       string
+	roots       *x509.CertPool
+}
+
+func (t *transport) configure(options Options) error {
+	if t.token = strings.TrimSpace(options.Token); t.token == "" {
+		t.token = strings.TrimSpace(os.Getenv("HOLDFAST_TOKEN"))
+	}
+	if t.token == "" {
+		t.tokenFile = os.Getenv("HOLDFAST_TOKEN_FILE")
+	}
+	if t.tls = options.TLS.Clone(); t.tls == nil {
+		t.tls = &tls.Config{}
+	}
+	t.tls.NextProtos = nil // The client speaks only HTTP/1.1.
+	if t.roots = t.tls.RootCAs; t.roots == nil {
+		if t.caFile = options.CA; t.caFile == "" {
+			t.caFile = os.Getenv("HOLDFAST_CA")
+		}
+	}
+	pool := func(limit int) *http.Transport {
+		// Proxy settings in the environment are ignored, because redirects name the nodes themselves.
+		return &http.Transport{
+			DialContext: (&net.Dialer{Timeout: attemptTimeout}).DialContext, DialTLSContext: t.dialTLS,
+			IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: callsMax, MaxConnsPerHost: limit,
+		}
+	}
+	t.calls, t.polls, t.renewals = pool(callsMax), pool(0), pool(0)
+	return errors.Join(t.readToken(), t.readCA())
+}
+
+func (t *transport) closeIdleConnections() {
+	for _, pool := range []*http.Transport{t.calls, t.polls, t.renewals} {
+		pool.CloseIdleConnections()
+	}
+}
+
+// readToken runs for every request, so that the token can be rotated. While the file is unreadable, the last token stays in use.
+func (t *transport) readToken() error {
+	if t.tokenFile == "" {
+		return nil
+	}
+	t.credentials.Lock()
+	defer t.credentials.Unlock()
+	text, err := os.ReadFile(t.tokenFile)
+	if err != nil {
+		return fmt.Errorf("HOLDFAST_TOKEN_FILE: %w", err)
+	}
+	words := strings.Fields(strings.TrimPrefix(string(text), "\ufeff"))
+	if len(words) != 1 {
+		return fmt.Errorf("%s contains no token: expected a single word that starts with hft_", t.tokenFile)
+	}
+	t.token = words[0]
+	return nil
+}
+
+// readCA runs for every connection, so that the CA can be rotated.
+func (t *transport) readCA() error {
+	if t.caFile == "" {
+		return nil
+	}
+	text, err := os.ReadFile(t.caFile)
+	if err != nil {
+		return fmt.Errorf("HOLDFAST_CA: %w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(text) {
+		return fmt.Errorf("%s contains no certificate: use the cluster's ca.crt", t.caFile)
+	}
+	t.credentials.Lock()
+	defer t.credentials.Unlock()
+	t.roots = roots
+	return nil
+}
+
+func (t *transport) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
+	_ = t.readCA()
+	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: attemptTimeout}, Config: t.tls.Clone()}
+	t.credentials.Lock()
+	dialer.Config.RootCAs = t.roots
+	t.credentials.Unlock()
+	return dialer.DialContext(ctx, network, address)
+}
+
+// send returns an error if there was no response. It does not follow redirects.
+func (t *transport) send(ctx context.Context, origin string, r request, passOn bool, timeout time.Duration) (result response, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var body []byte
+	if r.body != nil {
+		if body, err = json.Marshal(r.body); err != nil {
+			return result, err
+		}
+	}
+	message, err := http.NewRequestWithContext(ctx, r.method, origin+r.path, bytes.NewReader(body))
+	if err != nil {
+		return result, errors.Unwrap(err) // Without the URL, because a session ID is a secret.
+	}
+	_ = t.readToken()
+	t.credentials.Lock()
+	headers := map[string]string{"Content-Type": "application/json", "Holdfast-Session": r.session, "Holdfast-Token": t.token}
+	t.credentials.Unlock()
+	if passOn {
+		headers["Holdfast-Pass-On"] = "yes"
+	}
+	for name, value := range headers {
+		if value != "" {
+			message.Header.Set(name, value)
+		}
+	}
+	pool := t.polls
+	if r.isRenewal {
+		pool = t.renewals
+	} else if r.isCall() {
+		pool = t.calls
+	}
+	received, err := pool.RoundTrip(message)
+	if err != nil {
+		return result, err
+	}
+	defer received.Body.Close()
+	text, err := io.ReadAll(received.Body)
+	if err != nil {
+		return result, err
+	}
+	if err = json.Unmarshal(text, &result); err != nil && received.StatusCode < 300 {
+		return response{}, fmt.Errorf("the response is not from a node: %w", err)
+	}
+	result.status, result.location = received.StatusCode, received.Header.Get("Location")
+	result.term, _ = strconv.ParseInt(received.Header.Get("Holdfast-Term"), 10, 64)
+	return result, nil
+}
+
+// explain describes why a node did not respond, and reports whether a retry would fail in the same way.
+func explain(origin string, err error) (why error, isPermanent bool) {
+	var authority x509.UnknownAuthorityError
+	var host x509.HostnameError
+	var record tls.RecordHeaderError
+	switch {
+	case errors.As(err, &authority):
+		return fmt.Errorf("the certificate of %s is not trusted: set HOLDFAST_CA to the cluster's ca.crt: %w", origin, err), true
+	case errors.As(err, &host):
+		return fmt.Errorf("the certificate of %s is for other names: use the node's address from the cluster file: %w", origin, err), true
+	case errors.As(err, &record):
+		return fmt.Errorf("%s speaks no TLS: use http:// instead of https://: %w", origin, err), true
+	case strings.Contains(err.Error(), "malformed HTTP"):
+		return fmt.Errorf("%s does not speak HTTP: %w", origin, err), true
+	}
+	return fmt.Errorf("%s: %w", origin, err), false
+}
+
+// addressOf returns the origin of a URL. "10.0.3.7:7400" means "http://10.0.3.7:7400".
+func addressOf(text string) (string, error) {
+	full := text
+	if !strings.Contains(text, "://") {
+		full = "http://" + text
+	}
+	parsed, err := url.Parse(full)
+	if err == nil && (parsed.Scheme == "http" || parsed.Scheme == "https") && parsed.Hostname() != "" {
+		// A bare number would be read as an IPv4 address: 7400 would be 0.0.28.232.
+		if _, err := strconv.Atoi(parsed.Hostname()); err != nil {
+			return parsed.Scheme + "://" + parsed.Host, nil
+		}
+	}
+	return "", fmt.Errorf("%s is not a valid node address; expected one like http://10.0.3.7:7400", text)
+}

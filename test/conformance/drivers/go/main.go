@@ -1,0 +1,218 @@
+// The conformance driver for the Go client. The protocol is in test/conformance/README.md.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"example.com/holdfast"
+)
+
+const features = `shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd position failover tls
+invalid`
+
+type fields = map[string]any
+
+type request struct {
+	ID, Hold                   any
+	Op, As, Note, Outer, Inner string
+	Name, Key, Value, Prefix   string
+	TTLMs, WaitMs, MaxHoldMs   *int64
+	Invalid                    bool
+	Resources                  []struct {
+		Lock, Semaphore, Mode string
+		Permits, Capacity     int
+		Slots                 bool
+	}
+}
+
+// call is the state of a request that later requests refer to.
+type call struct {
+	ctx    context.Context // Ends with `cancel` or `resume`.
+	cancel context.CancelFunc
+	lock   *holdfast.Lock
+	resign func() error
+}
+
+var (
+	background = context.Background()
+	client     *holdfast.Client
+	calls      sync.Map
+	output     sync.Mutex
+)
+
+func main() {
+	for input := json.NewDecoder(os.Stdin); ; {
+		var r request
+		if input.Decode(&r) != nil {
+			return
+		}
+		c := &call{}
+		c.ctx, c.cancel = context.WithCancel(background)
+		calls.Store(r.ID, c)
+		go func() {
+			result, err := handle(r, c)
+			if err != nil {
+				result = fields{"error": kindOf(err), "message": err.Error()}
+			} else if result == nil {
+				result = fields{}
+			}
+			emit(r, result)
+		}()
+	}
+}
+
+func emit(r request, line fields) {
+	output.Lock()
+	defer output.Unlock()
+	line["id"] = r.ID
+	_ = json.NewEncoder(os.Stdout).Encode(line)
+}
+
+func kindOf(err error) string {
+	switch {
+	case errors.Is(err, holdfast.ErrDeadlock):
+		return "deadlock"
+	case errors.Is(err, holdfast.ErrLost):
+		return "lost"
+	case errors.Is(err, context.Canceled):
+		return "cancelled"
+	case errors.Is(err, holdfast.ErrLocked), errors.Is(err, context.DeadlineExceeded):
+		return "not-acquired"
+	}
+	return "other"
+}
+
+func duration(ms *int64) time.Duration {
+	if ms == nil {
+		return 0
+	}
+	return time.Duration(*ms) * time.Millisecond
+}
+
+func handle(r request, c *call) (result fields, err error) {
+	found, _ := calls.Load(r.Hold)
+	target, _ := found.(*call)
+	switch r.Op {
+	case "open":
+		client, err = holdfast.New(holdfast.Options{TTL: duration(r.TTLMs), As: r.As, Timeout: 30 * time.Second})
+		return fields{"features": strings.Fields(features)}, err
+	case "acquire":
+		return acquire(r, c)
+	case "cancel", "resume":
+		target.cancel()
+		return nil, nil
+	case "check":
+		return fields{"held": target.lock.Err() == nil}, nil
+	case "write":
+		return nil, target.lock.Write(r.Note)
+	case "release":
+		if target.resign != nil {
+			return nil, target.resign()
+		}
+		return nil, target.lock.Unlock()
+	case "nest":
+		return nil, nest(r, c)
+	case "once":
+		ran, err := client.Once(c.ctx, r.Name, r.Key, func(context.Context, *holdfast.Lock) error { return nil })
+		return fields{"ran": ran}, err
+	case "elect":
+		return elect(r, c)
+	case "observe":
+		return nil, client.Observe(c.ctx, r.Name, func(leader *holdfast.Leader) error {
+			event := fields{"event": "leader", "value": nil}
+			if leader != nil {
+				event["value"] = leader.Value
+			}
+			emit(r, event)
+			return nil
+		})
+	case "changes":
+		return nil, client.Changes(c.ctx, r.Prefix, 0, func(change holdfast.Change) error {
+			emit(r, fields{"event": "change", "state": change.State})
+			return nil
+		})
+	}
+	return nil, fmt.Errorf("unknown operation %q", r.Op)
+}
+
+func acquire(r request, c *call) (fields, error) {
+	var resources []holdfast.Resource
+	for _, each := range r.Resources {
+		resources = append(resources, holdfast.Resource{
+			Name: each.Lock + each.Semaphore, Shared: each.Mode == "shared", Permits: each.Permits, Capacity: each.Capacity, Slots: each.Slots,
+		})
+	}
+	if r.Invalid {
+		resources[0].Name += "\xff"
+	}
+	var options []holdfast.LockOption
+	if r.MaxHoldMs != nil {
+		options = append(options, holdfast.MaxHold(duration(r.MaxHoldMs)))
+	}
+	ctx, lockAll := c.ctx, client.LockAll
+	if duration(r.WaitMs) > 0 {
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeout(ctx, duration(r.WaitMs))
+		defer stop()
+	} else if r.WaitMs != nil {
+		lockAll = client.TryLockAll
+	}
+	lock, err := lockAll(ctx, resources, options...)
+	if err != nil {
+		return nil, err
+	}
+	c.lock = lock
+	held := lock.Context(background)
+	context.AfterFunc(held, func() {
+		if errors.Is(context.Cause(held), holdfast.ErrLost) {
+			emit(r, fields{"event": "lost"})
+		}
+	})
+	return fields{"fence": lock.Fence(), "note": lock.Note(), "slots": append([]int{}, lock.Slots()...)}, nil
+}
+
+func nest(r request, c *call) error {
+	outer, err := client.Lock(background, r.Outer)
+	if err != nil {
+		return err
+	}
+	defer outer.Unlock()
+	emit(r, fields{"event": "outer"})
+	<-c.ctx.Done()
+	inner, err := client.Lock(outer.Context(background), r.Inner)
+	if err != nil {
+		return err
+	}
+	return inner.Unlock()
+}
+
+func elect(r request, c *call) (fields, error) {
+	elected, ended := make(chan int64, 1), make(chan error, 1)
+	c.resign = func() error {
+		c.cancel()
+		return <-ended
+	}
+	go func() {
+		ended <- client.Elect(c.ctx, r.Name, r.Value, func(ctx context.Context, lock *holdfast.Lock) error {
+			select {
+			case elected <- lock.Fence():
+			default:
+			}
+			<-ctx.Done()
+			return nil
+		})
+	}()
+	select {
+	case fence := <-elected:
+		return fields{"fence": fence}, nil
+	case err := <-ended:
+		return nil, err
+	}
+}
