@@ -70,8 +70,11 @@ func (c *Client) acquire(ctx context.Context, resources []Resource, wait time.Du
 	}
 }
 
-// failure names the holder if the caller gave up while waiting.
+// failure returns the error for the caller. It names the holder if the caller gave up while waiting.
 func (a *acquisition) failure(ctx context.Context, err error) error {
+	if a.client.ctx.Err() != nil && ctx.Err() == nil {
+		return ErrClosed
+	}
 	if ctx.Err() == nil || a.blocked == nil {
 		return err
 	}
@@ -79,7 +82,7 @@ func (a *acquisition) failure(ctx context.Context, err error) error {
 	return a.blocked
 }
 
-// attempt sends one claim. If it returns an error, the claim has ended or is being released, so it cannot become a ghost grant.
+// attempt sends one claim. If it returns an error, the claim has ended or is being withdrawn, so it cannot become a ghost grant.
 func (a *acquisition) attempt(ctx context.Context, s *session) (*Lock, response, error) {
 	l := s.register(ctx, a)
 	ctx, stop := joined(ctx, l.ctx)
@@ -94,12 +97,12 @@ func (a *acquisition) attempt(ctx context.Context, s *session) (*Lock, response,
 	sent := a.client.clock.now()
 	last, err := a.client.nodes.ask(ctx, request{method: "POST", path: "/v1/claims", session: s.id, body: body})
 	isRejected := last.Code != "" && hasCode(err, last.Code) && last.Code != "internal" && !last.isRetried
-	if a.client.isNamed() && hasCode(err, "already-held") && a.isCoveredBy(last.Claim) {
-		last.claimView, err = last.Claim, nil
-	}
 	if err == nil && last.State == "waiting" {
 		a.reportWait(ctx, last.claimView)
-		last.claimView, err = l.awaitDecision(ctx, last.Revision)
+		last, err = l.awaitDecision(ctx, last.Revision)
+	}
+	if a.client.isNamed() && last.Code == "already-held" && a.isCoveredBy(last.Claim) {
+		last.claimView, err = last.Claim, nil
 	}
 	if err == nil && last.State == "held" {
 		if err = l.accept(ctx, a.resources, last.claimView, sent); err == nil {
@@ -108,7 +111,8 @@ func (a *acquisition) attempt(ctx context.Context, s *session) (*Lock, response,
 	}
 	s.forget(l)
 	if isRejected || err == nil || a.client.isNamed() {
-		// Other clients of a named holder may be using the claim. If none is, the cluster cancels it, because its poll has ended.
+		// A named holder's claim is not released, because its other clients may be using it. If it is still waiting, the cluster cancels it
+		// once it is no longer polled.
 		s.disown(l)
 	} else {
 		a.client.run(func() { l.release(func(error) {}) })

@@ -60,13 +60,13 @@ func (l *Lock) accept(ctx context.Context, requested []Resource, claim claimView
 	s.mutex.Unlock()
 	if now := s.client.clock.now(); claim.MaxHoldLeftMs != nil && now-sent > 100*time.Millisecond {
 		// The time left counts from the request, so without a fresh one the wait would shorten the hold.
-		var err error
-		if claim, err = l.fetch(ctx, 0); err != nil {
+		fresh, err := l.fetch(ctx, 0)
+		if err != nil {
 			return err
-		} else if claim.State != "held" {
-			return lostError(l.name, errors.New("the cluster ended it: "+claim.Reason))
+		} else if fresh.State != "held" {
+			return lostError(l.name, errors.New("the cluster ended it: "+fresh.Reason))
 		}
-		sent = now
+		claim, sent = fresh.claimView, now
 	}
 	l.fence, l.revision = claim.Fence, claim.Revision
 	for _, r := range requested {
@@ -257,7 +257,7 @@ func (l *Lock) release(report func(error)) {
 	}
 }
 
-// limit moves the hold's deadline forward. The caller holds the session's mutex.
+// limit sets the hold's deadline, unless it has an earlier one. The caller holds the session's mutex.
 func (l *Lock) limit(until time.Duration, cause error) {
 	if until < l.until {
 		l.until, l.untilCause = until, cause

@@ -198,8 +198,8 @@ func (s *session) renewSoon() { signal(s.renew) }
 
 // isUnknown reports whether the cluster no longer has the session.
 func (s *session) isUnknown(ctx context.Context) bool {
-	_, err := s.sendRenewal(ctx, 0)
-	return isSessionOver(err)
+	renewal, err := s.sendRenewal(ctx, 0)
+	return renewal.Code != "" && isSessionOver(err)
 }
 
 // sendRenewal sends one keepalive and applies its result.
@@ -218,7 +218,7 @@ func (s *session) sendRenewal(ctx context.Context, seen int64) (response, error)
 	switch {
 	case !s.isLiveLocked(s.client.clock.now()): // A late response does not revive the lease.
 		return renewal, context.Cause(s.ctx)
-	case isSessionOver(err):
+	case renewal.Code != "" && isSessionOver(err): // Without a response, err may wrap the loss of another session's lock.
 		s.endLocked(err)
 	case err != nil && ctx.Err() == nil:
 		s.failure = err

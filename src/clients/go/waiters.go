@@ -22,7 +22,7 @@ type waiters struct {
 
 // awaitDecision returns the claim, which was waiting at the given revision, once it is held or has ended. An outage does not end the wait
 // while the session is live.
-func (l *Lock) awaitDecision(ctx context.Context, revision int64) (claimView, error) {
+func (l *Lock) awaitDecision(ctx context.Context, revision int64) (response, error) {
 	s := l.session
 	hold := time.Duration(0)
 	mustFetch := s.client.isNamed()
@@ -36,10 +36,10 @@ func (l *Lock) awaitDecision(ctx context.Context, revision int64) (claimView, er
 		if !mustFetch {
 			select {
 			case <-ctx.Done():
-				return claimView{}, context.Cause(ctx)
+				return response{}, context.Cause(ctx)
 			case claim := <-l.decided:
 				if claim.State != "" {
-					return claim, nil
+					return response{claimView: claim}, nil
 				}
 			}
 		}
@@ -53,13 +53,13 @@ func (l *Lock) awaitDecision(ctx context.Context, revision int64) (claimView, er
 }
 
 // fetch reads the claim, long-polling for up to hold while it is waiting.
-func (l *Lock) fetch(ctx context.Context, hold time.Duration) (claimView, error) {
+func (l *Lock) fetch(ctx context.Context, hold time.Duration) (response, error) {
 	path := fmt.Sprintf("/v1/claims/%s?pollMs=%d", l.claim, hold.Milliseconds())
 	found, err := l.session.client.nodes.ask(ctx, request{method: "GET", path: path, session: l.session.id, held: hold})
 	if found.Code == "not-found" {
-		return claimView{State: "ended", Reason: "forgotten"}, nil
+		return response{claimView: claimView{State: "ended", Reason: "forgotten"}}, nil
 	}
-	return found.claimView, err
+	return found, err
 }
 
 // addWaiter ensures that the poll is running. It returns false if the poll started after the revision, and so may miss the decision.
@@ -82,13 +82,13 @@ func (s *session) poll(since int64) {
 		switch {
 		case err == nil:
 			since = polled.Revision
-		case isSessionOver(err):
+		case polled.Code == "session-expired":
 			s.end(err)
 			return
 		case !sleep(s.ctx, retryPause):
 			return
 		}
-		// After a rejection, such as of an expired token, each waiter gets its own error by fetching its claim.
+		// After a rejection, such as of an expired token or an unknown session, each waiter finds out more by fetching its claim.
 		if !s.deliver(polled.Claims, polled.Forgotten || rejectionIn(err) != nil) {
 			return
 		}
