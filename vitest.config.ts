@@ -59,7 +59,6 @@ const longest = [
   "e2e/run-lost",
   "e2e/run-claim",
   "e2e/run-child",
-  "clients/go/go",
   "e2e/languages",
   "e2e/package",
   "e2e/page",

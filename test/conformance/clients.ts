@@ -1,5 +1,8 @@
 /** The clients in this repository, and how to start their drivers. */
+import { execFileSync } from "node:child_process";
 import { join } from "node:path";
+import { hasPython } from "../clients/python/python-program.ts";
+import { goEnvironment, goSkipReason } from "../interop/go/go.ts";
 import { root } from "../support/root.ts";
 import type { DriverCommand } from "./driver.ts";
 
@@ -15,8 +18,23 @@ export const nodeDriver = (file: string): DriverCommand => ({
   command: `"${process.execPath}" "${join(drivers, file)}"`,
 });
 
+function pythonDriver(): DriverCommand | undefined {
+  const environment = { PYTHONPATH: join(root, "src/clients/python") };
+  return hasPython ? { command: `python3 -B "${join(drivers, "python.py")}"`, environment } : undefined;
+}
+
+function goDriver(): DriverCommand | undefined {
+  if (goSkipReason !== undefined) return undefined;
+  const binary = join(root, "test/.artifacts/conformance/go-driver");
+  const env = { ...process.env, ...goEnvironment };
+  execFileSync("go", ["build", "-buildvcs=false", "-o", binary, "."], { cwd: join(drivers, "go"), env });
+  return { command: `"${binary}"` };
+}
+
 export const clients: readonly Client[] = [
   { name: "TypeScript", prepare: () => nodeDriver("typescript.mjs") },
+  { name: "Python", prepare: pythonDriver },
+  { name: "Go", prepare: goDriver },
   { name: "holdfast run", prepare: () => nodeDriver("run.mjs") },
   { name: "client.mjs", prepare: () => nodeDriver("example.mjs") },
 ];

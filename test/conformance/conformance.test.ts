@@ -1,9 +1,10 @@
 /** Runs every scenario with every client, and checks that the scenarios catch the seeded client bugs. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Cluster } from "../e2e/cluster.ts";
+import { readManual } from "../support/manual.ts";
 import { type Client, clients } from "./clients.ts";
 import { Driver, type DriverCommand } from "./driver.ts";
-import type { Feature } from "./features.ts";
+import { documentedFeatures, type Feature } from "./features.ts";
 import { scenarios } from "./scenarios/index.ts";
 import { runScenario, startCluster } from "./scene.ts";
 import { driverWithBug, seededBugs } from "./seeded-bugs.ts";
@@ -40,6 +41,22 @@ beforeAll(async () => {
 });
 
 afterAll(() => shared.destroy());
+
+it.runIf(isFullRun && prepared.every(({ features }) => features !== undefined))(
+  "the manual's table of features matches what the drivers declare",
+  () => {
+    const rows = Object.entries(documentedFeatures).map(([feature, text]) => [
+      text,
+      ...prepared.map(({ features }) => (features?.includes(feature as Feature) ? "yes" : "no")),
+    ]);
+    const table = [["Feature", ...prepared.map(({ name }) => name)], ...rows].map(
+      (row) => `| ${row.join(" | ")} |`,
+    );
+    table.splice(1, 0, `|${"---|".repeat(prepared.length + 1)}`);
+
+    expect(readManual("reference/other-languages.md")).toContain(table.join("\n"));
+  },
+);
 
 describe.concurrent("conformance:", () => {
   if (isFullRun)

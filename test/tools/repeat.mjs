@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const vitest = fileURLToPath(new URL("../../node_modules/vitest/vitest.mjs", import.meta.url));
 const [times = "5", first = String(Math.floor(Math.random() * 1_000_000))] = process.argv.slice(2);
-const files = ["test/tools/sim/scenarios.test.ts", "test/e2e", "test/bridges", "test/clients/go"];
+const files = ["test/tools/sim/scenarios.test.ts", "test/e2e", "test/bridges"];
 const totals = { passed: 0, failed: 0, skipped: 0 };
 const failedSeeds = [];
 

@@ -1,0 +1,131 @@
+"""The driver for the Python client (../README.md). Each request runs in its own task."""
+
+import asyncio
+import json
+import os
+import sys
+import time
+
+from holdfast import Holdfast, LockLost, NotAcquired
+
+FEATURES = (
+    "shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd "
+    "position failover tls clock invalid"
+)
+
+
+def emit(**message):
+    print(json.dumps(message), flush=True)
+
+
+def seconds(ms):
+    return None if ms is None else ms / 1000
+
+
+class Driver:
+    def __init__(self):
+        self.holds, self.tasks, self.resumed, self.watchers = {}, {}, {}, []
+
+    async def open(self, request):
+        self.client = Holdfast(ttl=seconds(request["ttlMs"]), as_=request.get("as"), timeout=30)
+        return {"features": FEATURES.split()}
+
+    async def acquire(self, request):
+        resources = request["resources"]
+        wanted = resources[0]["lock"] + "\ud800" if request.get("invalid") else resources
+        wait, max_hold = seconds(request.get("waitMs")), seconds(request.get("maxHoldMs"))
+        hold = await self.client.lock(wanted, wait=wait, max_hold=max_hold).acquire_async()
+        self.holds[request["id"]] = hold
+        del self.tasks[request["id"]]
+        self.watchers.append(asyncio.ensure_future(self.report_loss(request["id"], hold)))
+        return {"fence": hold.fence, "note": hold.note, "slots": hold.slots}
+
+    async def report_loss(self, hold_id, hold):
+        await hold.lost
+        emit(event="lost", id=hold_id)
+
+    async def cancel(self, request):
+        if request["hold"] in self.tasks:
+            self.tasks[request["hold"]].cancel()
+
+    async def check(self, request):
+        try:
+            self.holds[request["hold"]].check()
+        except LockLost:
+            return {"held": False}
+        return {"held": True}
+
+    async def write(self, request):
+        await self.holds[request["hold"]].write_async(request["note"])
+
+    async def release(self, request):
+        if request["hold"] in self.resumed:  # A leader resigns by returning.
+            return await self.resume(request)
+        # The blocking API, on another thread than the one that acquired the hold.
+        await asyncio.get_running_loop().run_in_executor(None, self.holds[request["hold"]].release)
+
+    async def pause(self, request):
+        self.resumed[request["id"]] = asyncio.Event()
+        await self.resumed[request["id"]].wait()
+
+    async def resume(self, request):
+        self.resumed[request["hold"]].set()
+
+    async def nest(self, request):
+        async with self.client.lock(request["outer"]):
+            emit(event="outer", id=request["id"])
+            await self.pause(request)
+            async with self.client.lock(request["inner"]):
+                pass
+
+    async def once(self, request):
+        result = await self.client.once_async(request["name"], request["key"], lambda _: asyncio.sleep(0))
+        return {"ran": result.ran}
+
+    async def elect(self, request):
+        async def lead(term):
+            emit(id=request["id"], fence=term.fence)
+            await self.pause(request)
+
+        await self.client.elect_async(request["name"], lead, value=request["value"])
+
+    async def observe(self, request):
+        async for leader in self.client.observe_async(request["name"]):
+            emit(event="leader", id=request["id"], value=leader and leader.value)
+
+    async def changes(self, request):
+        async for change in self.client.changes_async(request["prefix"], since=0):
+            emit(event="change", id=request["id"], state=change["state"])
+
+    async def set_clock(self, request):
+        wall = time.time
+        time.time = lambda: wall() + seconds(request["byMs"])
+
+    async def handle(self, request):
+        self.tasks[request["id"]] = asyncio.current_task()
+        try:
+            response = await getattr(self, request["op"].replace("-", "_"))(request) or {}
+        except asyncio.CancelledError:
+            response = {"error": "cancelled"}
+        except Exception as error:
+            response = {"error": code_of(error), "message": repr(error)}
+        emit(id=request["id"], **response)
+
+
+def code_of(error):
+    if isinstance(error, NotAcquired):
+        return "deadlock" if error.code == "deadlock" else "not-acquired"
+    return "lost" if isinstance(error, LockLost) else "other"
+
+
+async def main():
+    driver, reader, handlers = Driver(), asyncio.StreamReader(), []
+    await asyncio.get_running_loop().connect_read_pipe(
+        lambda: asyncio.StreamReaderProtocol(reader), sys.stdin
+    )
+    async for line in reader:
+        handlers.append(asyncio.ensure_future(driver.handle(json.loads(line))))
+    os._exit(0)
+
+
+asyncio.run(main())
