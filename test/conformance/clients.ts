@@ -27,7 +27,8 @@ function goDriver(): DriverCommand | undefined {
   if (goSkipReason !== undefined) return undefined;
   const binary = join(root, "test/.artifacts/conformance/go-driver");
   const env = { ...process.env, ...goEnvironment };
-  execFileSync("go", ["build", "-buildvcs=false", "-o", binary, "."], { cwd: join(drivers, "go"), env });
+  for (const command of [["vet"], ["build", "-buildvcs=false", "-o", binary]])
+    execFileSync("go", [...command, "."], { cwd: join(drivers, "go"), env });
   return { command: `"${binary}"` };
 }
 

@@ -51,7 +51,8 @@ describe.skipIf(goSkipReason !== undefined)("the Go client", () => {
   afterAll(() => cluster.destroy());
 
   it.concurrent("passes gofmt and go vet", async () => {
-    const format = startFile("gofmt", ["-l", goModule, join(root, "test/interop/go")]);
+    const programs = ["interop/go", "conformance", "tools/bench"].map((folder) => join(root, "test", folder));
+    const format = startFile("gofmt", ["-l", goModule, ...programs]);
     expect(await format.ended).toMatchObject({ code: 0, stdout: "" });
     expect(await go("vet", "./...")).toMatchObject({ code: 0 });
   });

@@ -44,7 +44,7 @@ describe.skipIf(!hasTools).concurrent("the Python package", () => {
   afterAll(() => cluster.destroy());
 
   it("passes ruff's lint and format checks", async () => {
-    const files = [source, join(root, "test/interop/python"), ...examples];
+    const files = [source, join(root, "test/interop/python"), join(root, "test/conformance"), ...examples];
     const args = ["--quiet", "--config", "pyproject.toml", ...files];
 
     expect(await run("ruff", ["check", ...args], source, source)).toBe("");
