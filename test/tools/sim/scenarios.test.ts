@@ -108,7 +108,7 @@ describe("sessions across repeated failovers", () => {
   it("a minimum-TTL session renewed three times per TTL survives repeated leader pauses", () => {
     // The client picks members at random. With this seed, the client never keeps picking the paused member
     // for a whole TTL.
-    const scene = new Scene({}, 2);
+    const scene = new Scene({}, 4);
     const client = scene.client();
     client.open(a, 6_000);
     client.request(acquire(a, "kept"));
