@@ -158,6 +158,8 @@ func (c *Client) live(ctx context.Context) (*session, error) {
 		return nil, ErrClosed
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
+	case c.nodes.mismatch.Load() != nil:
+		return nil, c.nodes.mismatch.Load()
 	case c.session != nil && c.session.isLive():
 		return c.session, nil
 	case c.openFailedAt.After(begun): // Otherwise concurrent calls would time out one after another.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -14,6 +15,8 @@ const unreachableFor = 30 * time.Second
 
 // nodes tracks the cluster's members and chooses the node for each attempt.
 type nodes struct {
+	mismatch atomic.Pointer[Error] // Set once the endpoints are known to belong to two clusters.
+
 	transport
 	given      []string
 	timeout    time.Duration
@@ -114,9 +117,9 @@ func (n *nodes) recordFailure(origin string, isUnreachable bool) {
 	}
 }
 
-// checkCluster rejects endpoints of two clusters, with which two processes could hold the same lock. It waits only briefly, so that a dead
-// node does not delay the first lock. It returns false if it needed responses and got none.
-func (n *nodes) checkCluster(ctx context.Context) (hasResponded bool, err error) {
+// checkCluster rejects endpoints of two clusters, with which two processes could hold the same lock. It returns false if it needed
+// responses and got none within the timeout.
+func (n *nodes) checkCluster(ctx context.Context, timeout time.Duration) (hasResponded bool, err error) {
 	n.mutex.Lock()
 	isNeeded := !n.isChecked && len(n.given) > 1
 	n.mutex.Unlock()
@@ -129,7 +132,7 @@ func (n *nodes) checkCluster(ctx context.Context) (hasResponded bool, err error)
 		all.Add(1)
 		go func(i int, origin string) {
 			defer all.Done()
-			views[i], _ = n.send(ctx, origin, request{method: "GET", path: "/v1/cluster", isDirect: true}, false, 300*time.Millisecond)
+			views[i], _ = n.send(ctx, origin, request{method: "GET", path: "/v1/cluster", isDirect: true}, false, timeout)
 		}(i, origin)
 	}
 	all.Wait()
@@ -142,7 +145,9 @@ func (n *nodes) checkCluster(ctx context.Context) (hasResponded bool, err error)
 			first = i
 		} else if view.ClusterID != views[first].ClusterID {
 			both := n.given[first] + " in " + views[first].ClusterID + " and " + n.given[i] + " in " + view.ClusterID
-			return true, &Error{Code: "two-clusters", Detail: "the endpoints belong to two clusters, " + both + ": list the nodes of only one"}
+			mismatch := &Error{Code: "two-clusters", Detail: "the endpoints belong to two clusters, " + both + ": list the nodes of only one"}
+			n.mismatch.Store(mismatch)
+			return true, mismatch
 		}
 	}
 	if count == 0 {

@@ -14,6 +14,9 @@ var (
 	errMaxHold = errors.New("its maximum hold time elapsed")
 )
 
+// firstCheckTimeout is short, so that a dead endpoint does not delay the first lock for long.
+const firstCheckTimeout = 300 * time.Millisecond
+
 // session is one session in the cluster. One goroutine renews it, and another enforces its deadlines (Guarantees §1, rule 9).
 type session struct {
 	client  *Client
@@ -37,7 +40,7 @@ type session struct {
 
 // open opens a session, or joins that of a named holder.
 func (c *Client) open(ctx context.Context) (*session, error) {
-	hasResponded, err := c.nodes.checkCluster(ctx)
+	hasResponded, err := c.nodes.checkCluster(ctx, firstCheckTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +61,7 @@ func (c *Client) open(ctx context.Context) (*session, error) {
 		opened, err := c.nodes.ask(ctx, request{method: "POST", path: "/v1/sessions", body: body})
 		if err == nil && !hasResponded { // The nodes have started since the first check.
 			hasResponded = true
-			_, err = c.nodes.checkCluster(ctx)
+			_, err = c.nodes.checkCluster(ctx, firstCheckTimeout)
 		}
 		switch {
 		case opened.Ended.session.LostHolds && c.isNamed():
@@ -85,6 +88,7 @@ func (c *Client) startSession(id string, sent time.Duration, opened response) *s
 	c.run(s.enforceDeadlines)
 	c.run(func() { s.keepAlive(sent + milliseconds(opened.RenewAfterMs)) })
 	c.run(func() { c.nodes.discover(s.ctx) })
+	c.run(func() { _, _ = c.nodes.checkCluster(s.ctx, attemptTimeout) }) // For endpoints that were slow. A mismatch fails later acquires.
 	return s
 }
 
@@ -238,7 +242,7 @@ func (s *session) sendRenewal(ctx context.Context, seen int64) (response, error)
 func (s *session) applyRenewal(l *Lock) {
 	for _, revoke := range s.renewal.Revokes {
 		if revoke.ClaimID == l.claim {
-			l.limit(s.renewalSent+milliseconds(revoke.LeftMs), errors.New("an operator took it back ("+revoke.Reason+")"))
+			l.limit(s.renewalSent+milliseconds(revoke.LeftMs), errors.New("an operator revoked it ("+revoke.Reason+")"))
 		}
 	}
 	for _, end := range s.renewal.Ended.holds {

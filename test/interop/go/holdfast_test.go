@@ -371,7 +371,7 @@ func TestAloneToldOfEveryLoss(t *testing.T) {
 	}{
 		{func(l *Lock) {
 			operate(t, client, "/v1/claims/"+l.claim+":revoke", map[string]any{"inMs": 2500, "reason": "hotfix"})
-		}, "lock lost: doomed/0: an operator took it back (hotfix)"},
+		}, "lock lost: doomed/0: an operator revoked it (hotfix)"},
 		{func(l *Lock) {
 			operate(t, client, "/v1/claims/"+l.claim+":revoke", map[string]any{"inMs": 0, "reason": "hotfix"})
 		}, "lock lost: doomed/1: the cluster ended it: revoked"},

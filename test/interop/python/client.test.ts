@@ -112,7 +112,7 @@ with Holdfast() as h:
 
     expect(await program.ended, program.output).toBe(0);
     expect(program.output).toBe(
-      "{'py/1': 100, 'py/2': 100} []\n['py/1', 'py/2']\nsuperseded\nwait-timeout\nlost True\npy/taken is lost: an operator took it back (hotfix)\n[0, 1] [2]\n",
+      "{'py/1': 100, 'py/2': 100} []\n['py/1', 'py/2']\nsuperseded\nwait-timeout\nlost True\npy/taken is lost: an operator revoked it (hotfix)\n[0, 1] [2]\n",
     );
   });
 
@@ -383,7 +383,7 @@ h.close()`);
 
     expect(await program.ended, program.output).toBe(0);
     expect(program.output).toMatch(
-      /told True\nlimited is lost: its max_hold is over\ndoomed\ntold True\ndoomed is lost: .*killed/,
+      /told True\nlimited is lost: its max_hold has elapsed\ndoomed\ntold True\ndoomed is lost: .*killed/,
     );
     expect(program.output).toMatch(/a new session has it\n$/);
   });
@@ -721,7 +721,7 @@ for url in ${JSON.stringify(urls)}:
     expect(program.output.split("\n")).toMatchObject([
       expect.stringMatching(/speaks no TLS: write http/),
       expect.stringMatching(/does not speak HTTP/),
-      expect.stringMatching(/no node answers \(connection refused\)/),
+      expect.stringMatching(/no node is responding \(connection refused\)/),
       "",
     ]);
   });
@@ -737,7 +737,7 @@ except HoldfastError as error: print(error.code, error)`,
 
     expect(await program.ended).toBe(0);
     expect(program.output).toMatch(
-      /^unavailable no node answers \(connection refused\); asked: http:.*ENDPOINTS/,
+      /^unavailable no node is responding \(connection refused\); tried: http:.*ENDPOINTS/,
     );
   });
 });
@@ -758,7 +758,7 @@ except HoldfastError as error: print(error.code, error)`,
 
       expect(await program.ended, program.output).toBe(0);
       expect(program.output).toMatch(
-        /^held\ntwo-clusters the endpoints belong to two clusters, .* and .*: name the/,
+        /^held\ntwo-clusters the endpoints belong to two clusters, .* and .*: list the/,
       );
     } finally {
       await other.destroy();

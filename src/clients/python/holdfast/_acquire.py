@@ -100,7 +100,7 @@ class Acquisition:
             if self._is_cancelled:
                 return
             if outcome is None:
-                session.end(session.loss_of(claim) or "its lease is over")
+                session.end(session.loss_of(claim) or "its lease has expired")
                 session.give_up(claim)
                 self._check_not_released(session, {})
                 continue

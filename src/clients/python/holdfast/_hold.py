@@ -41,7 +41,7 @@ class Hold:
         """Set when the hold is lost, before another client can be granted the lock."""
         self._lock = lock
         self._grant: Grant | None = None
-        self._why: str | None = "it was not taken"  # None exactly while the hold is valid.
+        self._why: str | None = "it was not acquired"  # None exactly while the hold is valid.
         self._caller: Caller | None = None
         self._owner: Owner | None = None
         self._permits_owner: str | None = None  # For permits that one process of a named holder has.

@@ -279,7 +279,7 @@ class _Call:
         """Returns true if the claim may still exist, and needs a release."""
         needs_release = self.acquisition.cancel()
         hold = self._hold
-        hold._why = hold._why or "it was not taken"
+        hold._why = hold._why or "it was not acquired"
         hold._unregister()
         if hold._owner is not None and not needs_release:
             hold._owner.remove(hold)

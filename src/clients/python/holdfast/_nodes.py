@@ -44,9 +44,12 @@ class Nodes:
         self._given = self.origins = parse_endpoints(endpoints)
         self._current = self._given[0]  # Where requests start: usually the leader.
         self._timeout = 10.0 if timeout is None else timeout
-        self._is_patient = timeout is not None  # The nodes may be starting together with the application.
+        self._uses_full_timeout = (
+            timeout is not None
+        )  # The nodes may be starting together with the application.
         self._has_responded = False
         self._is_checked = len(self._given) < 2
+        self._clusters: dict[str, str] = {}  # A description of one endpoint for each cluster ID.
         self._discover_at = self._pass_on_until = 0.0
         self._outage: tuple[float, str] | None = None  # The last timeout, unless a node has responded since.
         token = token or os.environ.get("HOLDFAST_TOKEN")
@@ -148,9 +151,9 @@ class Nodes:
             is_late = now + pause >= deadline
             # Before any node has ever responded, a failure is more likely a mistake than an outage.
             is_new = not self._has_responded
-            if is_all_refused and (is_late or (is_new and not self._is_patient and now - started > 2)):
-                remedy = "Start a cluster with `holdfast dev`, or name its nodes in HOLDFAST_ENDPOINTS"
-                text = f"no node answers ({reason}); asked: {', '.join(self.origins)}. {remedy}"
+            if is_all_refused and (is_late or (is_new and not self._uses_full_timeout and now - started > 2)):
+                remedy = "Start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS"
+                text = f"no node is responding ({reason}); tried: {', '.join(self.origins)}. {remedy}"
                 raise HoldfastError("unavailable", text)
             if is_late or (is_new and hopeless.issuperset(self.origins)):
                 raise HoldfastError("unavailable", f"no node completed the request: {reason}")
@@ -168,24 +171,26 @@ class Nodes:
 
     def check_one_cluster(self) -> None:
         """With endpoints of two clusters, two processes could hold the same lock, one in each."""
-        if self._is_checked:
-            return
+        if not self._is_checked:
+            self._query_cluster_ids()
+        if len(self._clusters) > 1:
+            clusters = " and ".join(list(self._clusters.values()))
+            text = f"the endpoints belong to two clusters, {clusters}: list the nodes of only one cluster"
+            raise HoldfastError("two-clusters", text)
+
+    def _query_cluster_ids(self) -> None:
         transport = self._transport.get()
-        found: dict[str, str] = {}
 
         def identify(origin: str) -> None:
             with contextlib.suppress(Exception):  # An endpoint that does not respond is no evidence.
-                view = transport.probe(origin, "/v1/cluster", 2, lambda: False)[1]
-                found[view["clusterId"]] = f"{origin} of {view.get('name') or view['clusterId']}"
+                view = transport.probe(origin, "/v1/cluster", _ATTEMPT_SECONDS, lambda: False)[1]
+                self._clusters[view["clusterId"]] = f"{origin} of {view.get('name') or view['clusterId']}"
 
         threads = [start_thread(functools.partial(identify, each), "check") for each in self._given]
-        deadline = time.monotonic() + 0.3  # A dead endpoint must not delay the first lock for long.
+        # A dead endpoint must not delay the first lock for long. A later response still counts for the next.
+        deadline = time.monotonic() + 0.3
         for thread in threads:
             thread.join(max(0, deadline - time.monotonic()))
-        if len(found) > 1:
-            clusters = " and ".join(list(found.values()))
-            text = f"the endpoints belong to two clusters, {clusters}: name the nodes of one cluster only"
-            raise HoldfastError("two-clusters", text)
         self._is_checked = True
 
     def _maybe_discover(self) -> None:

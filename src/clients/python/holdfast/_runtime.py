@@ -28,9 +28,10 @@ class Runtime:
         with self._opening:
             if self._closed.is_set():
                 raise closed_error()
+            self._nodes.check_one_cluster()
             if self.session is None or self.session.is_over:
                 if self.session is not None:  # A renewal that is still in flight must not revive it.
-                    self.session.end("its lease is over")
+                    self.session.end("its lease has expired")
                 if self._failure is not None and self._failure[0] > started:
                     raise copy.copy(self._failure[1])
                 try:

@@ -61,7 +61,6 @@ class Session:
             raise
 
     def _open(self, fields: Json) -> tuple[float, Json]:
-        self.nodes.check_one_cluster()
         while True:
             sent = now()
             response = self.nodes.ask("POST", "/v1/sessions", {**fields, "sessionId": self.id})
@@ -93,7 +92,7 @@ class Session:
     def deliver(self, claim: Claim, max_hold_until: float, on_loss: Callable[[str], None]) -> str | None:
         """Starts reporting the claim's loss. Returns the reason instead if it is already lost."""
         with self._mutex:
-            claim.limit(max_hold_until, "its max_hold is over")
+            claim.limit(max_hold_until, "its max_hold has elapsed")
             loss = self.loss_of(claim)
             if loss is None:
                 claim.on_loss = on_loss
@@ -106,7 +105,7 @@ class Session:
         if claim.loss is not None:
             return claim.loss
         if self.is_over:
-            return self.end_reason or "its lease is over"
+            return self.end_reason or "its lease has expired"
         return claim.until_reason if now() >= claim.until else None
 
     def remove(self, claim: Claim) -> None:
@@ -190,7 +189,7 @@ class Session:
             self._revokes = {
                 each["claimId"]: (
                     sent + each["leftMs"] / 1000,
-                    f"an operator took it back ({each['reason']})",
+                    f"an operator revoked it ({each['reason']})",
                 )
                 for each in view.get("revokes", [])
             }
@@ -238,7 +237,7 @@ class Session:
 
     def close(self) -> None:
         self._is_closed = True
-        self.end("its Holdfast was closed")
+        self.end("its client was closed")
         if self.name is not None:
             self._retry_releases()  # The process may exit next, and the session lives on.
             return
