@@ -3,6 +3,7 @@
  * clients recover, and whether any lock is lost.
  */
 import { spawn } from "node:child_process";
+import type { ClusterNode } from "../../e2e/cluster.ts";
 import type { BesideSystem } from "./beside.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { runLoad } from "./load-run.ts";
@@ -90,14 +91,15 @@ export function runCrowdsBeside(
   });
 }
 
-function noteOf({ cutOff, lastBackMs = Number.NaN, lost }: CrowdResult): string {
-  return `${cutOff} disconnected, all recovered after ${Math.round(lastBackMs)} ms, ${lost} locks lost`;
+function noteOf({ cutOff, lastBackMs = Number.NaN, lost, elections }: CrowdResult): string {
+  return `${cutOff} disconnected, all recovered after ${Math.round(lastBackMs)} ms, ${lost} locks lost, ${elections ?? "?"} elections`;
 }
 
 async function runCrowd({ at, busy }: Case, plan: CrowdPlan, options: ClusterOptions): Promise<CrowdResult> {
   const { sessions: clients, speaksTls } = plan;
   const cluster = await BenchCluster.start({ ...options, speaksTls, connections: clients + 900 });
   const leader = await cluster.leader();
+  const firstTerm = await termOf(leader);
   const others = cluster.nodes.filter((node) => node !== leader);
   const nodes = at === "another node" ? [...others, leader] : [leader, ...others];
   const endpoints = nodes.map(({ endpoint }) => endpoint);
@@ -138,6 +140,7 @@ async function runCrowd({ at, busy }: Case, plan: CrowdPlan, options: ClusterOpt
     ),
   );
   await stopBusy();
+  const elections = (await termOf(await cluster.leader())) - firstTerm;
   await cluster.destroy();
   const outcomes = runs.flatMap(({ crowd }) => crowd ?? []);
   const sum = (pick: (outcome: (typeof outcomes)[number]) => number): number =>
@@ -159,7 +162,13 @@ async function runCrowd({ at, busy }: Case, plan: CrowdPlan, options: ClusterOpt
     halfBackMs: backMs[Math.floor(backMs.length / 2)],
     lastBackMs: backMs.at(-1),
     lost: sum(({ lost }) => lost),
+    elections,
   });
+}
+
+async function termOf({ url }: ClusterNode): Promise<number> {
+  const { term } = (await (await fetch(`${url}/v1/cluster`)).json()) as { readonly term: number };
+  return term;
 }
 
 /** Measures a node's CPU and memory usage between `start` and `end`. */

@@ -1,6 +1,6 @@
 /**
  * W4: injects faults into the leader of each replicated system, in alternating rounds. Each system, including
- * Holdfast, has one driver (peers/main.ts) and one cluster, which is healed between rounds.
+ * Holdfast, runs under a driver (peers/main.ts). The other systems' clusters are healed between rounds.
  */
 import { type BesideSystem, startBeside } from "./beside.ts";
 import type { ClusterOptions } from "./cluster.ts";
@@ -52,7 +52,7 @@ export function failoverRounds({ repetitions, faults, others }: FailoverPlan): r
 export function failoverSteps(plan: FailoverPlan): readonly Step[] {
   return failoverRounds(plan).map(({ name, fault, round }) => ({
     title: `W4, ${name}, leader ${faultLabels[fault]}, round ${round}`,
-    seconds: name === "Holdfast" ? 3 : name === "ZooKeeper" ? (fault === "kill" ? 8 : 23) : 4.5,
+    seconds: name === "Holdfast" ? 6 : name === "ZooKeeper" ? (fault === "kill" ? 8 : 23) : 4.5,
   }));
 }
 
@@ -66,7 +66,7 @@ export async function runFailovers(
   for (const each of failoverRounds(plan)) {
     const { name, fault } = each;
     progress.begin();
-    const warmupMs = drivers.has(name) || plan.isQuick ? 1_000 : 5_000;
+    const warmupMs = plan.isQuick ? 1_000 : name === "Holdfast" ? 2_000 : drivers.has(name) ? 1_000 : 5_000;
     const driver =
       drivers.get(name) ??
       (await startBeside(name, driverCommand({ name, data, warmupMs: 0 }, plan.isolation), cleanUps));
@@ -81,6 +81,10 @@ export async function runFailovers(
     });
     measured.push({ ...each, repetition });
     progress.note(formatRepetition(repetition));
+    // For a few minutes after a failover, Holdfast waits longer before it suspects the new leader.
+    if (name !== "Holdfast") continue;
+    await driver.stop();
+    drivers.delete(name);
   }
   for (const driver of drivers.values()) await driver.stop();
   const rowsOf = (system: string): readonly FailoverRow[] =>
@@ -88,15 +92,13 @@ export async function runFailovers(
       const own = measured.filter((each) => each.name === system && each.fault === fault);
       return { fault, clients, attemptMs, boundMs, repetitions: own.map(({ repetition }) => repetition) };
     });
-  const theirs = [...drivers.values()]
-    .filter(({ name }) => name !== "Holdfast")
-    .map(({ name, description, version }) => ({
-      name,
-      description,
-      version,
-      windows: [],
-      failovers: rowsOf(name),
-    }));
+  const theirs = [...drivers.values()].map(({ name, description, version }) => ({
+    name,
+    description,
+    version,
+    windows: [],
+    failovers: rowsOf(name),
+  }));
   return { ours: rowsOf("Holdfast"), theirs };
 }
 

@@ -42,6 +42,8 @@ nodes, has a 15 s session, and acquires and releases its own lock in a closed lo
   figures depend on that session timeout and on \`syncLimit\` (10 s in the sample configuration). It gets at most 3 rounds per fault.
 - A round ends when every client has had three grants after the fault, or after 30 s. The failed node then rejoins, and the next round
   starts with new clients.
+- Holdfast gets a new cluster for each round, so its figures are for a first failure. For a few minutes after a leader change, it waits up
+  to the election timeout before it replaces another silent leader.
 - Each node runs in its own network namespace, attached to a private bridge. To cut off the leader, the benchmark detaches it from the
   bridge, which silently drops its packets to and from members and clients. Without namespaces, that fault is skipped and the nodes use loopback.
 

@@ -212,6 +212,8 @@ export interface CrowdResult {
   readonly halfBackMs?: number;
   readonly lastBackMs?: number;
   readonly lost: number;
+  /** The increase of the Raft term during the whole run. 1 means that only the killed leader was replaced. */
+  readonly elections?: number;
 }
 
 /** The results of W5. */

@@ -117,11 +117,15 @@ export function headlinesOf(result: BenchResult): string | undefined {
     (other) =>
       `${figure(compare(many, other)?.times, 1)}× ${other.name} ${/\d+\.\d+/.exec(other.version)?.[0]}`,
   );
+  const etcd = result.beside
+    .find(({ name }) => name === "etcd")
+    ?.failovers?.find(({ fault }) => fault === "stop");
+  const etcdMs = etcd && median(etcd.repetitions.map(({ nobodyMs: outageMs }) => outageMs));
   return [
     `Version ${result.version} (commit \`${result.commit?.slice(0, 8)}\`):`,
     "",
     `- **Throughput:** about ${rounded} acquire-release cycles per second with 64 clients: ${others.join(" and ")}.`,
-    `- **Failover:** a median of ${figure(killedMs)} ms if the leader's process is killed, and ${figure(stoppedMs / 1000, 1)} s if it stops responding.`,
+    `- **Failover:** a median of ${figure(killedMs)} ms if the leader's process is killed, and ${figure(stoppedMs)} ms if it stops responding${etcdMs === undefined ? "" : ` (etcd: ${figure(etcdMs)} ms)`}.`,
   ].join("\n");
 }
 

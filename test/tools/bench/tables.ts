@@ -422,14 +422,16 @@ export function crowdTable(crowds: readonly CrowdResult[]): string {
       "50% recovered (s)",
       "all recovered (s)",
       "locks lost",
+      "elections",
     ],
-    crowds.map(({ system, at, busy, leader, cutOff, halfBackMs, lastBackMs, lost }) => [
+    crowds.map(({ system, at, busy, leader, cutOff, halfBackMs, lastBackMs, lost, elections }) => [
       `${system === undefined ? "" : `${system}, `}${at}${busy === 0 ? "" : `; ${busy} CPU-bound processes`}`,
       figure(leader === undefined ? undefined : 100 * leader.cores),
       figure(cutOff),
       seconds(halfBackMs),
       seconds(lastBackMs),
       figure(lost),
+      figure(elections),
     ]),
   );
 }
