@@ -726,7 +726,7 @@ class Chaos {
       }
       case 9:
         if (member.fetch === undefined) return;
-        if (random.chance(0.3)) {
+        if (random.chance(0.5)) {
           this.counts.lostFetches++;
           member.fetch = undefined;
           return;
