@@ -25,7 +25,7 @@ export const condaForge = {
   "kube-apiserver": "kubernetes-server",
   kubectl: "kubernetes-client",
   // The tools for the Python client. They are pinned, because each release of a linter finds new problems.
-  ruff: "ruff=0.16.9 mypy=2.3.0 pytest=9.1.1 gevent=26.4.0 opentelemetry-sdk=1.45.1 pip",
+  ruff: "ruff=0.16.9 mypy=2.3.0 pytest=9.1.1 gevent=26.4.0 opentelemetry-sdk=1.44.0 pip",
   terraform: "terraform",
   tofu: "opentofu",
   traefik: "traefik",
