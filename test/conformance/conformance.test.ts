@@ -7,7 +7,7 @@ import { Driver, type DriverCommand } from "./driver.ts";
 import { documentedFeatures, type Feature } from "./features.ts";
 import { scenarios } from "./scenarios/index.ts";
 import { runScenario, startCluster } from "./scene.ts";
-import { driverWithBug, seededBugs } from "./seeded-bugs.ts";
+import { driverWithBug, type SeededBug, seededBugs } from "./seeded-bugs.ts";
 
 const { CONFORMANCE_DRIVER: ownDriver, CONFORMANCE_CLIENT: chosenName } = process.env;
 const isFullRun = ownDriver === undefined && chosenName === undefined;
@@ -58,21 +58,28 @@ it.runIf(isFullRun && prepared.every(({ features }) => features !== undefined))(
   },
 );
 
-describe.concurrent("conformance:", () => {
-  if (isFullRun)
-    for (const bug of seededBugs)
-      it(`a client that ${bug.name} fails`, async () => {
-        const scenario = scenarios.find(({ title }) => title.includes(bug.scenario));
-        if (scenario === undefined) throw new Error(`no scenario's title contains "${bug.scenario}"`);
+function testSeededBug(bug: SeededBug): void {
+  it.concurrent(`a client that ${bug.name} fails`, async ({ expect: ownExpect }) => {
+    const scenario = scenarios.find(({ title }) => title.includes(bug.scenario));
+    if (scenario === undefined) throw new Error(`no scenario's title contains "${bug.scenario}"`);
 
-        await expect(runScenario(scenario, driverWithBug(bug), shared)).rejects.toThrow(bug.failure);
-      });
+    await ownExpect(runScenario(scenario, driverWithBug(bug), shared)).rejects.toThrow(bug.failure);
+  });
+}
+
+// These bugs show for a few seconds only, so they must not compete for the CPU with starting clusters.
+describe.runIf(isFullRun)("seeded bugs:", () => {
+  for (const bug of seededBugs) if (bug.hangs !== true) testSeededBug(bug);
+});
+
+describe("conformance:", () => {
+  for (const bug of seededBugs) if (isFullRun && bug.hangs === true) testSeededBug(bug);
 
   for (const scenario of scenarios)
     for (const { name, command, features } of prepared) {
       const title = `${name} ${scenario.title}`;
-      if (command === undefined) it.skip(`${title} (the language is not installed)`);
+      if (command === undefined) it.concurrent.skip(`${title} (the language is not installed)`);
       else if ((scenario.needs ?? []).every((feature) => features?.includes(feature)))
-        it(title, () => runScenario(scenario, command, shared));
+        it.concurrent(title, () => runScenario(scenario, command, shared));
     }
 });

@@ -13,6 +13,8 @@ export interface SeededBug {
   /** A part of the scenario's title. */
   readonly scenario: string;
   readonly failure: RegExp;
+  /** True if the scenario fails by timing out. */
+  readonly hangs?: true;
 }
 
 const twoHolders = /two holders/;
@@ -86,6 +88,7 @@ export const seededBugs: readonly SeededBug[] = [
     change: ["async #giveUp() {", "async #giveUp() { return;"],
     scenario: "ghost grant",
     failure: /the ghost grant/,
+    hangs: true,
   },
   {
     name: "replaces invalid Unicode in names",
@@ -103,6 +106,7 @@ export const seededBugs: readonly SeededBug[] = [
     change: ["endpoints.length < 2", "true"],
     scenario: "two clusters",
     failure: /waiting for the rejection/,
+    hangs: true,
   },
 ];
 

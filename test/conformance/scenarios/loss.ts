@@ -78,7 +78,7 @@ export const loss: readonly Scenario[] = [
     title: "gives up a hold at its maximum hold time",
     needs: ["max-hold"],
     async run(scene) {
-      const held = await holder(scene, { maxHoldMs: shortTtlMs / 2 });
+      const held = await holder(scene, { maxHoldMs: shortTtlMs / 2 }, { ttlMs: 2 * shortTtlMs });
       held.proxy.partition();
       await expectLossByDeadline(scene, held);
       await expectLossBeforeGrant(scene, held);
