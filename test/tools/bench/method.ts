@@ -3,11 +3,11 @@ import { installCommand } from "./peers/systems.ts";
 
 export const method = `## Method
 
-To repeat the comparison on Debian 12, which takes about 20 minutes and needs an otherwise idle machine:
+To repeat the comparison on Debian 12, which takes about 15 minutes and needs an otherwise idle machine:
 
 \`\`\`sh
 ${installCommand(["etcd", "ZooKeeper", "Redis"])} iproute2
-npm run bench -- --beside etcd --beside ZooKeeper --beside Redis --clients 1,64,256 --window 4 --reps 10
+npm run bench -- --beside etcd --beside ZooKeeper --beside Redis --clients 1,64 --window 3 --reps 10
 \`\`\`
 
 The benchmark starts its own servers with temporary directories, so the services that these packages install can be stopped. Its drivers
