@@ -13,7 +13,7 @@ export const debian = {
   logrotate: "logrotate",
   nginx: "nginx-light",
   promtool: "prometheus",
-  python3: "python3-kazoo python3-redis",
+  python3: "python3-kazoo python3-redis python3-tooz",
   uwsgi: "uwsgi-plugin-python3",
   "zkServer.sh": "zookeeper",
 } as const;
@@ -49,5 +49,5 @@ export function find(program: ExternalProgram): string | undefined {
 /** Returns the system Python, which sees Debian's modules, or undefined if a required module is missing. */
 function findPython(): string | undefined {
   const python = "/usr/bin/python3";
-  return spawnSync(python, ["-c", "import kazoo, redis"]).status === 0 ? python : undefined;
+  return spawnSync(python, ["-c", "import kazoo, redis, tooz"]).status === 0 ? python : undefined;
 }

@@ -83,3 +83,21 @@ it.skipIf(python === undefined)(
     expect(stdout).toBe("held\n");
   },
 );
+
+const toozProgram = `
+import sys
+from tooz import coordination
+members = [coordination.get_coordinator(f"redis://127.0.0.1:{sys.argv[1]}", name) for name in (b"a", b"b")]
+for member in members:
+    member.start()
+one, two = (member.get_lock(b"job") for member in members)
+print(one.acquire(False), two.acquire(False), one.heartbeat(), one.release(), two.acquire(False))
+for member in members:
+    member.stop()
+`;
+
+it.skipIf(python === undefined)("tooz acquires, renews and releases a lock", async () => {
+  const { stdout } = await runFile(python as string, ["-c", toozProgram, String(ports[0])]);
+
+  expect(stdout).toBe("True False True True True\n");
+});

@@ -166,6 +166,13 @@ const set: Command = (space, [key, value, ...options]) => {
   return ok;
 };
 
+/** Unlike GET, returns nil instead of an error for a key of another type. */
+const getMany: Command = (space, keys) =>
+  keys.map((key) => {
+    const { value } = space.get(key);
+    return typeof value === "string" ? value : null;
+  });
+
 function add(sign: 1 | -1): Command {
   return (space, [key, by = "1"]) => {
     const sum = sign * integer(by) + integer(stringValueOf(readKey(space, key, true)) ?? "0");
@@ -251,6 +258,9 @@ const descending: Command = (space, [key, from, to]) => {
 const commands: ReadonlyMap<string, readonly [least: number, most: number, Command]> = new Map([
   ["SET", [2, Infinity, set]],
   ["SETNX", [2, 2, (space, [key, value]) => (set(space, [key, value, "NX"]) === ok ? 1 : 0)]],
+  ["SETEX", [3, 3, (space, [key, time, value]) => set(space, [key, value, "EX", time])]],
+  ["PSETEX", [3, 3, (space, [key, time, value]) => set(space, [key, value, "PX", time])]],
+  ["MGET", [1, Infinity, getMany]],
   ["GET", [1, 1, (space, [key]) => stringValueOf(readKey(space, key)) ?? null]],
   ["INCR", [1, 1, add(1)]],
   ["DECR", [1, 1, add(-1)]],
