@@ -245,7 +245,7 @@ class Client implements Holdfast {
     });
     this.#claims = createClaims({ requests: this.#requests, host, timeoutMs });
     this.locks = createWebLocks({
-      withLock: (name, given, work) => this.withLock(name, given, work),
+      withLock: (name, given, work) => this.#owners.detached(() => this.withLock(name, given, work)),
       get: (path) => this.#get(path),
     });
   }

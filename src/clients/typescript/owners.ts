@@ -48,6 +48,12 @@ export class Owners {
     };
   }
 
+  /** Runs `work` without the owner of the enclosing callback. */
+  detached<T>(work: () => T): T {
+    const owners = new Map(storage.getStore());
+    return owners.delete(this) ? storage.run(owners, work) : work();
+  }
+
   run<T>(owner: ClientOwner, work: () => Promise<T>): Promise<T> {
     // Drop finished owners. Otherwise, a chain of callbacks that each create a new client would keep all
     // earlier clients alive.

@@ -1,16 +1,17 @@
 /**
- * An implementation of the Web Locks API (`navigator.locks`), for code written against that API. It differs
- * from the standard in two ways: `steal` is rejected, and locks are cluster-wide.
+ * An implementation of the Web Locks API (`navigator.locks`), for code written against that API. Locks are
+ * cluster-wide. docs/guides/migrating.md lists the other differences from the specification.
  */
 import type { ListView, LockView } from "../../api/types.ts";
 import type { ApiResponse } from "./attempt.ts";
-import { AlreadyHeldError, expectView, NotAcquiredError } from "./errors.ts";
+import { expectView, NotAcquiredError } from "./errors.ts";
 import type { Lock } from "./hold.ts";
 import {
   checkOptions,
   type LockOptions,
   type LockRequestOptions,
   requestOptions,
+  signalIn,
   type Work,
   workIn,
 } from "./options.ts";
@@ -47,6 +48,10 @@ export interface WebLocks {
 }
 
 export interface WebLocksOptions {
+  /**
+   * Must treat each call as a separate owner. In the specification, a request made inside a callback queues
+   * like any other, even for the lock that the callback holds.
+   */
   readonly withLock: <T>(name: string, options: LockOptions, work: Work<T>) => Promise<T>;
   /** Sends a GET request. Rejects like the client's other calls. */
   readonly get: (path: string) => Promise<ApiResponse>;
@@ -73,16 +78,7 @@ export function createWebLocks({ withLock, get }: WebLocksOptions): WebLocks {
     async request<T>(name: string, ...rest: [LockCallback<T>] | [LockRequestOptions, LockCallback<T>]) {
       const [options, callback] = workIn("request", rest);
       checkOptions("request", options, requestOptions);
-      const {
-        ifAvailable = false,
-        steal = false,
-        ...others
-      } = options as typeof options & { steal?: boolean };
-      const wanted = { mode: "exclusive", ...others, ...(ifAvailable ? { waitMs: 0 } : {}) } as const;
-      if (steal)
-        throw new TypeError(
-          "steal is not supported: a client cannot take a lock from its holder, but an operator can kill the holder's session",
-        );
+      const wanted = lockOptionsOf(options ?? {});
       let isCalled = false;
       try {
         return await withLock(name, wanted, (lock) => {
@@ -90,9 +86,8 @@ export function createWebLocks({ withLock, get }: WebLocksOptions): WebLocks {
           return callback(lock);
         });
       } catch (error) {
-        const isTaken = error instanceof NotAcquiredError || error instanceof AlreadyHeldError;
         // Errors thrown by the callback propagate to the caller.
-        if (!ifAvailable || isCalled || !isTaken) throw error;
+        if (!options?.ifAvailable || isCalled || !(error instanceof NotAcquiredError)) throw error;
         return callback(null);
       }
     },
@@ -110,4 +105,20 @@ export function createWebLocks({ withLock, get }: WebLocksOptions): WebLocks {
       return { held, pending };
     },
   };
+}
+
+/** Validates the options of `request`, with the error classes of the specification, and converts them. */
+function lockOptionsOf(options: LockRequestOptions & { readonly steal?: boolean }): LockOptions {
+  const { ifAvailable = false, steal = false, mode = "exclusive", ...others } = options;
+  if (mode !== "exclusive" && mode !== "shared")
+    throw new TypeError(`request: mode must be "exclusive" or "shared", but got ${JSON.stringify(mode)}`);
+  const signal = signalIn(options);
+  if (steal) throw notSupported("steal is not supported; an operator can run `holdfast revoke` instead");
+  if (!ifAvailable) return { ...others, mode };
+  if (signal !== undefined) throw notSupported("signal cannot be used with ifAvailable, which does not wait");
+  return { ...others, mode, waitMs: 0 };
+}
+
+function notSupported(message: string): Error {
+  return new DOMException(`request: ${message}`, "NotSupportedError");
 }
