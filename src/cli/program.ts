@@ -3,6 +3,7 @@
  * runs.
  */
 import { Command } from "commander";
+import { bridgeCommands } from "./commands/bridge.declare.ts";
 import { accessCommands, clusterCommands } from "./commands/cluster.declare.ts";
 import { agentCommands, lockCommands, semaphoreCommands, sessionCommands } from "./commands/locks.declare.ts";
 import { nodeCommands } from "./commands/nodes.declare.ts";
@@ -35,6 +36,7 @@ export function createProgram(host: ProgramHost, version: string): Command {
   declareAll(program, host, "Cluster:", clusterCommands, connection);
   declareAll(program, host, "Access control:", accessCommands, connection);
   declareAll(program, host, "Coding agents:", agentCommands, connection);
+  declareAll(program, host, "Bridges:", bridgeCommands, connection);
   declareAll(program, host, "Other:", {
     "completion <shell>": {
       summary: "print a completion script for bash, zsh or fish",
