@@ -1,56 +1,27 @@
-/**
- * Tests docs/bridges/opentofu.mjs against a secured cluster, using both the requests that OpenTofu sends and
- * invalid requests. `npm run clients` tests the bridge with OpenTofu itself.
- */
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { request } from "node:http";
-import { connect } from "node:net";
+/** Sends the requests of the `http` backend to the bridge. test/interop/opentofu.test.ts uses the real tools. */
+import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
-import { afterAll, beforeAll, expect, it } from "vitest";
-import { endAll, run, startFile, until } from "../cli/process.ts";
-import { Cluster, statusOf } from "../e2e/cluster.ts";
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { endAll, run, start, until } from "../cli/process.ts";
+import type { Cluster } from "../e2e/cluster.ts";
+import { startShortCluster } from "../e2e/run-harness.ts";
 import { freePorts } from "../support/ports.ts";
-import { root } from "../support/root.ts";
 
-const bridge = join(root, "docs/bridges/opentofu.mjs");
 let cluster: Cluster;
 let port: number;
-/** Environment variables for connecting with the admin token. */
-let access: Readonly<Record<string, string>>;
-const states = (): string => join(cluster.directory, "states");
+let name: string;
+let file: string;
+let tests = 0;
+
+const environment = () => ({ HOLDFAST_ENDPOINTS: cluster.urls.join() });
+const holdfast = (...args: string[]) => run(args, { environment: environment() });
 
 beforeAll(async () => {
-  const edit = (yaml: string): string => yaml.replace("lockDelayMs: 5000", "lockDelayMs: 500");
-  cluster = await Cluster.create({ inProcess: true, size: 1, edit });
-  const inDirectory = (name: string): string => join(cluster.directory, name);
-  await run(["cert", "--config", cluster.configPath]);
-  const yaml = readFileSync(cluster.configPath, "utf8");
-  writeFileSync(cluster.configPath, yaml.replace(/^(# )?security: .*$/m, "security: { tls: tls }"));
-  for (const node of cluster.nodes) node.start();
-  access = {
-    HOLDFAST_ENDPOINTS: cluster.urls.join().replaceAll("http:", "https:"),
-    HOLDFAST_CA: inDirectory("tls/ca.crt"),
-    HOLDFAST_TOKEN_FILE: inDirectory("tls/admin.token"),
-  };
-  // With `--timeout`, the command waits until the nodes are listening.
-  const args = [
-    "token",
-    "set",
-    "tofu",
-    "acquire:tofu/",
-    "--to",
-    inDirectory("tofu.token"),
-    "--timeout",
-    "1m",
-  ];
-  const created = await run(args, { environment: access });
-  expect(created).toMatchObject({ code: 0 });
-  mkdirSync(states());
+  cluster = await startShortCluster({ inProcess: true, size: 1 });
+  mkdirSync(join(cluster.directory, "states"));
   [port = 0] = await freePorts(1);
-  const environment = { ...access, HOLDFAST_TOKEN_FILE: inDirectory("tofu.token") };
-  startFile(process.execPath, [bridge, states(), String(port)], { environment });
-  await until(async () => (await statusOf(`http://127.0.0.1:${port}/none`)) === 404);
+  const args = ["bridge", "opentofu", join(cluster.directory, "states"), "--port", String(port)];
+  await start(args, { environment: environment() }).waitForOutput("stderr", /serving/);
 });
 
 afterAll(async () => {
@@ -58,140 +29,147 @@ afterAll(async () => {
   await cluster.destroy();
 });
 
-interface BridgeResponse {
-  readonly status: number | undefined;
-  readonly body: string;
+beforeEach(() => {
+  name = `shop/${++tests}`;
+  file = join(cluster.directory, "states", `shop%2F${tests}.tfstate`);
+});
+
+async function send(method: string, suffix = "", body?: string, headers = {}) {
+  const response = await fetch(`http://127.0.0.1:${port}/${name}${suffix}`, {
+    method,
+    headers,
+    body: body ?? null,
+  });
+  return { status: response.status, text: await response.text() };
 }
 
-/**
- * Sends a request without normalizing its path. If `content-length` is given explicitly, the request is left
- * unfinished.
- */
-function send(
-  method: string,
-  path: string,
-  body = "",
-  headers: Readonly<Record<string, string>> = {},
-): Promise<BridgeResponse> {
-  return new Promise((resolve, reject) => {
-    const length =
-      "transfer-encoding" in headers ? {} : { "content-length": String(Buffer.byteLength(body)) };
-    const sent = request(
-      { port, host: "127.0.0.1", method, path, headers: { ...length, ...headers } },
-      (response) => {
-        void text(response).then((body) => {
-          resolve({ status: response.statusCode, body });
-          sent.destroy();
-        });
-      },
-    );
-    sent.on("error", reject);
-    sent.write(body);
-    if (headers["content-length"] === undefined) sent.end();
-  });
+const info = (id: string) => JSON.stringify({ ID: `${id}-${tests}`, Who: `${id}@host` });
+const lock = (id: string) => send("LOCK", "", info(id));
+const unlock = (id: string) => send("UNLOCK", "", info(id));
+const write = (id: string, state: string) => send("POST", `?ID=${id}-${tests}`, state);
+const ok = { status: 200 };
+
+async function apply(id: string, state: string): Promise<void> {
+  expect([await lock(id), await write(id, state), await unlock(id)]).toMatchObject([ok, ok, ok]);
 }
 
-const lock = (path: string, ID: string): Promise<BridgeResponse> =>
-  send("LOCK", path, JSON.stringify({ ID, Who: `${ID}@web3` }));
-const unlock = (path: string, ID: string): Promise<BridgeResponse> =>
-  send("UNLOCK", path, JSON.stringify({ ID }));
-const write = (path: string, ID: string, state: string): Promise<BridgeResponse> =>
-  send("POST", `${path}?ID=${ID}`, state);
+describe("the OpenTofu bridge", () => {
+  it("reports no state until the first write, even after a run that wrote nothing", async () => {
+    expect([await lock("plan"), await unlock("plan"), await send("GET")]).toMatchObject([
+      ok,
+      ok,
+      { status: 404 },
+    ]);
 
-it("the OpenTofu bridge accepts a state upload only from the run that holds the lock", async () => {
-  const state = JSON.stringify({ serial: 1, name: "Größe ".repeat(100_000) });
+    await apply("a", "one");
 
-  expect((await lock("/shop/prod", "ann")).status).toBe(200);
-  // OpenTofu retries when a response is lost.
-  expect((await lock("/shop/prod", "ann")).status).toBe(200);
-  const rejected = await lock("/shop/prod", "bob");
-  expect(rejected.status).toBe(409);
-  expect(JSON.parse(rejected.body)).toMatchObject({ ID: "ann", Who: "ann@web3" });
-  expect((await write("/shop/prod", "bob", "{}")).status).toBe(409);
-  expect((await send("POST", "/shop/prod", "{}")).status).toBe(400);
-  expect((await write("/shop/prod", "ann", state)).status).toBe(200);
-  expect(await send("GET", "/shop/prod")).toEqual({ status: 200, body: state });
-
-  expect((await unlock("/shop/prod", "bob")).status).toBe(409);
-  expect((await unlock("/shop/prod", "ann")).status).toBe(200);
-  expect((await write("/shop/prod", "ann", "{}")).status).toBe(409);
-  expect((await lock("/shop/prod", "bob")).status).toBe(200);
-  expect((await unlock("/shop/prod", "bob")).status).toBe(200);
-  expect(await send("GET", "/shop/prod")).toEqual({ status: 200, body: state });
-});
-
-it("the OpenTofu bridge handles pipelined requests in order", async () => {
-  const requests = [
-    "LOCK /turns ann",
-    "POST /turns?ID=ann ann",
-    "UNLOCK /turns ann",
-    "LOCK /turns bob",
-    "POST /turns?ID=bob bob",
-  ];
-  const socket = connect(port, "127.0.0.1");
-  for (const [i, line] of requests.entries()) {
-    const [method, path, ID] = line.split(" ");
-    const body = JSON.stringify({ ID });
-    const connection = i === requests.length - 1 ? "close" : "keep-alive";
-    const headers = `host: localhost\r\nconnection: ${connection}\r\ncontent-length: ${body.length}`;
-    socket.write(`${method} ${path} HTTP/1.1\r\n${headers}\r\n\r\n${body}`);
-  }
-
-  expect((await text(socket)).match(/(?<=HTTP\/1.1 )\d+/g)).toEqual(requests.map(() => "200"));
-  expect((await send("GET", "/turns")).body).toBe('{"ID":"bob"}');
-});
-
-it("the OpenTofu bridge rejects a state upload from a run whose lock was revoked", async () => {
-  await lock("/taken", "ann");
-  expect(await run(["revoke", "tofu/taken", "--reason", "hotfix"], { environment: access })).toMatchObject({
-    code: 0,
+    expect(await send("GET")).toEqual({ status: 200, text: "one" });
   });
 
-  expect((await write("/taken", "ann", "{}")).status).toBe(500);
-  expect((await write("/taken", "ann", "{}")).status).toBe(409);
-  // No other run may start until the revoked run unlocks, because the revoked run is still working.
-  expect((await lock("/taken", "bob")).status).toBe(409);
-  await unlock("/taken", "ann");
-  await until(async () => (await lock("/taken", "bob")).status === 200);
-});
+  it.each([
+    ["missing", () => rmSync(file)],
+    ["not the version", () => writeFileSync(file, "one")],
+  ])("rejects reads and locks if the file is %s, until it is restored", async (problem, damage) => {
+    await apply("a", "one");
+    await apply("b", "two");
+    damage();
 
-it("the OpenTofu bridge reports the holder of a lock that was acquired outside OpenTofu", async () => {
-  const args = ["acquire", "tofu/frozen", "--as", "freeze by ann", "--ttl", "1h"];
-  expect(await run(args, { environment: access })).toMatchObject({ code: 0 });
+    const rejected = { status: 409, text: expect.stringContaining(problem) };
+    expect([await send("GET"), await lock("c")]).toEqual([rejected, rejected]);
 
-  const { status, body } = await lock("/frozen", "bob");
+    writeFileSync(file, "two");
+    await apply("d", "three");
+  });
 
-  expect(status).toBe(409);
-  expect(JSON.parse(body).Info).toContain("freeze by ann");
-});
+  it("accepts the folder as it is once the note is cleared", async () => {
+    await apply("a", "one");
+    writeFileSync(file, "older");
 
-it("the OpenTofu bridge stores each state in its own file, even for paths with traversal or escapes", async () => {
-  const paths = ["/a/b", "/a-b", "/a%2Fb", "/%2e%2e%2fa", "/../../c", "//[", "/"];
-  for (const path of paths) {
-    await lock(path, "ann");
-    await write(path, "ann", path);
-  }
+    await holdfast("run", `tofu/${name}`, "--", process.execPath, "bin/holdfast.js", "note", "");
 
-  for (const path of paths.slice(0, 5)) expect((await send("GET", path)).body).toBe(path);
-  const files = ["%252e%252e%252fa", "a%252Fb", "a%2Fb", "a-b", "c"].map((name) => `${name}.tfstate`);
-  expect(readdirSync(states())).toEqual(expect.arrayContaining(files));
-  expect(readdirSync(cluster.directory).filter((name) => name.endsWith(".tfstate"))).toEqual([]);
-});
+    expect(await send("GET")).toEqual({ status: 200, text: "older" });
+  });
 
-it("the OpenTofu bridge rejects invalid bodies and unknown hosts", async () => {
-  const rejected = [
-    await send("POST", "/big?ID=ann", "", { "content-length": "100000001" }),
-    await send("POST", "/big?ID=ann", "{}", { "transfer-encoding": "chunked" }),
-    await send("GET", "/shop/prod", "", { host: `evil.example:${port}` }),
-    await send("LOCK", "/big", "no JSON"),
-  ];
+  it("completes a write that was recorded in the cluster, and ignores one that was not", async () => {
+    await apply("a", "two");
+    renameSync(file, `${file}.new`);
+    writeFileSync(file, "one");
+    expect((await send("GET")).text).toBe("two");
 
-  expect(rejected.map(({ status }) => status)).toEqual([413, 413, 421, 500]);
-});
+    writeFileSync(`${file}.new`, "three");
+    expect((await send("GET")).text).toBe("two");
+  });
 
-it("the OpenTofu bridge never reports an unreadable state as missing", async () => {
-  mkdirSync(join(states(), "broken.tfstate"));
+  it("takes over a run that an earlier release has locked, but not with an empty folder", async () => {
+    const note = [process.execPath, "bin/holdfast.js", "note", "1885627093090309"];
+    await holdfast("run", `tofu/${name}`, "--as", `tofu a-${tests}`, "--ttl", "1m", "--", ...note);
+    expect((await send("GET")).status).toBe(409);
 
-  expect((await send("GET", "/broken")).status).toBe(500);
-  expect((await startFile(process.execPath, [bridge, join(states(), "none")]).ended).code).not.toBe(0);
+    writeFileSync(file, "one");
+
+    expect([await send("GET"), await write("a", "two"), await unlock("a")]).toMatchObject([
+      { text: "one" },
+      ok,
+      ok,
+    ]);
+  });
+
+  it("names the holder in a rejection, whether it is a run or not", async () => {
+    await lock("a");
+    expect(JSON.parse((await lock("b")).text)).toMatchObject({ ID: `a-${tests}`, Who: "a@host" });
+    expect((await unlock("b")).status).toBe(409);
+    await unlock("a");
+
+    await holdfast("acquire", `tofu/${name}`, "--as", "freeze", "--ttl", "1m");
+
+    expect(JSON.parse((await lock("b")).text)).toMatchObject({ ID: "freeze", Who: "freeze" });
+  });
+
+  it("rejects a write without a lock, after an unlock and after a revoke", async () => {
+    await apply("a", "one");
+    const statuses = [(await send("POST", "", "{}")).status, (await write("a", "late")).status];
+    await lock("b");
+    await holdfast("revoke", `tofu/${name}`, "--reason", "test");
+
+    expect([...statuses, (await write("b", "late")).status]).toEqual([400, 409, 409]);
+    expect(readFileSync(file, "utf8")).toBe("one");
+    await unlock("b");
+    // A revoke is followed by a lock-delay.
+    await until(async () => (await lock("c")).status === 200);
+  });
+
+  it.each([
+    ["POST /lock", "PUT", "DELETE /lock"],
+    ["PUT /lock", "PATCH", "PUT /unlock"],
+    ["POST ", "POST", "DELETE "],
+    ["LOCK /mutex", "POST", "UNLOCK /mutex"],
+  ])("locks with `%s`, writes with %s and unlocks with `%s`", async (locking, method, unlocking) => {
+    const call = (line: string, id: string) => send(...(line.split(" ") as [string, string]), info(id));
+
+    expect([
+      await call(locking, "a"),
+      await call(locking, "b"),
+      await send(method, `?ID=a-${tests}`, "one"),
+      await call(unlocking, "a"),
+      await call(locking, "b"),
+      await send("GET"),
+    ]).toMatchObject([ok, { status: 409 }, ok, ok, ok, { text: "one" }]);
+  });
+
+  it("rejects web pages, damaged bodies, queries and invalid names", async () => {
+    expect([
+      await send("POST", "", info("a"), { origin: "https://example.com" }),
+      await send("LOCK", "", info("a"), { "content-md5": "AAAA" }),
+      await send("GET", "?env=dev"),
+      await send("GET", "//"),
+      await send("GET", "x".repeat(300)),
+    ]).toMatchObject([403, 400, 400, 400, 400].map((status) => ({ status })));
+  });
+
+  it("does not start without its directory, or on a port that is in use", async () => {
+    expect(await holdfast("bridge", "opentofu", join(cluster.directory, "typo"))).toMatchObject({ code: 73 });
+    expect(await holdfast("bridge", "opentofu", cluster.directory, "--port", String(port))).toMatchObject({
+      code: 71,
+    });
+  });
 });

@@ -1,13 +1,13 @@
 /**
- * Runs OpenTofu and Terraform against docs/bridges/opentofu.mjs, with the backend configuration from
+ * Runs OpenTofu and Terraform against `holdfast bridge opentofu`, with the backend configuration from
  * docs/guides/ci-and-deploys.md.
  */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { hostname, userInfo } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { type CliResult, endAll, type RunningProcess, run, startFile, until } from "../cli/process.ts";
-import { Cluster, statusOf } from "../e2e/cluster.ts";
+import { Cluster } from "../e2e/cluster.ts";
 import { recipeFiles } from "../e2e/recipe-files.ts";
 import { freePorts } from "../support/ports.ts";
 import { root } from "../support/root.ts";
@@ -23,6 +23,7 @@ resource "terraform_data" "slow" {
 
 let cluster: Cluster;
 let folder: string;
+let state: string;
 let port: number;
 let bridge: RunningProcess;
 
@@ -35,6 +36,7 @@ afterAll(() => cluster.destroy());
 beforeEach(async () => {
   folder = mkdtempSync(join(cluster.directory, "tofu-"));
   mkdirSync(join(folder, "states"));
+  state = basename(folder);
   [port = 0] = await freePorts(1);
   await startBridge();
 });
@@ -43,10 +45,12 @@ afterEach(() => endAll());
 
 const access = (): Readonly<Record<string, string>> => ({ HOLDFAST_ENDPOINTS: cluster.urls.join() });
 
+const stateFile = (): string => join(folder, "states", `${state}.tfstate`);
+
 async function startBridge(): Promise<void> {
   const args = [join(root, "docs/bridges/opentofu.mjs"), "states", String(port)];
   bridge = startFile(process.execPath, args, { cwd: folder, environment: access() });
-  await until(async () => (await statusOf(`http://127.0.0.1:${port}/none`)) === 404);
+  await bridge.waitForOutput("stderr", /serving/);
 }
 
 for (const name of ["tofu", "terraform"] as const) {
@@ -69,7 +73,10 @@ for (const name of ["tofu", "terraform"] as const) {
       run(["release", "--as", `tofu ${id}`], { environment: access() });
 
     beforeEach(async () => {
-      const backend = (recipeFiles().get("backend.tf") ?? "").replaceAll("6811", String(port));
+      const backend = (recipeFiles().get("backend.tf") ?? "").replaceAll(
+        "6811/shop/prod",
+        `${port}/${state}`,
+      );
       for (const user of ["ann", "bob"]) {
         mkdirSync(join(folder, user));
         writeFileSync(join(folder, user, "main.tf"), backend + infrastructure(folder));
@@ -118,9 +125,32 @@ for (const name of ["tofu", "terraform"] as const) {
       go();
       expect(await late.ended).toMatchObject({ code: 1, stderr: expect.stringContaining("state push") });
 
-      expect(existsSync(join(folder, "states/shop%2Fprod.tfstate"))).toBe(false);
+      expect(existsSync(stateFile())).toBe(false);
       expect(await start("ann", "state", "push", "errored.tfstate").ended).toMatchObject({ code: 0 });
-      expect(readFileSync(join(folder, "states/shop%2Fprod.tfstate"), "utf8")).toContain("terraform_data");
+      expect(readFileSync(stateFile(), "utf8")).toContain("terraform_data");
+    });
+
+    it("waits for a deploy freeze, with other methods and a separate lock address, and then refuses a missing state", async () => {
+      const url = `http://127.0.0.1:${port}/${state}`;
+      const settings = {
+        lock_address: `${url}/lock`,
+        unlock_address: `${url}/lock`,
+        lock_method: "POST",
+        unlock_method: "DELETE",
+        update_method: "PUT",
+      };
+      const flags = Object.entries(settings).map(([key, value]) => `-backend-config=${key}=${value}`);
+      expect(await start("ann", "init", "-reconfigure", ...flags).ended).toMatchObject({ code: 0 });
+      await run(["acquire", `tofu/${state}`, "--as", "freeze"], { environment: access() });
+      go();
+
+      const waiting = apply("ann", "-lock-timeout=10m");
+      await bridge.waitForOutput("stderr", /POST \S+lock: 409/);
+      await run(["release", "--as", "freeze"], { environment: access() });
+      expect(await waiting.ended).toMatchObject({ code: 0 });
+      rmSync(stateFile());
+
+      expect(await apply("bob").ended).toMatchObject({ code: 1, stderr: expect.stringContaining("ID=none") });
     });
 
     it("completes an apply across a leader crash and a bridge restart", async () => {

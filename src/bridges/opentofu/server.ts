@@ -1,0 +1,66 @@
+/**
+ * The HTTP server of the OpenTofu bridge. It has no TLS or authentication, so it listens only on loopback and
+ * rejects requests from web pages.
+ */
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type Server } from "node:http";
+import { buffer } from "node:stream/consumers";
+import { errorMessageOf } from "../../base/error-message.ts";
+import { HoldfastError } from "../../clients/typescript/errors.ts";
+import type { Backend, BackendResponse } from "./backend.ts";
+import { parseOperation, Rejection } from "./operation.ts";
+
+export interface ServerOptions {
+  readonly backend: Backend;
+  readonly port: number;
+  /** Receives one line for each rejected or failed request. */
+  log(line: string): void;
+}
+
+const bodyBytesMax = 100_000_000;
+const inFlightBytesMax = 4 * bodyBytesMax;
+const connectionsMax = 256;
+
+export async function listen({ backend, port, log }: ServerOptions): Promise<Server> {
+  let inFlightBytes = 0;
+  const handle = async (request: IncomingMessage): Promise<BackendResponse> => {
+    const bytes = checkHeaders(request);
+    if (inFlightBytes + bytes > inFlightBytesMax) throw new Rejection(503, "Too many uploads are in flight.");
+    inFlightBytes += bytes;
+    try {
+      const { method = "", url = "" } = request;
+      const [md5] = request.headersDistinct["content-md5"] ?? [];
+      return await backend.execute(parseOperation({ method, url, md5, body: await buffer(request) }));
+    } finally {
+      inFlightBytes -= bytes;
+    }
+  };
+  const server = createServer(async (request, response) => {
+    const { status, body } = await handle(request).catch((error: unknown): BackendResponse => {
+      const { status: failed, message, holder } = rejectionOf(error);
+      log(`${request.method} ${request.url}: ${failed} ${message}`);
+      return { status: failed, body: JSON.stringify({ ...holder, Info: message }) };
+    });
+    response.writeHead(status).end(body);
+  });
+  server.maxConnections = connectionsMax;
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  return server;
+}
+
+/** Returns the length of the body. */
+function checkHeaders({ headers }: IncomingMessage): number {
+  // A web page can send requests to loopback, and can point its own host name there.
+  if (!/^(127\.0\.0\.1|localhost)(:\d+)?$/.test(headers.host ?? ""))
+    throw new Rejection(421, "The Host header must be 127.0.0.1 or localhost.");
+  if (headers.origin !== undefined) throw new Rejection(403, "Requests from web pages are not allowed.");
+  if (headers["transfer-encoding"] !== undefined) throw new Rejection(411, "Content-Length is required.");
+  const bytes = Number(headers["content-length"] ?? 0);
+  if (bytes > bodyBytesMax) throw new Rejection(413, `A state must be at most ${bodyBytesMax} bytes.`);
+  return bytes;
+}
+
+function rejectionOf(error: unknown): Rejection {
+  if (error instanceof Rejection) return error;
+  return new Rejection(error instanceof HoldfastError ? error.statusCode : 500, errorMessageOf(error));
+}
