@@ -17,12 +17,15 @@ type clock struct {
 	missed time.Duration // The time that only the wall clock has counted.
 }
 
+// wallTimeOf removes the monotonic reading. The conformance driver replaces it to simulate a clock change.
+var wallTimeOf = func(t time.Time) time.Time { return t.Round(0) }
+
 func (c *clock) now() time.Duration {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	now := time.Now()
 	elapsed := now.Sub(c.start)
-	ahead := now.Round(0).Sub(c.start.Round(0)) - elapsed // Round removes the monotonic reading.
+	ahead := wallTimeOf(now).Sub(c.start.Round(0)) - elapsed
 	// Smaller differences come from the clocks' resolution. They count once they have added up.
 	if jump := ahead - c.ahead; jump.Abs() > 50*time.Millisecond {
 		c.ahead = ahead

@@ -152,7 +152,7 @@ func (s *retries) recordFailure(origin string, result response, err error, isTra
 		}
 		s.isPermanent[origin] = isPermanent
 	case result.Code == "":
-		s.failure, s.isPermanent[origin] = fmt.Errorf("%s answers %d, but not as a node", origin, result.status), !isTransient
+		s.failure, s.isPermanent[origin] = fmt.Errorf("%s responded with %d, but is not a Holdfast node", origin, result.status), !isTransient
 	default:
 		s.failure, s.isPermanent[origin] = fmt.Errorf("%s: %s", origin, result.Detail), result.Code == "tls-required"
 	}

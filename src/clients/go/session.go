@@ -242,15 +242,19 @@ func (s *session) sendRenewal(ctx context.Context, seen int64) (response, error)
 func (s *session) applyRenewal(l *Lock) {
 	for _, revoke := range s.renewal.Revokes {
 		if revoke.ClaimID == l.claim {
-			l.limit(s.renewalSent+milliseconds(revoke.LeftMs), errors.New("an operator revoked it ("+revoke.Reason+")"))
+			l.limit(s.renewalSent+milliseconds(revoke.LeftMs), revokedError(revoke.Reason))
 		}
 	}
 	for _, end := range s.renewal.Ended.holds {
-		if end.ClaimID == l.claim {
+		if end.ClaimID == l.claim && end.Reason == "revoked" {
+			l.lose(revokedError(end.Note))
+		} else if end.ClaimID == l.claim {
 			l.lose(errors.New("the cluster ended it: " + end.Reason))
 		}
 	}
 }
+
+func revokedError(reason string) error { return errors.New("an operator revoked it (" + reason + ")") }
 
 // acknowledgeable returns the revision to send as "seen", or 0. An acknowledgment lets the cluster reassign the locks, so it must exclude
 // holds under which work may still be running. The client of a named holder cannot know that.

@@ -82,9 +82,9 @@ func (h holderView) String() string {
 // endedView is the field "ended": a list of lost holds for a live session, and an object in the error for an ended one.
 type endedView struct {
 	holds []struct {
-		ClaimID, Reason string
-		Revision        int64
-		Names           []string
+		ClaimID, Reason, Note string
+		Revision              int64
+		Names                 []string
 	}
 	session struct {
 		Reason, CreatedAt string

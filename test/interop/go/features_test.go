@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -279,6 +280,19 @@ func TestAloneChangesEndWithClose(t *testing.T) {
 	})
 	if !errors.Is(err, ErrClosed) || strings.Join(got, ",") != "watched/a held,watched/a ended" {
 		t.Error(err, got)
+	}
+}
+
+func TestAloneHealth(t *testing.T) {
+	t.Parallel()
+	check(t, newClient(t, Options{}).Health(background))
+	leaderless := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"clusterId":"c"}`) }))
+	defer leaderless.Close()
+	for endpoint, want := range map[string]string{leaderless.URL: "no leader", "127.0.0.1:1": "refused"} {
+		err := newClient(t, Options{Endpoints: []string{endpoint}}).Health(background)
+		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), want) {
+			t.Error(err)
+		}
 	}
 }
 

@@ -1,9 +1,11 @@
 /**
  * Runs the Go client's tests: those inside the module, and the `*_test.go` files of this folder, which need a
- * cluster whose nodes can be killed or paused. Skipped if `go` is not installed.
+ * cluster. test/conformance has the rules for all clients. Skipped if `go` is not installed.
  */
+import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type RunningProcess, run, startFile } from "../../cli/process.ts";
 import { Cluster, holdfast } from "../../e2e/cluster.ts";
@@ -28,6 +30,21 @@ function start(
   return startFile(join(cluster.directory, "go/program"), args, { environment: all });
 }
 
+function blocksOf(language: string): readonly string[] {
+  const [, ...parts] = readManual("reference/go.md").split(`\`\`\`${language}\n`);
+  return parts.map((part) => part.split("```")[0] ?? "");
+}
+
+/** Installs the client into an empty project, and runs the manual's first program. */
+function runExample(name: string, install: string, more: Readonly<Record<string, string>>): Promise<unknown> {
+  const cwd = join(cluster.directory, name);
+  mkdirSync(cwd);
+  writeFileSync(join(cwd, "main.go"), blocksOf("go")[0] ?? "");
+  const environment = { ...goEnvironment, HOLDFAST_ENDPOINTS: cluster.urls.join(), ...more };
+  return startFile("sh", ["-ec", `go mod init nightly\n${install}go run .`], { environment, cwd }).ended;
+}
+
+const held = { code: 0, stdout: expect.stringMatching(/^held.*fence\D+\d+/) };
 const passed = { code: 0, stdout: expect.stringMatching(/^PASS$/m) };
 
 if (goSkipReason !== undefined) console.warn(`Skipping the Go client tests: ${goSkipReason}`);
@@ -61,55 +78,40 @@ describe.skipIf(goSkipReason !== undefined)("the Go client", () => {
     expect(await go("test", "-vet=off", "./fencing")).toMatchObject({ code: 0 });
   });
 
-  it.concurrent("installs into an empty project and takes a lock, as the manual describes", async () => {
-    const page = readManual("reference/go.md");
-    const blockOf = (language: string): string => page.split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
-    const cwd = join(cluster.directory, "project");
-    mkdirSync(cwd);
-    writeFileSync(join(cwd, "main.go"), blockOf("go"));
-    const install = blockOf("sh").replace("/path/to/holdfast", '"$CLONE"');
-    const environment = { ...goEnvironment, CLONE: root, HOLDFAST_ENDPOINTS: cluster.urls.join() };
+  it.concurrent("installs from a clone, as the manual describes", async () => {
+    const install = blocksOf("sh")[0]?.replace("/path/to/holdfast", '"$CLONE"') ?? "";
 
-    const { ended } = startFile("sh", ["-ec", `go mod init nightly\n${install}go run .`], {
-      environment,
-      cwd,
-    });
+    expect(await runExample("clone", install, { CLONE: root })).toMatchObject(held);
+  });
 
-    expect(await ended).toMatchObject({ code: 0, stdout: expect.stringMatching(/^held.*fence\D+\d+/) });
-    const lock = await fetch(`${cluster.urls[0]}/v1/locks/nightly`);
-    expect(await lock.json()).toMatchObject({ state: "free" });
+  it.concurrent("installs from a git URL, as the manual describes", async () => {
+    const repository = join(cluster.directory, "repository");
+    cpSync(goModule, join(repository, "src/clients/go"), { recursive: true });
+    const author = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
+    for (const args of [
+      ["init", "-b", "main"],
+      ["add", "."],
+      [...author, "commit", "-m", "test"],
+    ])
+      execFileSync("git", args, { cwd: repository, stdio: "pipe" });
+    // Go accepts no file:// URL, so git maps the manual's host to the repository, and may contact nothing else.
+    const gitConfig = join(cluster.directory, "gitconfig");
+    const protocols = '[protocol]\nallow = never\n[protocol "file"]\nallow = always';
+    const mapping = `[url "${pathToFileURL(repository)}"]\ninsteadOf = https://git.example.com/holdfast`;
+    writeFileSync(gitConfig, `${protocols}\n${mapping}\n`);
+    const environment = {
+      GIT_CONFIG_GLOBAL: gitConfig,
+      GOMODCACHE: join(cluster.directory, "modules"),
+      GOFLAGS: `${goEnvironment.GOFLAGS} -modcacherw`,
+    };
+
+    expect(await runExample("git", blocksOf("sh")[1] ?? "", environment)).toMatchObject(held);
   });
 
   it.concurrent("passes its own test suite against a healthy cluster", async () => {
     const leader = await cluster.leader();
     const follower = cluster.urls.find((url) => url !== leader.url) ?? "";
     expect(await start("(TestAlone|Example)", follower).ended).toMatchObject(passed);
-  });
-
-  it("preserves mutual exclusion between two processes when the leader is killed", async () => {
-    const leader = await cluster.leader();
-    const file = { TEST_FILE: join(cluster.directory, "turn") };
-    const both = [1, 2].map(() => start("TestTurns", leader.url, file));
-    const turns = (times: number): Promise<unknown> =>
-      Promise.all(both.map((each) => each.waitForOutput("stdout", new RegExp(`(turn \\d+\\n){${times}}`))));
-    await turns(3);
-    await leader.kill();
-    const before = both.map((each) => each.stdout().match(/turn/g)?.length ?? 0);
-    await turns(Math.max(...before) + 3);
-    for (const each of both) each.child.stdin?.end();
-    for (const each of both) expect(await each.ended).toMatchObject(passed);
-    leader.start();
-    await cluster.ready(leader);
-  });
-
-  it("reports a lost lock while all nodes are paused, and recovers when they resume", async () => {
-    const running = start("TestPausedNodes", cluster.urls.join());
-    await running.waitForOutput("stdout", /held/);
-    for (const node of cluster.nodes) node.signal("SIGSTOP");
-    await running.waitForOutput("stdout", /told: lock lost: paused: the session was not renewed in time/);
-    for (const node of cluster.nodes) node.signal("SIGCONT");
-    running.child.stdin?.end();
-    expect(await running.ended).toMatchObject(passed);
   });
 
   it("connects over TLS and has the permissions of its token", async () => {

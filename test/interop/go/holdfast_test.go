@@ -3,7 +3,6 @@
 package holdfast
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"encoding/pem"
@@ -374,7 +373,7 @@ func TestAloneToldOfEveryLoss(t *testing.T) {
 		}, "lock lost: doomed/0: an operator revoked it (hotfix)"},
 		{func(l *Lock) {
 			operate(t, client, "/v1/claims/"+l.claim+":revoke", map[string]any{"inMs": 0, "reason": "hotfix"})
-		}, "lock lost: doomed/1: the cluster ended it: revoked"},
+		}, "lock lost: doomed/1: an operator revoked it (hotfix)"},
 		{func(l *Lock) {
 			ref := look(t, "doomed/2").Holders[0].SessionRef
 			operate(t, client, "/v1/sessions/"+ref+":kill", map[string]any{"reason": "stuck", "holderIsGone": true})
@@ -580,11 +579,11 @@ func TestAloneMistakes(t *testing.T) {
 	stranger := httptest.NewServer(http.NotFoundHandler())
 	defer stranger.Close()
 	_, err = newClient(t, Options{Endpoints: []string{stranger.URL}, Timeout: 300 * time.Millisecond}).Lock(background, "a")
-	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "answers 404, but not as a node") {
+	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "responded with 404, but is not a Holdfast node") {
 		t.Error(err)
 	}
 	// What would always end the same ends after one round.
-	for url, want := range map[string]string{stranger.URL: "not as a node", strings.Replace(stranger.URL, "http:", "https:", 1): "speaks no TLS"} {
+	for url, want := range map[string]string{stranger.URL: "not a Holdfast node", strings.Replace(stranger.URL, "http:", "https:", 1): "speaks no TLS"} {
 		ctx, cancel := context.WithTimeout(background, time.Minute)
 		_, err = newClient(t, Options{Endpoints: []string{url}, Timeout: time.Hour}).Lock(ctx, "a")
 		cancel()
@@ -613,51 +612,6 @@ func TestAloneMistakes(t *testing.T) {
 	if _, err := New(Options{CA: "/nowhere/ca.crt"}); err == nil {
 		t.Error("a CA that is not there")
 	}
-}
-
-// told is the standard input. Each line says that something has been done.
-var told = bufio.NewScanner(os.Stdin)
-
-// TestTurns is run by two processes at the same time. A file says who is in, and each turn must find it absent.
-func TestTurns(t *testing.T) {
-	client, file := newClient(t, Options{}), os.Getenv("TEST_FILE")
-	mustLock(t, client, "first "+file).Unlock()
-	until(func() bool { // It knows all nodes.
-		client.nodes.mutex.Lock()
-		defer client.nodes.mutex.Unlock()
-		return len(client.nodes.known) == 3
-	})
-	var isOver atomic.Bool
-	go func() {
-		told.Scan()
-		isOver.Store(true)
-	}()
-	for !isOver.Load() {
-		lock := mustLock(t, client, "turns")
-		in, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL, 0o600)
-		if err != nil {
-			t.Fatal(err)
-		}
-		in.Close()
-		time.Sleep(time.Millisecond)
-		if err := os.Remove(file); err != nil {
-			t.Fatal(err)
-		}
-		if err := lock.Unlock(); err != nil {
-			t.Fatal(err)
-		}
-		fmt.Println("turn", lock.Fence())
-	}
-}
-
-func TestPausedNodes(t *testing.T) {
-	client := newClient(t, Options{TTL: 6 * time.Second})
-	lock := mustLock(t, client, "paused")
-	fmt.Println("held")
-	<-lock.Context(background).Done()
-	fmt.Println("told:", lock.Err())
-	told.Scan()
-	mustLock(t, client, "after the pause")
 }
 
 func TestSecured(t *testing.T) {

@@ -9,13 +9,15 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
+	_ "unsafe" // For go:linkname.
 
 	"example.com/holdfast"
 )
 
 const features = `shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd position failover tls
-invalid`
+invalid clock`
 
 type fields = map[string]any
 
@@ -24,6 +26,7 @@ type request struct {
 	Op, As, Note, Outer, Inner string
 	Name, Key, Value, Prefix   string
 	TTLMs, WaitMs, MaxHoldMs   *int64
+	ByMs                       int64
 	Invalid                    bool
 	Resources                  []struct {
 		Lock, Semaphore, Mode string
@@ -41,13 +44,20 @@ type call struct {
 }
 
 var (
-	background = context.Background()
-	client     *holdfast.Client
-	calls      sync.Map
-	output     sync.Mutex
+	background   = context.Background()
+	client       *holdfast.Client
+	calls        sync.Map
+	output       sync.Mutex
+	clockShiftMs atomic.Int64
 )
 
+//go:linkname wallTimeOf example.com/holdfast.wallTimeOf
+var wallTimeOf func(time.Time) time.Time
+
 func main() {
+	wallTimeOf = func(t time.Time) time.Time {
+		return t.Round(0).Add(time.Duration(clockShiftMs.Load()) * time.Millisecond)
+	}
 	for input := json.NewDecoder(os.Stdin); ; {
 		var r request
 		if input.Decode(&r) != nil {
@@ -105,6 +115,9 @@ func handle(r request, c *call) (result fields, err error) {
 		return fields{"features": strings.Fields(features)}, err
 	case "acquire":
 		return acquire(r, c)
+	case "set-clock":
+		clockShiftMs.Add(r.ByMs)
+		return nil, nil
 	case "cancel", "resume":
 		target.cancel()
 		return nil, nil
