@@ -1,6 +1,6 @@
 /**
- * Tests the Python client against a cluster, together with the TypeScript client. Tests that need no failover
- * run concurrently, so each uses its own lock names. Skipped if python3 is not installed.
+ * Tests what is specific to the Python client; test/conformance has the rules for all clients. Most tests run
+ * concurrently, so each uses its own lock names. Skipped if python3 is not installed.
  */
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -18,9 +18,6 @@ const scenariosFile = join(root, "test/interop/python/scenarios.py");
 const scenarios = [...readFileSync(scenariosFile, "utf8").matchAll(/def (test_\w+)\(\):\n +"""(.*)"""/g)].map(
   ([, name = "", title = ""]) => [title, name] as const,
 );
-
-/** Leaves the failover watch as the only way out of a request to a silent node. */
-const withoutTimeouts = "import sys, holdfast._nodes\nholdfast._nodes._ATTEMPT_SECONDS = 3600";
 
 let cluster: Cluster;
 let library: Holdfast;
@@ -230,22 +227,6 @@ print(ended)`);
     proxy.close();
   });
 
-  it("retries while a proxy responds with 502", async () => {
-    let requestCount = 0;
-    const proxy = createServer((request, response) => {
-      if (requestCount++ < 3)
-        return void response.writeHead(502, { "content-type": "text/html" }).end("<h1>502</h1>");
-      response.writeHead(307, { location: `${cluster.urls[0]}${request.url}` }).end();
-    });
-    await once(proxy.listen(0, "127.0.0.1"), "listening");
-    const { port } = proxy.address() as AddressInfo;
-    const program = python('with Holdfast().lock("py/proxy"): print("held")', [`http://127.0.0.1:${port}`]);
-
-    expect(await program.ended, program.output).toBe(0);
-    expect([program.output, requestCount > 3]).toEqual(["held\n", true]);
-    proxy.close();
-  });
-
   it("acquires separate locks in a child process forked by C code, which bypasses Python's fork hooks", async () => {
     const program = python(`
 import ctypes, os
@@ -359,33 +340,6 @@ with Holdfast(label="ended") as h:
 
     expect(await program.ended, program.output).toBe(0);
     expect(program.output).toBe("got it\n");
-  });
-
-  it("reports a lost lock when the session is killed or max_hold elapses", async () => {
-    const program = python(`
-h = Holdfast(ttl=9, label="victim")
-try:
-    with h.lock("limited", max_hold=2) as lock: print("told", lock.lost.wait(5))
-except LockLost as error: print(error)
-try:
-    with h.lock("doomed") as lock:
-        print("doomed")
-        print("told", lock.lost.wait(20))
-except LockLost as error: print(error)
-with h.lock("doomed", wait=60): print("a new session has it")
-h.close()`);
-    await program.waitForOutput("doomed\n");
-    const { holders } = (await (await fetch(`${cluster.urls[0]}/v1/locks/doomed`)).json()) as {
-      holders: readonly { sessionRef: string }[];
-    };
-    const ref = holders[0]?.sessionRef ?? "";
-    expect((await command(["session", "kill", ref, "--reason", "by a test"], cluster.urls)).code).toBe(0);
-
-    expect(await program.ended, program.output).toBe(0);
-    expect(program.output).toMatch(
-      /told True\nlimited is lost: its max_hold has elapsed\ndoomed\ntold True\ndoomed is lost: .*killed/,
-    );
-    expect(program.output).toMatch(/a new session has it\n$/);
   });
 
   it("fails pending and new acquires after close", async () => {
@@ -742,29 +696,8 @@ except HoldfastError as error: print(error.code, error)`,
   });
 });
 
-/** These depend on prompt responses, so they do not share the CPU with other tests. */
+/** This depends on prompt responses, so it does not share the CPU with other tests. */
 describe.skipIf(!hasPython)("the Python client", () => {
-  it("normalizes lock names to NFC and rejects endpoints from two different clusters", async () => {
-    const other = await Cluster.start({ size: 1 });
-    try {
-      const program = python(
-        `
-with Holdfast(endpoints="${cluster.urls[0]}") as h, h.lock("py/Ru\\u0308ck") as lock:
-    print(h._nodes.ask("GET", "/v1/locks/py%2FR%C3%BCck")[1]["state"])
-try: Holdfast().lock("py/any").__enter__()
-except HoldfastError as error: print(error.code, error)`,
-        [cluster.urls[0] as string, other.urls[0] as string],
-      );
-
-      expect(await program.ended, program.output).toBe(0);
-      expect(program.output).toMatch(
-        /^held\ntwo-clusters the endpoints belong to two clusters, .* and .*: list the/,
-      );
-    } finally {
-      await other.destroy();
-    }
-  });
-
   it("measures max_hold from the grant, regardless of the time spent waiting", async () => {
     const lock = await library.lock("limited/later");
     const program = python(`
@@ -780,97 +713,5 @@ with Holdfast() as h, h.lock("limited/later", max_hold=1) as lock: print("lost",
 
     expect(await program.ended, program.output).toBe(0);
     expect(program.output).toBe("lost False\n");
-  });
-});
-
-describe.skipIf(!hasPython)("the Python client during a failover", () => {
-  it("works through followers and keeps its lock when the leader is killed", async () => {
-    const leader = await cluster.leaderToKill();
-    const followers = cluster.nodes.filter((node) => node !== leader).map(({ url }) => url);
-    const program = python(
-      `
-with Holdfast() as h, h.lock("over a death") as lock:
-    print("held")
-    time.sleep(3)
-    lock.check()
-    with h.permits("python/pool", 2, capacity=3): print("permits")
-print("released")`,
-      followers,
-    );
-    await program.waitForOutput("held");
-    await leader.kill();
-
-    expect(await program.ended, program.output).toBe(0);
-    expect(program.output).toBe("held\npermits\nreleased\n");
-    leader.start();
-    await cluster.ready(leader);
-  });
-
-  it("discovers the other nodes and keeps its lock when the only configured endpoint dies", async () => {
-    const leader = await cluster.leaderToKill();
-    const program = python(
-      `
-import sys
-with Holdfast() as h, h.lock("one named") as lock:
-    while len(h._nodes.origins) < 3: time.sleep(0.05)
-    print("knows them")
-    sys.stdin.read()
-    renewed = h._session.until
-    while h._session.until == renewed and not lock.lost.wait(0.05): pass
-    lock.check()
-    print("renewed")`,
-      [leader.url],
-    );
-    await program.waitForOutput("knows them");
-    await leader.kill();
-    program.stop();
-
-    expect(await program.ended, program.output).toBe(0);
-    expect(program.output).toBe("knows them\nrenewed\n");
-    leader.start();
-    await cluster.ready(leader);
-  });
-
-  it("leaves a silent leader without waiting for a timeout, and keeps a waiter's place", async () => {
-    const leader = await cluster.leaderToKill();
-    const program = python(`${withoutTimeouts}
-h, other = Holdfast(timeout=3600, ttl=300), Holdfast(timeout=3600, ttl=300)
-held = other.lock("py/silent").acquire()
-waiter = threading.Thread(target=lambda: print(h.lock("py/silent").acquire()._claim == queue[0]["claimId"]))
-waiter.start()
-while not (queue := h._nodes.ask("GET", "/v1/locks/py/silent")[1]["queue"]): time.sleep(0.02)
-print("queued")
-sys.stdin.read()
-held.release()
-waiter.join()`);
-    await program.waitForOutput("queued");
-    leader.signal("SIGSTOP");
-    program.stop();
-
-    const code = await program.ended;
-    leader.signal("SIGCONT");
-    expect([code, program.output]).toEqual([0, "queued\nTrue\n"]);
-  });
-
-  it("leaves a silent follower without waiting for a timeout", async () => {
-    const leader = await cluster.leader();
-    const [follower = leader] = cluster.nodes.filter((node) => node !== leader);
-    const program = python(
-      `${withoutTimeouts}
-h = Holdfast(timeout=3600)
-h._nodes.ask("GET", "/v1/cluster")
-while len(h._nodes.origins) < 3: time.sleep(0.02)
-print("ready")
-sys.stdin.read()
-with h.lock("py/follower"): print("held")`,
-      [follower.url],
-    );
-    await program.waitForOutput("ready");
-    follower.signal("SIGSTOP");
-    program.stop();
-
-    const code = await program.ended;
-    follower.signal("SIGCONT");
-    expect([code, program.output]).toEqual([0, "ready\nheld\n"]);
   });
 });

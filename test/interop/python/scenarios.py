@@ -467,6 +467,21 @@ async def test_changes():
     assert list(changes) == []
 
 
+async def test_health():
+    """reports a healthy cluster, an unreachable one and a closed client"""
+    assert h.health()
+    assert "refused" in (await Holdfast("127.0.0.1:1").health_async()).reason
+    h.close()
+    assert not h.health()
+
+
+def test_revoke_reason():
+    """reports the operator's reason for an immediate revoke"""
+    with raises(LockLost, "revoked it (test)"), Holdfast(ttl=6).lock(A) as hold:
+        revoke(A)
+        hold.lost.wait()
+
+
 def test_fencing():
     """rejects stale, foreign and malformed sequencers"""
     store, holds = {}, []

@@ -13,6 +13,7 @@ from ._client import Holdfast
 from ._concurrency import AwaitableEvent
 from ._errors import HoldfastError, LockLost, NotAcquired
 from ._events import LockEvent
+from ._health import Health
 from ._hold import Hold
 from ._lock import Lock as Lock
 from ._once import OnceResult
@@ -21,6 +22,7 @@ from ._version import __version__ as __version__
 # Without Lock, so that `import *` does not shadow threading.Lock.
 __all__ = [
     "AwaitableEvent",
+    "Health",
     "Hold",
     "Holdfast",
     "HoldfastError",

@@ -32,6 +32,7 @@ from ._concurrency import run_in_thread
 from ._errors import HoldfastError, Json, lost_earlier_error, rejection_error
 from ._events import Hook
 from ._fork import PerProcess
+from ._health import Health, check_health
 from ._hold import Hold
 from ._lock import Lock
 from ._nodes import Nodes
@@ -212,6 +213,13 @@ class Holdfast:
 
     def changes_async(self, prefix: str = "", since: int | None = None) -> AsyncIterator[Json]:
         return _changes.iterate_async(self._change_source(prefix, since), self._closed)
+
+    def health(self) -> Health:
+        """Reports whether a node responds within two seconds and knows a leader. Does not raise."""
+        return Health(False, "the client is closed") if self._closed.is_set() else check_health(self._nodes)
+
+    async def health_async(self) -> Health:
+        return await run_in_thread(self.health).result()
 
     def release_all(self) -> None:
         """Releases everything that the named holder has, in any process. Raises LockLost after a loss."""

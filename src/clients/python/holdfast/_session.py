@@ -185,7 +185,7 @@ class Session:
             return
         expect_success((status, view))
         with self._mutex:
-            self._ended = {each["claimId"]: each["reason"] for each in view.get("ended", [])}
+            self._ended = {each["claimId"]: _describe_end(each) for each in view.get("ended", [])}
             self._revokes = {
                 each["claimId"]: (
                     sent + each["leftMs"] / 1000,
@@ -208,7 +208,7 @@ class Session:
         if claim.id in self._revokes:
             claim.limit(*self._revokes[claim.id])
         if claim.id in self._ended:
-            claim.lose(f"the cluster ended it: {self._ended[claim.id]}")
+            claim.lose(self._ended[claim.id])
 
     @property
     def _keepalive_path(self) -> str:
@@ -243,6 +243,12 @@ class Session:
             return
         with contextlib.suppress(HoldfastError):  # The session then expires.
             self.nodes.ask("DELETE", f"/v1/sessions/{self.id}", timeout=2)
+
+
+def _describe_end(ended: Json) -> str:
+    if ended["reason"] == "revoked":
+        return f"an operator revoked it ({ended.get('note', '')})"
+    return f"the cluster ended it: {ended['reason']}"
 
 
 def named_session_id(name: str) -> str:
