@@ -482,6 +482,12 @@ def test_revoke_reason():
         hold.lost.wait()
 
 
+def test_named_candidate():
+    """rejects a campaign by a named holder, whose processes would all lead"""
+    with raises(HoldfastError, "without as_"):
+        Holdfast(as_=PREFIX).elect(A, lambda _: None)
+
+
 def test_fencing():
     """rejects stale, foreign and malformed sequencers"""
     store, holds = {}, []

@@ -281,6 +281,9 @@ class Holdfast:
         return Lock(self._guard_runtime, None, None, lock_target(f"{trim(hold.name)}#once", False, {}), left)
 
     def _candidate(self, name: str, value: str | None) -> Lock:
+        if self._name is not None:
+            text = "All processes of a named holder would lead at the same time. Use a client without as_."
+            raise HoldfastError("invalid", text)
         check_type("value", value, str, "a string")
         return self.lock(normalize("name", name), metadata=None if value is None else {"value": value})
 

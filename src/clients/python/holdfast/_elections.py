@@ -68,7 +68,7 @@ async def _cancel_and_wait(task: asyncio.Future[T]) -> None:
 def _should_campaign_again(lock: Lock, term: Hold | None, error: Exception) -> bool:
     if term is not None:  # An error of the current leader's own work propagates.
         return term.lost.is_set()
-    if isinstance(error, LockLost) and lock._holder is None:  # Lost before the grant arrived.
+    if isinstance(error, LockLost):  # Lost before the grant arrived.
         return True
     if isinstance(error, HoldfastError) and (error.code == "unavailable" or error.problem.get("retryable")):
         logger.warning("The campaign for %s failed, retrying: %s", lock.name, error)
