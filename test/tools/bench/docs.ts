@@ -11,7 +11,7 @@ import { method } from "./method.ts";
 import type { BenchResult, CrowdResult, NodeLoad } from "./result.ts";
 import { resultFormat } from "./result.ts";
 import { median } from "./stats.ts";
-import { comparisonsOf, summaryOf } from "./summary.ts";
+import { summaryOf } from "./summary.ts";
 import { crowdTable, figure } from "./tables.ts";
 
 interface NamedResult {
@@ -58,17 +58,12 @@ function chartPathOf(name: string): string {
 }
 
 function benchmarksPage(results: readonly NamedResult[]): string {
-  const reported = new Set<string>();
-  const comparisons = results.flatMap(({ name, result }) => {
-    const text = formatComparison(name, result, reported);
-    for (const { title } of comparisonsOf(result)) reported.add(title);
-    return text;
-  });
   const parts = [
     "# Benchmarks",
-    ...comparisons,
     ...results.flatMap(({ name, result }) =>
-      name === "latest.json" ? [...formatLatency(result), ...formatResources(result)] : [],
+      name === "latest.json"
+        ? [...formatComparison(name, result), ...formatLatency(result), ...formatResources(result)]
+        : [],
     ),
     ...results.flatMap(({ result }) => formatFailover(result)),
     ...results.flatMap(({ name, result }) => formatCrowds(name, result)),
@@ -77,36 +72,22 @@ function benchmarksPage(results: readonly NamedResult[]): string {
   return `${parts.join("\n\n")}\n`;
 }
 
-/**
- * Omits rows already reported for an earlier run. Figures from different runs are not comparable. Returns
- * nothing if the run measured no other system.
- */
-function formatComparison(
-  name: string,
-  result: BenchResult,
-  reported: ReadonlySet<string>,
-): readonly string[] {
-  const summary = summaryOf(result, reported);
+/** Returns nothing if the run measured no other system. */
+function formatComparison(name: string, result: BenchResult): readonly string[] {
+  const summary = summaryOf(result);
   if (summary === undefined) return [];
   const { machine, beside, disk, date } = result;
-  const isFirst = reported.size === 0;
   const systems = beside.map(
     ({ name: system, version, description }) => `- ${system} ${version}: ${description}`,
   );
   const chart = `![Throughput relative to Holdfast](../${chartPathOf(name)})`;
   return [
-    isFirst
-      ? "## Throughput\n\nA three-node Holdfast cluster compared with other systems, measured in alternating windows. The value in parentheses is Holdfast's\nthroughput as a multiple of the other system's."
-      : "A separate run measures applications that use Holdfast through [Redis clients](redis.md):",
-    ...(isFirst && chartOf(result) !== undefined ? [chart] : []),
+    "## Throughput\n\nA three-node Holdfast cluster compared with other systems, measured in alternating windows. The value in parentheses is Holdfast's\nthroughput as a multiple of the other system's.",
+    ...(chartOf(result) !== undefined ? [chart] : []),
     summary,
     systems.join("\n"),
     `Commit ${commitOf(result)}, ${date.slice(0, 10)}, \`test/tools/bench/results/${name}\`:\n\`npm run bench -- ${result.command}\``,
-    ...(isFirst
-      ? [
-          `Servers and clients shared ${machine.cores} cores (${machine.cpu}) and ${machine.memoryGiB} GiB of memory, on Node ${machine.node}. Median fdatasync latency was ${figure(disk.p50, 2)} ms.`,
-        ]
-      : []),
+    `Servers and clients shared ${machine.cores} cores (${machine.cpu}) and ${machine.memoryGiB} GiB of memory, on Node ${machine.node}. Median fdatasync latency was ${figure(disk.p50, 2)} ms.`,
     ...(result.isQuick
       ? ["This was a `--quick` run, which is only a smoke test. Do not draw conclusions from it."]
       : []),
@@ -123,7 +104,7 @@ function formatLatency(result: BenchResult): readonly string[] {
   if (table === undefined) return [];
   return [
     "## Latency",
-    "Time to acquire an uncontended lock in the first run above, in milliseconds. Each client sends requests back to back.",
+    "Time to acquire an uncontended lock in the run above, in milliseconds. Each client sends requests back to back.",
     table,
   ];
 }

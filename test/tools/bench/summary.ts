@@ -25,13 +25,10 @@ export function isUnreplicated(name: string): boolean {
   return name.startsWith("Redis");
 }
 
-/**
- * Returns the summary table, omitting the rows whose titles are in `leftOut`. Returns undefined if no rows
- * remain or the run measured no other system.
- */
-export function summaryOf(result: BenchResult, leftOut: ReadonlySet<string> = new Set()): string | undefined {
+/** Returns the summary table, or undefined if the run compared no throughput with another system. */
+export function summaryOf(result: BenchResult): string | undefined {
   const { beside } = result;
-  const lines = [...pairLines(result), ...contendedLines(result)].filter(({ title }) => !leftOut.has(title));
+  const lines = [...pairLines(result), ...contendedLines(result)];
   if (beside.length === 0 || lines.length === 0) return undefined;
   return markdownTable(
     ["per second", "Holdfast", ...beside.map(({ name }) => name)],
