@@ -1,0 +1,303 @@
+package com.example.holdfast;
+
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * One call that acquires resources, which may send several claims. If it fails, its claim has ended or is being
+ * withdrawn, so it cannot become a ghost grant. Confined to the loop, except for the two futures.
+ */
+final class Acquisition {
+  /** How long even the shortest wait allows for the first response, so that it can acquire a free lock. */
+  private static final long FIRST_RESPONSE_MS = 2_000;
+  /** How long a caller that gives up waits for the withdrawal, so that its next call does not queue behind it. */
+  private static final long WITHDRAWAL_MS = 250;
+  private static final String MAX_HOLD = "its maximum hold time elapsed";
+
+  /** Completes with the blocker's label when the call starts to wait, or with null if it ends without waiting. */
+  final CompletableFuture<String> queued = new CompletableFuture<>();
+  /** Completes when the call has ended: with the granted claim, or with null after {@link #failure} was set. */
+  final CompletableFuture<Claim> result = new CompletableFuture<>();
+  HoldfastException failure;
+
+  private final Sessions client;
+  private final NamedHolder named;
+  private final LockRequest request;
+  private final Map<String, Object> fields;
+  private final long begun = Clock.now();
+  private Owner owner;
+  /** The wait of one claim, at most what the API allows. A call that waits longer sends another claim. */
+  private long claimWaitMs;
+  private Json blocked;
+  private Scope scope;
+  /** The current claim, its requests, and when it was sent. */
+  private Claim claim;
+  private Scope attempt;
+  private long sent;
+
+  /** The owner may be null. */
+  Acquisition(Sessions client, LockRequest request, Owner owner) {
+    this.client = client;
+    this.request = request;
+    this.owner = owner;
+    named = client.named;
+    fields = request.fields();
+    claimWaitMs = request.waitMs == 0 ? 0 : TimeUnit.DAYS.toMillis(1);
+  }
+
+  void start() {
+    scope = client.scope.child(() -> {
+      if (!client.scope.isOpen()) {
+        failure = HoldfastException.closed();
+        complete(null);
+      }
+    });
+    if (request.waitMs > 0 && request.waitMs != LockRequest.FOREVER) {
+      scope.after(request.waitMs, this::handleTimeout);
+    }
+    next();
+  }
+
+  /** Gives up, unless the call has already ended. */
+  void cancel() {
+    fail(new HoldfastException("cancelled", "", "The wait for " + request + " was canceled.", null));
+  }
+
+  private void handleTimeout() {
+    long graceMs = begun + FIRST_RESPONSE_MS - Clock.now();
+    if (blocked != null) {
+      fail(NotAcquiredException.of(request.toString(), "wait-timeout", blocked));
+    } else if (graceMs > 0) {
+      scope.after(Math.min(graceMs, 10), this::handleTimeout);
+    } else {
+      fail(NotAcquiredException.of(request.toString(), "wait-timeout", "no-response"));
+    }
+  }
+
+  private void next() {
+    if (!scope.isOpen()) {
+      return;
+    }
+    client.live((session, error) -> {
+      if (error != null) {
+        fail(error);
+      } else if (scope.isOpen()) {
+        submit(session);
+      }
+    });
+  }
+
+  private void submit(Session session) {
+    Owner joined = named == null && owner != null && owner.releasing == 0 ? owner : null;
+    Claim submitted = new Claim(session, request.toString(), joined);
+    Scope requests = scope.child();
+    claim = submitted;
+    attempt = requests;
+    session.claims.add(claim);
+    session.waiters.add(claim);
+    claim.ended.thenAccept(loss -> {
+      if (loss != null) {
+        scope.threads.execute(() -> requests.finish(() -> handleFailure(Response.failed(loss), true)));
+      }
+    });
+    if (!session.isLive()) {
+      claim.loss();
+      return;
+    }
+    Map<String, Object> body = new HashMap<>(fields);
+    body.putAll(Map.of("claimId", claim.id, "waitMs", claimWaitMs, "pollMs", 0));
+    Request post = Request.post("/v1/claims", body).session(session.id);
+    if (named != null) {
+      named.addOwner(request, body);
+    } else {
+      body.put("onDisconnect", "keep");
+      if (joined != null) {
+        body.put("owner", joined.id);
+      }
+      post.batchable("acquire", body);
+    }
+    sent = Clock.now();
+    client.cluster.send(post, attempt, this::handleResponse);
+  }
+
+  private void handleResponse(Response response) {
+    if (response.isOk() && response.body.string("state").equals("waiting")) {
+      reportWait(response.body);
+      claim.session.waiters.await(claim, response.body.number("revision"), attempt, last -> handleDecision(last, true));
+    } else {
+      handleDecision(response, response.status == 0 || response.isRetried || response.hasCode("internal"));
+    }
+  }
+
+  private void reportWait(Json view) {
+    if (blocked == null && fields.containsKey("latest") && view.has("revision")) {
+      fields.put("latestSince", view.number("revision")); // A resubmitted claim must not displace a newer one.
+    }
+    blocked = view;
+    queued.complete(NotAcquiredException.blockerOf(view));
+  }
+
+  /** {@code mayExist} is false if a rejection proves that the cluster has no such claim. */
+  private void handleDecision(Response response, boolean mayExist) {
+    if (response.isOk() && response.body.string("state").equals("held")) {
+      accept(response.body);
+    } else if (named != null && response.hasCode("already-held") && NamedHolder.covers(response.body.get("claim"), request)) {
+      accept(response.body.get("claim"));
+    } else {
+      handleFailure(response, mayExist && !response.isOk());
+    }
+  }
+
+  private void accept(Json grant) {
+    Session session = claim.session;
+    session.waiters.remove(claim.id);
+    if (named != null) { // The grant may be that of another claim of the same holder.
+      claim.id = grant.string("claimId");
+      session.applyRenewal(List.of(claim));
+    }
+    if (!grant.has("maxHoldLeftMs") || Clock.now() - sent <= 100) {
+      handOver(grant);
+      return;
+    }
+    // The time left counts from the request, so without a fresh one the wait would shorten the hold.
+    sent = Clock.now();
+    claim.fetch(0, attempt, fresh -> {
+      if (!fresh.isOk()) {
+        handleFailure(fresh, true);
+      } else if (fresh.body.string("state").equals("held")) {
+        handOver(fresh.body);
+      } else {
+        claim.lose("the cluster ended it (" + fresh.reason() + ")", null);
+      }
+    });
+  }
+
+  private void handOver(Json grant) {
+    claim.grant = grant;
+    if (grant.has("maxHoldLeftMs")) {
+      claim.limit(sent + grant.number("maxHoldLeftMs"), MAX_HOLD);
+    }
+    if (claim.deadline() < Clock.now() + 1_000) {
+      claim.session.checkDeadlines();
+    }
+    if (claim.loss() == null) {
+      scope.finish(() -> complete(claim));
+    }
+  }
+
+  /** Ends the current claim, and either sends another or fails the call. */
+  private void handleFailure(Response response, boolean mustRelease) {
+    Session session = claim.session;
+    attempt.close();
+    claim.forget();
+    if (mustRelease && named == null) {
+      claim.release();
+    }
+    claim = null;
+    if (response.isOk() && response.reason().equals("max-hold")) {
+      session.renewSoon();
+      retryOrFail(session, response, LockLostException.of(request.toString(), MAX_HOLD, null));
+      return;
+    }
+    HoldfastException error = response.isOk() || response.hasCode("locked")
+        ? NotAcquiredException.of(request.toString(), response.isOk() ? response.reason() : "locked", response.body)
+        : response.error();
+    if (error.code().startsWith("session-")) {
+      session.end(error);
+    }
+    if (response.hasCode("not-found")) { // A renewal ends the session if that is what is missing.
+      session.renew(0, scope, renewal -> retryOrFail(session, response, error));
+    } else {
+      retryOrFail(session, response, error);
+    }
+  }
+
+  private void retryOrFail(Session session, Response response, HoldfastException error) {
+    if (!session.isLive()) {
+      HoldfastException why = session.lapse();
+      if (named != null && (why.reason().endsWith("closed") || why.code().equals("session-closed"))) {
+        // The holder's work is over, so this call must not start a new session under its name.
+        fail(NotAcquiredException.of(request.toString(), "locked", "session-closed"));
+      } else {
+        next();
+      }
+    } else if (Set.of("cancelled", "wait-timeout", "forgotten").contains(error.code())
+        || response.hasCode("claim-conflict") && response.body.isTrue("forgotten")
+        || response.hasCode("claim-ended") && !response.reason().equals("revoked")) {
+      next();
+    } else if (response.hasCode("invalid") && response.body.string("detail").contains("waitMs")) {
+      retryWithShorterWait(error);
+    } else if (named != null) {
+      retryNamedOrFail(session, response, error);
+    } else if (owner != null && isRejectedForOwner(response)) {
+      owner = null;
+      next();
+    } else {
+      fail(error);
+    }
+  }
+
+  private void retryWithShorterWait(HoldfastException error) {
+    client.cluster.send(Request.cluster(""), scope, view -> {
+      long longestMs = view.body.get("settings").number("waitMsMax");
+      if (view.isOk() && longestMs > 0 && longestMs < claimWaitMs) {
+        claimWaitMs = longestMs;
+        next();
+      } else {
+        fail(error);
+      }
+    });
+  }
+
+  private void retryNamedOrFail(Session session, Response response, HoldfastException error) {
+    boolean isBehindItself = response.hasCode("already-waiting")
+        || response.hasCode("already-held") && NamedHolder.isScoped(response.body.get("claim"));
+    if (response.hasCode("claim-lost")) {
+      NamedHolder.acknowledgeLosses(session, scope, this::next, this::fail);
+    } else if (!isBehindItself) {
+      fail(error);
+    } else if (request.waitMs == 0) {
+      fail(NotAcquiredException.of(request.toString(), "locked", "held"));
+    } else { // The cluster does not queue a claim behind one of the same holder, so poll.
+      reportWait(Json.of(Map.of("reason", "held")));
+      scope.after(500, this::next);
+    }
+  }
+
+  /** Returns true if the claim was rejected only because it joined an owner, although it could succeed. */
+  private boolean isRejectedForOwner(Response rejection) {
+    if (!rejection.hasCode("already-held")) {
+      return rejection.hasCode("already-waiting");
+    }
+    Json held = rejection.body.get("claim");
+    return request.waitMs == 0
+        || request.resources.stream().noneMatch(resource -> resource.viewIn(held).string("mode").equals("exclusive"));
+  }
+
+  private void fail(HoldfastException error) {
+    scope.finish(() -> {
+      failure = error;
+      if (claim == null) {
+        complete(null);
+        return;
+      }
+      // A named holder's claim stays, but the cluster cancels it if it is waiting and no longer polled.
+      Future<?> timer = scope.threads.schedule(WITHDRAWAL_MS, () -> complete(null));
+      claim.ended.complete(null);
+      claim.release().thenRun(() -> {
+        timer.cancel(false);
+        complete(null);
+      });
+    });
+  }
+
+  private void complete(Claim granted) {
+    result.complete(granted);
+    queued.complete(null);
+  }
+}

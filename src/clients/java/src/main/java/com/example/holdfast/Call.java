@@ -1,0 +1,183 @@
+package com.example.holdfast;
+
+import java.util.HashSet;
+import java.util.Set;
+import java.util.function.Consumer;
+
+/**
+ * Retries one request, unchanged, until a response is final or its timeout has passed. Follows redirects, and tries
+ * another node after a failure. Confined to the loop.
+ */
+final class Call {
+  static final long RETRY_MS = 200;
+
+  private static final int REDIRECTS_MAX = 5;
+  private static final Set<Integer> TRANSIENT_STATUSES = Set.of(307, 408, 502, 503, 504);
+
+  final Request request;
+  final Scope scope;
+
+  private final Cluster cluster;
+  private final Nodes nodes;
+  private final Consumer<Response> then;
+  private final long begun = Clock.now();
+  private final long timeoutMs;
+  private final Set<String> tried = new HashSet<>();
+  /** Endpoints that will always fail in the same way. */
+  private final Set<String> hopeless = new HashSet<>();
+  /** The node of the attempt in flight, or null. */
+  private String pendingAt;
+  private String redirect;
+  private int redirects;
+  private long pauseMs;
+  private HoldfastException failure;
+  private boolean isRetried;
+  /** Some endpoint has done more than refuse the connection. */
+  private boolean hasListener;
+
+  Call(Cluster cluster, Request request, Scope parent, Consumer<Response> then) {
+    this.cluster = cluster;
+    this.request = request;
+    this.then = then;
+    nodes = cluster.nodes;
+    scope = parent.child();
+    timeoutMs = request.timeoutMs > 0 ? request.timeoutMs : cluster.timeoutMs;
+  }
+
+  void start() {
+    scope.after(timeoutMs + request.heldMs, this::handleTimeout);
+    if (request.operation != null && nodes.hasReachableLeader()) {
+      cluster.queue.addBatchable(this);
+    } else {
+      enqueue();
+    }
+  }
+
+  /** Sends the next attempt, and calls {@code done} when it has ended in any way. */
+  void attempt(Runnable done) {
+    String origin = redirect != null ? redirect : nodes.pick(tried, request.canPassOn);
+    redirect = null;
+    pendingAt = origin;
+    Scope attempt = scope.child(done);
+    cluster.failover.send(origin, request, attempt, response -> attempt.finish(() -> handle(origin, response)));
+  }
+
+  /** Sends the request on its own, after a batch that did not decide it. */
+  void retryAlone() {
+    isRetried = true;
+    enqueue();
+  }
+
+  static boolean isFinal(Response response) {
+    return response.isOk() || !response.code().isEmpty() && !isTransient(response);
+  }
+
+  void handle(String origin, Response response) {
+    pendingAt = null;
+    if (response.reason().equals("version") && Clock.now() - begun < Math.min(timeoutMs - RETRY_MS, 5_000)) {
+      scope.after(RETRY_MS, this::enqueue); // A new cluster rejects newer fields until all members have reported.
+    } else if (isFinal(response)) {
+      nodes.recordResponse(origin);
+      if (!request.isDirect) {
+        nodes.recordLeader(origin, response.term);
+      }
+      if (request.isQueued()) {
+        cluster.queue.servedAt = Clock.now();
+      }
+      response.isRetried = isRetried;
+      finish(response);
+    } else if (response.status == 307 && redirects < REDIRECTS_MAX) {
+      follow(origin, response);
+    } else {
+      handleFailure(origin, response);
+    }
+  }
+
+  private void enqueue() {
+    if (request.isQueued()) {
+      cluster.queue.add(this);
+    } else {
+      attempt(() -> {});
+    }
+  }
+
+  private void follow(String origin, Response response) {
+    redirect = Nodes.originOf(response.location);
+    if (redirect == null || Nodes.isTls(origin) && !Nodes.isTls(redirect)) {
+      finish(Response.unavailable(origin + " redirects to an invalid address, or to one without TLS", null));
+      return;
+    }
+    redirects++;
+    nodes.recordResponse(origin);
+    nodes.recordLeader(redirect, response.term);
+    enqueue();
+  }
+
+  private void handleFailure(String origin, Response response) {
+    nodes.recordFailure(origin, response.status == 0);
+    isRetried = true;
+    redirects = 0;
+    boolean isPermanent;
+    if (response.status == 0) {
+      failure = response.error();
+      isPermanent = Transport.isPermanent(failure);
+    } else if (response.code().isEmpty()) {
+      failure = new UnavailableException(origin + " responded with " + response.status + ", but not as a node", null);
+      isPermanent = !isTransient(response);
+    } else {
+      failure = new UnavailableException(origin + ": " + response.body.string("detail"), null);
+      isPermanent = response.hasCode("tls-required");
+    }
+    hasListener |= !Transport.isRefused(failure);
+    if (isPermanent) {
+      hopeless.add(origin);
+    }
+    if (isFutile()) {
+      giveUp();
+      return;
+    }
+    // An election is usually over within five seconds.
+    pauseMs = Math.min(Math.max(2 * pauseMs, 25), Clock.now() - begun < 5_000 ? RETRY_MS : 1_000);
+    long requestedMs = response.hasCode("overloaded") ? Math.min(2_000, response.body.number("retryAfterMs")) : 0;
+    scope.after(Math.max(pauseMs, requestedMs), this::enqueue);
+  }
+
+  /**
+   * Detects a misconfiguration before any node has responded: all endpoints fail permanently, or nothing has listened
+   * for two seconds and the application has set no timeout.
+   */
+  private boolean isFutile() {
+    boolean isAbsent = !hasListener && !cluster.hasOwnTimeout && Clock.now() - begun > 2_000;
+    return !nodes.hasResponded && (isAbsent || hopeless.containsAll(nodes.known));
+  }
+
+  private void handleTimeout() {
+    // Time in the queue counts only while no other request completes.
+    long leftMs = cluster.queue.servedAt + timeoutMs - Clock.now();
+    if (request.isQueued() && request.timeoutMs == 0 && failure == null && leftMs > 0) {
+      scope.after(leftMs, this::handleTimeout);
+      return;
+    }
+    if (pendingAt != null) {
+      nodes.recordFailure(pendingAt, true);
+    }
+    giveUp();
+  }
+
+  private void giveUp() {
+    String why = pendingAt != null ? Transport.silent(pendingAt) : "no node responded in time";
+    if (failure != null) {
+      String advice = "; start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS";
+      why = failure.getMessage() + (hasListener ? "" : advice);
+    }
+    finish(Response.unavailable("The Holdfast cluster is unavailable: " + why, failure == null ? null : failure.getCause()));
+  }
+
+  private void finish(Response response) {
+    scope.finish(() -> then.accept(response));
+  }
+
+  private static boolean isTransient(Response response) {
+    return TRANSIENT_STATUSES.contains(response.status) || response.hasCode("tls-required");
+  }
+}

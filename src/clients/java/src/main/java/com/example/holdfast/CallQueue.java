@@ -1,0 +1,122 @@
+package com.example.holdfast;
+
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Queue;
+import java.util.stream.Collectors;
+
+/**
+ * Limits the short requests in flight, and so their threads and connections. Acquires and releases that queue up are
+ * sent as one batch, because java.net.http spends more CPU time on a request than the cluster does on an operation.
+ * Retries are never batched. Confined to the loop.
+ */
+final class CallQueue {
+  private static final int CALLS_MAX = 16;
+  private static final int BATCHES_MAX = Integer.getInteger("lanes", 2);
+  private static final int BATCH_SIZE_MAX = 128;
+
+  /** When a queued request last completed. */
+  long servedAt = Long.MIN_VALUE / 2;
+
+  private final Cluster cluster;
+  private final Queue<Call> singles = new ArrayDeque<>();
+  private final Queue<Call> batchable = new ArrayDeque<>();
+  private int singlesInFlight;
+  private int batchesInFlight;
+  private boolean isDrainScheduled;
+
+  CallQueue(Cluster cluster) {
+    this.cluster = cluster;
+  }
+
+  void add(Call call) {
+    singles.add(call);
+    scheduleDrain();
+  }
+
+  void addBatchable(Call call) {
+    batchable.add(call);
+    scheduleDrain();
+  }
+
+  /** Draining after the loop's pending tasks lets their calls join the same batch. */
+  private void scheduleDrain() {
+    if (!isDrainScheduled) {
+      isDrainScheduled = true;
+      cluster.threads.execute(this::drain);
+    }
+  }
+
+  private void drain() {
+    isDrainScheduled = false;
+    if (!cluster.nodes.hasReachableLeader()) {
+      singles.addAll(take(batchable, Integer.MAX_VALUE));
+    }
+    while (batchesInFlight < BATCHES_MAX && !batchable.isEmpty()) {
+      sendBatch(take(batchable, BATCH_SIZE_MAX));
+    }
+    for (Call call : take(singles, CALLS_MAX - singlesInFlight)) {
+      singlesInFlight++;
+      call.attempt(() -> {
+        singlesInFlight--;
+        scheduleDrain();
+      });
+    }
+  }
+
+  /** Skips canceled calls. */
+  private static List<Call> take(Queue<Call> queue, int count) {
+    List<Call> calls = new ArrayList<>();
+    while (calls.size() < count && !queue.isEmpty()) {
+      Call call = queue.remove();
+      if (call.scope.isOpen()) {
+        calls.add(call);
+      }
+    }
+    return calls;
+  }
+
+  private void sendBatch(List<Call> calls) {
+    if (calls.isEmpty()) {
+      return;
+    }
+    batchesInFlight++;
+    Runnable done = () -> {
+      batchesInFlight--;
+      scheduleDrain();
+    };
+    if (calls.size() == 1) {
+      calls.get(0).attempt(done);
+      return;
+    }
+    String origin = cluster.nodes.leader;
+    List<Object> operations = calls.stream().map(call -> call.request.operation).collect(Collectors.toList());
+    Request request = Request.post("/v1/batch", Map.of("operations", operations));
+    cluster.failover.send(origin, request, new Scope(cluster.threads), response -> {
+      done.run();
+      distribute(origin, response, calls);
+    });
+  }
+
+  private static void distribute(String origin, Response batch, List<Call> calls) {
+    List<Json> results = batch.body.list("results");
+    for (int i = 0; i < calls.size(); i++) {
+      Call call = calls.get(i);
+      Json result = i < results.size() ? results.get(i) : Json.EMPTY;
+      Response response = new Response((int) result.number("status"), result.get("body"));
+      response.term = batch.term;
+      if (!call.scope.isOpen()) {
+        continue;
+      }
+      if (!Call.isFinal(batch)) {
+        call.handle(origin, batch);
+      } else if (Call.isFinal(response)) {
+        call.handle(origin, response);
+      } else {
+        call.retryAlone();
+      }
+    }
+  }
+}

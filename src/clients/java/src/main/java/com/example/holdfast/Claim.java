@@ -1,0 +1,125 @@
+package com.example.holdfast;
+
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+
+/**
+ * One claim of a session, from before its request is sent until its release is confirmed. {@link #loss} and
+ * {@link #lose} are safe on any thread; the other methods are confined to the loop.
+ */
+final class Claim {
+  final Session session;
+  final String name;
+  /** Completes with the loss, or with null when the application gives the claim up. */
+  final CompletableFuture<LockLostException> ended = new CompletableFuture<>();
+  /** A named holder adopts the ID of its existing claim. */
+  String id;
+  /** The grant. It is not modified once the application has the hold. */
+  Json grant;
+
+  private final Owner owner;
+  private volatile long deadline = Long.MAX_VALUE;
+  private volatile String deadlineReason;
+
+  /** The owner may be null. */
+  Claim(Session session, String name, Owner owner) {
+    this.session = session;
+    this.name = name;
+    this.owner = owner;
+    id = session.nextClaimId();
+  }
+
+  /** Returns null unless the claim is lost. Reads the clock, so it is correct right after a pause. */
+  LockLostException loss() {
+    if (!ended.isDone()) {
+      HoldfastException lapse = session.lapse();
+      if (lapse != null) {
+        lose(lapse.getMessage(), lapse);
+      } else if (Clock.now() >= deadline) {
+        lose(deadlineReason, null);
+      }
+    }
+    return ended.getNow(null);
+  }
+
+  void lose(String why, Throwable cause) {
+    if (!ended.isDone()) {
+      ended.complete(LockLostException.of(name, why, cause));
+    }
+  }
+
+  /** Returns when a revoke or the maximum hold time ends the hold. */
+  long deadline() {
+    return deadline;
+  }
+
+  /** Sets the deadline, unless there is an earlier one. */
+  void limit(long time, String reason) {
+    if (time < deadline) {
+      deadlineReason = reason;
+      deadline = time;
+    }
+  }
+
+  /** Reads the claim, long-polling for up to {@code pollMs} while it is waiting. */
+  void fetch(long pollMs, Scope scope, Consumer<Response> then) {
+    Request request = Request.get("/v1/claims/" + id + "?pollMs=" + pollMs).session(session.id).held(pollMs);
+    session.cluster.send(request, scope, response -> then.accept(
+        response.hasCode("not-found") ? new Response(200, Json.of(Map.of("state", "ended", "reason", "forgotten"))) : response));
+  }
+
+  /** Records that no work runs under the claim, so that its end may be acknowledged. */
+  void forget() {
+    session.claims.remove(this);
+    session.waiters.remove(id);
+  }
+
+  /**
+   * Ends the claim in the cluster, whether it is held, waiting or still in flight. Completes with null when a node has
+   * confirmed that, and otherwise with a loss or with the reason why the session ended first.
+   */
+  CompletableFuture<HoldfastException> release() {
+    forget();
+    CompletableFuture<HoldfastException> result = new CompletableFuture<>();
+    if (session.client.named != null) { // Its other clients may be using the claim.
+      if (ended.getNow(null) != null) {
+        session.reported.add(id);
+      }
+      result.complete(null);
+      return result;
+    }
+    Request request = Request.delete("/v1/claims/" + id, null).session(session.id);
+    request.batchable("release", Map.of("claimId", id));
+    Scope scope = session.scope.child(() -> {
+      if (!result.isDone()) {
+        HoldfastException why = session.lapse();
+        result.complete(why);
+        if (why instanceof UnavailableException) { // Cluster time stops in an outage, so the session may still exist.
+          session.cluster.send(request, session.client.scope, response -> {});
+        }
+      }
+    });
+    if (owner != null) {
+      owner.releasing++;
+      scope.child(() -> owner.releasing--);
+    }
+    sendRelease(request, scope, result);
+    return result;
+  }
+
+  private void sendRelease(Request request, Scope scope, CompletableFuture<HoldfastException> result) {
+    session.cluster.send(request, scope, response -> {
+      if (!response.isOk() && response.status != 404 && response.status != 409 && response.status != 410) {
+        // Giving up would leave the lock held for as long as the session is renewed.
+        scope.after(Call.RETRY_MS, () -> sendRelease(request, scope, result));
+        return;
+      }
+      if (!response.isOk() || ended.getNow(null) != null) {
+        session.renewSoon();
+      }
+      result.complete(response.isOk() ? null : LockLostException.of(name, response.error().getMessage(), response.error()));
+      scope.close();
+    });
+  }
+}

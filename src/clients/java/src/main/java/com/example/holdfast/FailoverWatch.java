@@ -1,0 +1,135 @@
+package com.example.holdfast;
+
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.Consumer;
+import java.util.stream.Collectors;
+
+/**
+ * A dead machine refuses nothing, so requests to it would wait for their timeouts. While any attempt is slow, this
+ * class keeps one long poll at another node. That node responds when it knows the leader of a later term, or when the
+ * follower in use has gone silent. Confined to the loop.
+ */
+final class FailoverWatch {
+  private static final long SLOW_MS = 250;
+  /** From "Redirects and consistency" in the HTTP API reference. */
+  private static final long SILENT_FOLLOWER_MS = 2_500;
+
+  private final Nodes nodes;
+  private final Transport transport;
+  private final Set<Attempt> slow = new LinkedHashSet<>();
+  /** Open while any attempt is slow. */
+  private Scope watching;
+  private int turn;
+
+  private static final class Attempt {
+    String origin;
+    /** The term known when the attempt was sent, or 0. */
+    long term;
+    Runnable abandon;
+  }
+
+  FailoverWatch(Nodes nodes, Transport transport) {
+    this.nodes = nodes;
+    this.transport = transport;
+  }
+
+  /** Sends the request to one node, and fails it early if that node is found to be dead or deposed. */
+  void send(String origin, Request request, Scope parent, Consumer<Response> then) {
+    Attempt attempt = new Attempt();
+    Scope scope = parent.child(() -> remove(attempt));
+    Consumer<Response> finish = response -> scope.finish(() -> then.accept(response));
+    attempt.origin = origin;
+    attempt.term = nodes.term;
+    attempt.abandon = () -> finish.accept(Response.unavailable(origin + " did not respond before a failover", null));
+    // The leader batches keepalives for up to 250 ms, and idle holders must not all start to poll.
+    scope.after(request.isRenewal ? Math.min(1_000, request.timeoutMs / 2) : SLOW_MS, () -> add(attempt, scope.threads));
+    transport.send(origin, request, request.canPassOn && nodes.needsProxy(origin), scope, finish);
+  }
+
+  private void add(Attempt attempt, Threads threads) {
+    slow.add(attempt);
+    if (slow.size() == 1) {
+      watching = new Scope(threads);
+      turn = 0;
+      poll(watching, SLOW_MS);
+    }
+  }
+
+  private void remove(Attempt attempt) {
+    if (slow.remove(attempt) && slow.isEmpty()) {
+      watching.close();
+    }
+  }
+
+  private void poll(Scope scope, long backoffMs) {
+    Set<String> slowOrigins = slow.stream().map(attempt -> attempt.origin).collect(Collectors.toSet());
+    List<String> others = nodes.except(slowOrigins);
+    if (others.isEmpty()) {
+      scope.after(SLOW_MS, () -> poll(scope, backoffMs));
+      return;
+    }
+    String origin = others.get(Math.floorMod(turn++, others.size()));
+    transport.send(origin, nextPoll(slowOrigins), false, scope, response -> {
+      if (response.hasCode("invalid", "overloaded")) { // The node is too old for the poll, or has too many.
+        scope.after(60_000, () -> poll(scope, backoffMs));
+      } else if (!response.isOk()) {
+        scope.after(backoffMs, () -> poll(scope, Math.min(2 * backoffMs, 8_000)));
+      } else {
+        scope.after(handleView(origin, response.body) ? 0 : SLOW_MS, () -> poll(scope, SLOW_MS));
+      }
+    });
+  }
+
+  private Request nextPoll(Set<String> slowOrigins) {
+    long afterTerm = slow.stream().mapToLong(attempt -> attempt.term).reduce(nodes.term, Math::min);
+    if (afterTerm == 0 || nodes.members.isEmpty()) {
+      return Request.cluster("");
+    }
+    String member = nodes.members.stream()
+        .filter(each -> slowOrigins.contains(Nodes.originOf(each.string("http"))))
+        .map(each -> "&member=" + Request.escape(each.string("id")))
+        .findFirst()
+        .orElse("");
+    return Request.cluster("?afterTerm=" + afterTerm + "&pollMs=" + Request.POLL_MS + member).held(Request.POLL_MS);
+  }
+
+  /** Abandons the attempts at a deposed leader or a silent follower. Returns true if the next poll will differ. */
+  private boolean handleView(String polled, Json view) {
+    if (view.string("leader").isEmpty()) {
+      return false;
+    }
+    long term = view.number("term");
+    boolean hasNews = nodes.members.isEmpty() && !view.list("members").isEmpty() || term > nodes.term;
+    nodes.adoptMembers(view);
+    String leader = null;
+    Set<String> silent = new HashSet<>();
+    for (Json member : view.list("members")) {
+      if (member.string("id").equals(view.string("leader"))) {
+        leader = Nodes.originOf(member.string("http"));
+      } else if (member.string("state").equals("down") || member.number("lastContactMs") >= SILENT_FOLLOWER_MS) {
+        silent.add(Nodes.originOf(member.string("http")));
+      }
+    }
+    // The polled node redirects if the leader's address is not one that the client may use.
+    String next = leader != null && nodes.known.contains(leader) ? leader : polled;
+    if (term > nodes.term) {
+      nodes.recordLeader(next, term);
+    }
+    for (Attempt attempt : new ArrayList<>(slow)) {
+      boolean isDeposed = attempt.term > 0 && term > attempt.term && !attempt.origin.equals(leader);
+      if (isDeposed || silent.contains(attempt.origin)) {
+        if (nodes.leader == null || nodes.leader.equals(attempt.origin)) {
+          nodes.leader = next;
+        }
+        attempt.abandon.run();
+      }
+      hasNews |= term > attempt.term;
+      attempt.term = Math.max(attempt.term, term);
+    }
+    return hasNews;
+  }
+}

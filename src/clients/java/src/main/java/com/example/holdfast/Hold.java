@@ -1,0 +1,291 @@
+package com.example.holdfast;
+
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.stream.Collectors;
+
+/**
+ * A granted lock, set of permits, or atomic multi-lock acquisition. It is thread-safe, and any thread may close it.
+ *
+ * <p>A hold can be lost, for example when the client cannot reach the cluster for a whole lease. {@link #lost},
+ * {@link #check} and {@link #interruptOnLoss} report that. Close a lost hold too, once the work has stopped: the next
+ * holder then waits less.
+ */
+public final class Hold implements AutoCloseable {
+  final Claim claim;
+  final LockRequest request;
+  final Notes notes;
+
+  private final Events events;
+  private final Cluster cluster;
+  private final CompletableFuture<LockLostException> lost = new CompletableFuture<>();
+  /** The threads to interrupt. Also the monitor for {@link #isClosed}. */
+  private final Set<Thread> interruptible = new HashSet<>();
+  private boolean isClosed;
+  /** While set, losing that hold loses this one. See {@link Once}. */
+  private volatile Hold guard;
+
+  private Hold(Claim claim, LockRequest request, Events events) {
+    this.claim = claim;
+    this.request = request;
+    this.events = events;
+    cluster = claim.session.cluster;
+    notes = new Notes(this);
+  }
+
+  static Hold create(Claim claim, LockRequest request, Events events) {
+    Hold hold = new Hold(claim, request, events);
+    events.granted(hold.fence());
+    claim.ended.thenAccept(hold::handleEnd);
+    return hold;
+  }
+
+  /**
+   * Returns the fencing token, which increases with every grant. Send it with each write that the lock protects, so
+   * that the resource can reject a stale holder.
+   *
+   * @return the token
+   */
+  public long fence() {
+    return claim.grant.number("fence");
+  }
+
+  /**
+   * Identifies this grant to a resource, which can check it with the cluster or with a
+   * {@link com.example.holdfast.fencing.FencingGuard}.
+   *
+   * @return the sequencer of the first resource
+   */
+  public String sequencer() {
+    return request.resources.get(0).viewIn(claim.grant).string("sequencer");
+  }
+
+  /**
+   * Returns the sequencer of each resource.
+   *
+   * @return the sequencers by name
+   */
+  public Map<String, String> sequencers() {
+    return sequencersIn(claim.grant);
+  }
+
+  /**
+   * Has a secured cluster sign the sequencers, for a resource that cannot trust its clients.
+   *
+   * @return the signed sequencers by name
+   */
+  public Map<String, String> signedSequencers() {
+    return sequencersIn(post(":sign", Map.of()).orThrow());
+  }
+
+  /**
+   * Returns the numbers of permits that were requested {@linkplain Resource#withSlots with slots}.
+   *
+   * @return numbers that no other current holder has
+   */
+  public List<Integer> slots() {
+    return request.resources.stream()
+        .flatMap(resource -> resource.viewIn(claim.grant).list("slots").stream())
+        .map(slot -> (int) slot.number())
+        .collect(Collectors.toUnmodifiableList());
+  }
+
+  /**
+   * Returns the note that the previous holder left on the first lock, or the last one written through this hold.
+   *
+   * @return the note, or an empty string
+   */
+  public String note() {
+    return note(request.firstLock());
+  }
+
+  /**
+   * Returns the note of one of several locks.
+   *
+   * @param lock the lock's name
+   * @return the note, or an empty string
+   */
+  public String note(String lock) {
+    return notes.get(Names.normalize(lock));
+  }
+
+  /**
+   * Replaces the note of the first lock, which must be held exclusively. The next holder receives it.
+   *
+   * @param note the note; an empty string removes it
+   * @throws LockLostException if the hold was lost
+   */
+  public void writeNote(String note) {
+    writeNote(request.firstLock(), note);
+  }
+
+  /**
+   * Replaces the note of one of several locks.
+   *
+   * @param lock the lock's name
+   * @param note the note; an empty string removes it
+   * @throws LockLostException if the hold was lost
+   */
+  public void writeNote(String lock, String note) {
+    notes.write(Names.normalize(lock), Names.checkUnicode("note", note), Map.of()).orThrow();
+  }
+
+  /**
+   * Tests whether the hold can be relied on. It reads the clock, so it is correct right after the process was paused.
+   *
+   * @return false if the hold was lost or closed
+   */
+  public boolean isValid() {
+    return loss() == null && !claim.ended.isDone();
+  }
+
+  /**
+   * Throws unless the hold {@linkplain #isValid is valid}. Call it before an irreversible step.
+   *
+   * @throws LockLostException if the hold was lost
+   * @throws IllegalStateException if the hold was closed
+   */
+  public void check() {
+    if (!isValid()) {
+      LockLostException loss = loss();
+      throw loss != null ? loss.copy() : new IllegalStateException("Lock \"" + request + "\" was released.");
+    }
+  }
+
+  /**
+   * Reports a loss. Dependent actions may block; they delay neither renewals nor other notifications.
+   *
+   * @return a future that completes with the loss, or is canceled when a valid hold is closed
+   */
+  public CompletableFuture<LockLostException> lost() {
+    return lost;
+  }
+
+  /**
+   * Interrupts the calling thread when the hold is lost, or now if it already is. No interrupt is sent once
+   * {@link #close} has been called, so a pooled thread's next task is safe.
+   *
+   * @return this hold
+   */
+  public Hold interruptOnLoss() {
+    synchronized (interruptible) {
+      if (!isClosed) {
+        interruptible.add(Thread.currentThread());
+      }
+    }
+    if (loss() != null) {
+      interruptThreads();
+    }
+    return this;
+  }
+
+  /**
+   * Releases the hold, and waits for the cluster's confirmation, even if the thread is interrupted. If no node responds
+   * within the client's timeout, it logs a warning and returns, and the client keeps retrying. Further calls do nothing.
+   *
+   * @throws LockLostException if the hold had been lost
+   */
+  @Override
+  public void close() {
+    synchronized (interruptible) {
+      if (isClosed) {
+        return;
+      }
+      isClosed = true;
+      interruptible.clear();
+    }
+    loss();
+    claim.ended.complete(null);
+    HoldfastException unconfirmed = release();
+    HoldfastException error = loss() != null ? loss() : unconfirmed;
+    events.ended(error);
+    if (error instanceof LockLostException) {
+      cluster.threads.callBack(() -> lost.complete((LockLostException) error));
+      throw error.copy();
+    }
+    lost.cancel(false);
+  }
+
+  @Override
+  public String toString() {
+    return request + " (fence " + fence() + ")";
+  }
+
+  String claimId() {
+    return claim.grant.string("claimId");
+  }
+
+  /** The argument may be null. */
+  void guardWith(Hold other) {
+    guard = other;
+    if (other != null) {
+      other.claim.ended.thenRun(this::loss);
+    }
+  }
+
+  /** Sends a request on the claim. Throws if the hold is not valid, or if the response shows that it is lost. */
+  Response post(String verb, Map<String, ?> body) {
+    Response response = send(Request.post("/v1/claims/" + claimId() + verb, body).session(claim.session.id));
+    if (response.hasCode("claim-lost", "claim-ended", "session-expired")) {
+      claim.lose(response.error().getMessage(), response.error());
+      check();
+    }
+    return response;
+  }
+
+  Response send(Request message) {
+    check();
+    Response response = cluster.awaitUninterruptibly(message, claim.session.scope);
+    if (response.status == 0) {
+      check();
+    }
+    return response;
+  }
+
+  private LockLostException loss() {
+    Hold other = guard;
+    LockLostException guardLoss = other == null ? null : other.loss();
+    if (guardLoss != null) {
+      claim.ended.complete(guardLoss);
+    }
+    return claim.loss();
+  }
+
+  private void handleEnd(LockLostException loss) {
+    if (loss != null) {
+      // Interrupting a thread closes the channel that it is blocked on, which can itself block.
+      cluster.threads.callBack(this::interruptThreads);
+      cluster.threads.callBack(() -> lost.complete(loss));
+      cluster.threads.callBack(() -> events.ended(loss));
+    }
+  }
+
+  private void interruptThreads() {
+    synchronized (interruptible) {
+      interruptible.forEach(Thread::interrupt);
+      interruptible.clear();
+    }
+  }
+
+  /** Returns null if a node has confirmed the release. */
+  private HoldfastException release() {
+    CompletableFuture<HoldfastException> result = new CompletableFuture<>();
+    cluster.threads.execute(() -> claim.release().thenAccept(result::complete));
+    Future<?> timer = cluster.threads.schedule(cluster.timeoutMs, () -> result.complete(
+        new UnavailableException("No node has confirmed the release yet.", null)));
+    try {
+      return result.join();
+    } finally {
+      timer.cancel(false);
+    }
+  }
+
+  private Map<String, String> sequencersIn(Json view) {
+    return request.resources.stream().collect(
+        Collectors.toUnmodifiableMap(resource -> resource.name, resource -> resource.viewIn(view).string("sequencer")));
+  }
+}

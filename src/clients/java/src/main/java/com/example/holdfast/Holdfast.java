@@ -1,0 +1,228 @@
+package com.example.holdfast;
+
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.function.Consumer;
+
+/**
+ * A client of a Holdfast cluster. It is thread-safe, and an application usually needs only one. All its holds share one
+ * session, which it opens on first use and then renews.
+ *
+ * <pre>{@code
+ * try (Holdfast holdfast = Holdfast.create(); Hold hold = holdfast.acquire("nightly")) {
+ *   report(hold.fence());
+ * }
+ * }</pre>
+ *
+ * <p>Calls throw {@link UnavailableException} if no node responds, and {@link HoldfastException} if the cluster rejects
+ * them or the client is closed. The client has only daemon threads, and registers no shutdown hook, because it cannot
+ * know when the work under its locks has stopped.
+ */
+public final class Holdfast implements AutoCloseable {
+  private final Acquirer acquirer;
+  /** Holds the guard locks of a named holder's run-once jobs. Null for other clients. */
+  private final Acquirer unnamed;
+  private final ThreadLocal<Map<String, HoldfastLock.Entry>> lockEntries = ThreadLocal.withInitial(HashMap::new);
+
+  Holdfast(Acquirer acquirer, Acquirer unnamed) {
+    this.acquirer = acquirer;
+    this.unnamed = unnamed;
+  }
+
+  /**
+   * Creates a client that is configured by the environment, as {@link HoldfastBuilder} describes.
+   *
+   * @return the client, which has not yet contacted the cluster
+   */
+  public static Holdfast create() {
+    return builder().build();
+  }
+
+  /**
+   * Starts to configure a client.
+   *
+   * @return a new builder
+   */
+  public static HoldfastBuilder builder() {
+    return new HoldfastBuilder();
+  }
+
+  /**
+   * Waits for an exclusive lock, like {@link #acquire(LockRequest)}.
+   *
+   * @param name the lock's name
+   * @return the hold, which the caller must close
+   * @throws InterruptedException if the thread is interrupted; the client then leaves the queue
+   */
+  public Hold acquire(String name) throws InterruptedException {
+    return acquire(LockRequest.of(name));
+  }
+
+  /**
+   * Waits for the requested resources. The hold belongs to no thread, so it is not reentrant and takes no part in
+   * deadlock detection.
+   *
+   * @param request what to acquire
+   * @return the hold, which the caller must close
+   * @throws InterruptedException if the thread is interrupted; the client then leaves the queue
+   * @throws NotAcquiredException if the request's wait elapses
+   */
+  public Hold acquire(LockRequest request) throws InterruptedException {
+    return acquirer.acquire(request, false);
+  }
+
+  /**
+   * Acquires without blocking a thread. Canceling the returned future, or completing it with
+   * {@link CompletableFuture#orTimeout}, leaves the queue and releases any late grant. Dependent actions may block.
+   *
+   * @param request what to acquire
+   * @return the future hold, which the caller must close
+   */
+  public CompletableFuture<Hold> acquireAsync(LockRequest request) {
+    return acquirer.acquireAsync(request);
+  }
+
+  /**
+   * Runs work on the calling thread under a hold. Nested calls are not reentrant, and take part in deadlock detection.
+   *
+   * @param <T> the result's type
+   * @param <E> the work's checked exception
+   * @param request what to acquire
+   * @param work the work
+   * @return the work's result
+   * @throws E if the work fails
+   * @throws InterruptedException if the thread is interrupted
+   * @throws DeadlockException if the wait could never succeed
+   * @throws LockLostException if the hold was lost, even though the work succeeded
+   */
+  public <T, E extends Exception> T withLock(LockRequest request, Work<T, E> work) throws E, InterruptedException {
+    try (Hold hold = acquirer.acquire(request, true)) {
+      return work.run(hold);
+    }
+  }
+
+  /**
+   * Returns a reentrant lock, without acquiring it. It is the write side of {@link #getReadWriteLock}.
+   *
+   * @param name the lock's name
+   * @return the lock
+   */
+  public HoldfastLock getLock(String name) {
+    return new HoldfastLock(acquirer, lockEntries, name, false);
+  }
+
+  /**
+   * Returns a reentrant read-write lock, without acquiring it.
+   *
+   * @param name the lock's name
+   * @return the lock
+   */
+  public HoldfastReadWriteLock getReadWriteLock(String name) {
+    return new HoldfastReadWriteLock(new HoldfastLock(acquirer, lockEntries, name, true), getLock(name));
+  }
+
+  /**
+   * Runs a job under a lock, unless one with the same key has already succeeded there, as {@code holdfast run --once}
+   * does. If the job fails or the process dies, the next caller runs it again.
+   *
+   * @param <E> the job's checked exception
+   * @param request the lock, whose note records the success
+   * @param key identifies the job, such as a date
+   * @param job the job
+   * @return true if the job ran
+   * @throws E if the job fails
+   * @throws InterruptedException if the thread is interrupted
+   */
+  public <E extends Exception> boolean once(LockRequest request, String key, Job<E> job) throws E, InterruptedException {
+    return run(new Once(key), request, job);
+  }
+
+  /**
+   * Like {@link #once}, but skips the job if one with the same or a higher number has succeeded.
+   *
+   * @param <E> the job's checked exception
+   * @param request the lock, whose note records the success
+   * @param number the job's number, such as a build number
+   * @param job the job
+   * @return true if the job ran
+   * @throws E if the job fails
+   * @throws InterruptedException if the thread is interrupted
+   */
+  public <E extends Exception> boolean onceNewer(LockRequest request, long number, Job<E> job)
+      throws E, InterruptedException {
+    return run(new Once(number), request, job);
+  }
+
+  /**
+   * Campaigns for leadership, and runs {@code lead} on another thread once elected. If leadership is lost, this
+   * interrupts that thread, waits for it, and campaigns again. It retries through outages. If {@code lead} returns
+   * while still the leader, this resigns and returns.
+   *
+   * @param name the lock that represents leadership
+   * @param value what observers see, typically the candidate's address
+   * @param lead the leader's work, which must stop when it is interrupted
+   * @throws InterruptedException if the calling thread is interrupted, once {@code lead} has stopped
+   * @throws ExecutionException if {@code lead} fails while still the leader
+   */
+  public void elect(String name, String value, Job<?> lead) throws InterruptedException, ExecutionException {
+    new Campaign(acquirer, LockRequest.of(name).metadata("value", value), lead).run();
+  }
+
+  /**
+   * Reports the current leader and then each new one, until the thread is interrupted or the handler throws. It may
+   * skip a leader whose term was very short. It retries through outages.
+   *
+   * @param name the lock that represents leadership
+   * @param handler runs on the calling thread, with an empty value while there is no leader
+   * @throws InterruptedException when the thread is interrupted
+   */
+  public void observe(String name, Consumer<Optional<Leader>> handler) throws InterruptedException {
+    new Watch(acquirer.sessions).observe(Names.normalize(name), handler);
+  }
+
+  /**
+   * Reports every change once and in order, until the thread is interrupted or the handler throws. It retries through
+   * outages.
+   *
+   * @param prefix selects the locks and semaphores by name
+   * @param since the revision after which to start, or {@link Change#FROM_NOW}
+   * @param handler runs on the calling thread
+   * @throws InterruptedException when the thread is interrupted
+   */
+  public void changes(String prefix, long since, Consumer<Change> handler) throws InterruptedException {
+    new Watch(acquirer.sessions).changes(prefix, since, handler);
+  }
+
+  /**
+   * Releases everything that the {@linkplain HoldfastBuilder#as named holder} holds, whichever client acquired it. Call
+   * it only after all work under those locks has stopped.
+   *
+   * @throws InterruptedException if the thread is interrupted
+   * @throws LockLostException if a hold had been lost; the name can then be used again
+   */
+  public void releaseAll() throws InterruptedException {
+    if (unnamed == null) {
+      throw new IllegalStateException("releaseAll() requires a client that was built with as().");
+    }
+    acquirer.sessions.named.releaseAll(acquirer.sessions);
+  }
+
+  /**
+   * Ends all calls and releases all holds, which count as lost, so stop the work under them first. If no node responds
+   * within two seconds, the locks become available when the session expires. It may be called from a shutdown hook.
+   */
+  @Override
+  public void close() {
+    acquirer.close();
+    if (unnamed != null) {
+      unnamed.close();
+    }
+  }
+
+  private <E extends Exception> boolean run(Once once, LockRequest request, Job<E> job) throws E, InterruptedException {
+    return this.<Boolean, E>withLock(request, hold -> unnamed == null ? once.run(hold, job) : once.runGuarded(hold, unnamed, job));
+  }
+}

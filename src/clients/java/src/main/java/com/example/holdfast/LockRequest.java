@@ -1,0 +1,173 @@
+package com.example.holdfast;
+
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Collectors;
+
+/** What to acquire, and on which terms. Immutable: each option returns a new request. */
+public final class LockRequest {
+  static final long FOREVER = Long.MAX_VALUE;
+
+  final List<Resource> resources;
+  final long waitMs;
+
+  private final Map<String, Object> options;
+  private final Map<String, String> metadata;
+
+  private LockRequest(List<Resource> resources, long waitMs, Map<String, Object> options, Map<String, String> metadata) {
+    this.resources = resources;
+    this.waitMs = waitMs;
+    this.options = options;
+    this.metadata = metadata;
+  }
+
+  /**
+   * Requests one exclusive lock.
+   *
+   * @param name the lock's name
+   * @return a request that waits forever
+   */
+  public static LockRequest of(String name) {
+    return of(Resource.lock(name));
+  }
+
+  /**
+   * Requests resources atomically. The caller holds none while it waits, so their order cannot cause a deadlock.
+   *
+   * @param resources 1 to 64 resources; a repeated lock counts once
+   * @return a request that waits forever
+   */
+  public static LockRequest of(Resource... resources) {
+    List<Resource> distinct = new ArrayList<>();
+    for (Resource resource : resources) {
+      if (!resource.isLock() || !distinct.contains(resource)) {
+        distinct.add(resource);
+      }
+    }
+    if (distinct.isEmpty()) {
+      throw new IllegalArgumentException("At least one resource is required.");
+    }
+    return new LockRequest(distinct, FOREVER, Map.of(), Map.of());
+  }
+
+  /**
+   * Limits the wait, after which the call throws {@link NotAcquiredException}. Even a shorter wait allows two seconds
+   * for the cluster's first response.
+   *
+   * @param wait the limit; zero makes a try-lock, which waits only for the cluster's response
+   * @return the new request
+   */
+  public LockRequest waitAtMost(Duration wait) {
+    return new LockRequest(resources, Clock.toMillis(wait), options, metadata);
+  }
+
+  /**
+   * Ends the hold after a time, even if the session is renewed. The hold is then lost.
+   *
+   * @param duration the time from the grant
+   * @return the new request
+   */
+  public LockRequest maxHold(Duration duration) {
+    return with("maxHoldMs", Clock.toMillis(duration));
+  }
+
+  /**
+   * Keeps the lock unavailable for a time, even if it is released sooner.
+   *
+   * @param duration the time from the grant
+   * @return the new request
+   */
+  public LockRequest minHold(Duration duration) {
+    return with("minHoldMs", Clock.toMillis(duration));
+  }
+
+  /**
+   * Sets how long the lock stays unavailable if the hold ends without a release.
+   *
+   * @param delay the time; the default is a cluster setting, 5 s
+   * @return the new request
+   */
+  public LockRequest lockDelay(Duration delay) {
+    return with("lockDelayMs", Clock.toMillis(delay));
+  }
+
+  /**
+   * Keeps only the newest of the waiters that use a key. The others fail with the code {@code superseded}.
+   *
+   * @param key the coalescing key
+   * @return the new request
+   */
+  public LockRequest latest(String key) {
+    return with("latest", Names.checkUnicode("key", key));
+  }
+
+  /**
+   * Keeps only the waiter with the highest number among those that use a key.
+   *
+   * @param key the coalescing key
+   * @param number the rank, such as a build number
+   * @return the new request
+   */
+  public LockRequest latest(String key, long number) {
+    return latest(key).with("latestNumber", number);
+  }
+
+  /**
+   * Skips the queue for shared locks that the client already holds.
+   *
+   * @param hold a hold of the same client
+   * @return the new request
+   */
+  public LockRequest beside(Hold hold) {
+    return with("beside", hold.claimId());
+  }
+
+  /**
+   * Adds an entry that is shown to the clients that this claim blocks.
+   *
+   * @param key the entry's key
+   * @param value the entry's value
+   * @return the new request
+   */
+  public LockRequest metadata(String key, String value) {
+    Map<String, String> more = new HashMap<>(metadata);
+    more.put(Names.checkUnicode("metadata key", key), Names.checkUnicode("metadata value", value));
+    return new LockRequest(resources, waitMs, options, more);
+  }
+
+  /** Returns the names of the resources, separated by commas. */
+  @Override
+  public String toString() {
+    return resources.size() == 1
+        ? resources.get(0).name
+        : resources.stream().map(Resource::toString).collect(Collectors.joining(", "));
+  }
+
+  /** Returns the request body, without the fields that differ between the claims of a call. */
+  Map<String, Object> fields() {
+    Map<String, Object> fields = new HashMap<>(options);
+    if (resources.size() == 1) {
+      fields.putAll(resources.get(0).fields);
+    } else {
+      fields.put("resources", resources.stream().map(resource -> resource.fields).collect(Collectors.toList()));
+    }
+    if (!metadata.isEmpty()) {
+      fields.put("metadata", metadata);
+    }
+    return fields;
+  }
+
+  /** Returns the name of the lock whose note is meant if none is specified. */
+  String firstLock() {
+    return resources.stream().filter(Resource::isLock).findFirst().orElse(resources.get(0)).name;
+  }
+
+  private LockRequest with(String field, Object value) {
+    Map<String, Object> more = new HashMap<>(options);
+    more.put(field, value);
+    return new LockRequest(resources, waitMs, more, metadata);
+  }
+}

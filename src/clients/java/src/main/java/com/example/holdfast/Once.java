@@ -1,0 +1,86 @@
+package com.example.holdfast;
+
+import java.time.Duration;
+import java.util.Map;
+
+/** The rules of {@code holdfast run --once} and {@code --newer}. The lock's note records a success. */
+final class Once {
+  /** The highest number that clients in all languages can compare. */
+  private static final long NUMBER_MAX = (1L << 53) - 1;
+
+  private final String note;
+  private final boolean isNumbered;
+
+  Once(String key) {
+    if (Names.checkUnicode("key", key).isEmpty()) {
+      throw new IllegalArgumentException("The key must not be empty.");
+    }
+    note = key;
+    isNumbered = false;
+  }
+
+  Once(long number) {
+    if (number < 0 || number > NUMBER_MAX) {
+      throw new IllegalArgumentException("The number must be between 0 and 2^53 - 1.");
+    }
+    note = Long.toString(number);
+    isNumbered = true;
+  }
+
+  /** Returns true if the job ran. */
+  <E extends Exception> boolean run(Hold hold, Job<E> job) throws E, InterruptedException {
+    String lock = hold.request.firstLock();
+    // Read first, so that a finished job is skipped even if no space is left for notes.
+    if (!isDueAfter(hold.notes.fetch(lock))) {
+      return false;
+    }
+    Json reserved = hold.post(":reserve-note", Map.of("lock", lock, "note", note, "once", !isNumbered)).orThrow();
+    if (reserved.isTrue("done") || !isDueAfter(reserved.string("note"))) {
+      return false;
+    }
+    hold.check();
+    job.run(hold);
+    record(hold, lock);
+    return true;
+  }
+
+  /** All clients of a named holder share the hold, so a guard lock in a private session serializes their jobs. */
+  <E extends Exception> boolean runGuarded(Hold hold, Acquirer unnamed, Job<E> job) throws E, InterruptedException {
+    LockRequest request = LockRequest.of(hold.request.firstLock() + "#once");
+    try (Hold guard = unnamed.acquire(request.waitAtMost(Duration.ofMillis(hold.request.waitMs)), true)) {
+      hold.guardWith(guard);
+      return run(hold, job);
+    } finally {
+      hold.guardWith(null);
+    }
+  }
+
+  private boolean isDueAfter(String last) {
+    if (!isNumbered || last.isEmpty()) {
+      return !last.equals(note);
+    } else if (!isNumber(last)) {
+      String message = "The lock's note is \"" + last + "\", which is not a number. Remove it with writeNote(\"\").";
+      throw new HoldfastException("invalid", "", message, null);
+    }
+    return Long.parseLong(last) < Long.parseLong(note);
+  }
+
+  /** Ignores interrupts, because a job that has succeeded must not run again. Never lowers a recorded number. */
+  private void record(Hold hold, String lock) {
+    if (!isNumbered) {
+      hold.notes.write(lock, note, Map.of("once", true)).orThrow();
+      return;
+    }
+    Response written;
+    do {
+      String current = hold.notes.fetch(lock);
+      String next = isNumber(current) && !isDueAfter(current) ? current : note;
+      written = hold.notes.write(lock, next, Map.of("replaces", current));
+    } while (written.hasCode("note-changed"));
+    written.orThrow();
+  }
+
+  private static boolean isNumber(String text) {
+    return text.matches("\\d{1,16}") && Long.parseLong(text) <= NUMBER_MAX;
+  }
+}

@@ -1,0 +1,99 @@
+package com.example.holdfast;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.net.URLEncoder;
+import java.util.HashMap;
+import java.util.Map;
+
+/** An HTTP request, and how to route and retry it. It is not modified once it has been sent. */
+final class Request {
+  /** How long a node may hold a long poll. It is shorter than the request limits of common proxies. */
+  static final long POLL_MS = 10_000;
+
+  final String method;
+  final String path;
+  final Map<String, ?> body;
+  String sessionId;
+  long heldMs;
+  /** 0 means the client's timeout. */
+  long timeoutMs;
+  /** Any node serves it, so its response does not identify the leader. */
+  boolean isDirect;
+  boolean isRenewal;
+  /** A follower can proxy it to the leader. */
+  boolean canPassOn;
+  /** Its form in a batch, or null. */
+  Map<String, Object> operation;
+
+  Request(String method, String path, Map<String, ?> body) {
+    this.method = method;
+    this.path = path;
+    this.body = body;
+  }
+
+  static Request get(String path) {
+    return new Request("GET", path, null);
+  }
+
+  static Request post(String path, Map<String, ?> body) {
+    return new Request("POST", path, body);
+  }
+
+  static Request delete(String path, Map<String, ?> body) {
+    Request request = new Request("DELETE", path, body);
+    request.canPassOn = true;
+    return request;
+  }
+
+  static Request cluster(String query) {
+    return get("/v1/cluster" + query).direct();
+  }
+
+  static Request lock(String name) {
+    return get("/v1/locks/" + escape(name));
+  }
+
+  static String escape(String text) {
+    return URLEncoder.encode(text, UTF_8).replace("+", "%20");
+  }
+
+  Request session(String id) {
+    sessionId = id;
+    return this;
+  }
+
+  Request held(long ms) {
+    heldMs = ms;
+    return this;
+  }
+
+  Request timeout(long ms) {
+    timeoutMs = ms;
+    return this;
+  }
+
+  Request direct() {
+    isDirect = true;
+    return this;
+  }
+
+  Request renewal() {
+    isRenewal = true;
+    canPassOn = true;
+    return this;
+  }
+
+  /** Allows a request of a session to be sent in a batch, as the given operation. */
+  Request batchable(String op, Map<String, ?> fields) {
+    operation = new HashMap<>(fields);
+    operation.put("op", op);
+    operation.put("sessionId", sessionId);
+    return this;
+  }
+
+  /** Returns true if the request counts toward the limits of the {@link CallQueue}. */
+  boolean isQueued() {
+    return heldMs == 0 && !isRenewal && !isDirect;
+  }
+}

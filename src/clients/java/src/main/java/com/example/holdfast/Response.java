@@ -1,0 +1,73 @@
+package com.example.holdfast;
+
+import java.util.Arrays;
+
+/** A node's response, or the reason why there is none. */
+final class Response {
+  /** 0 if there was no response. */
+  final int status;
+  final Json body;
+  String location = "";
+  long term;
+  /** An earlier attempt of the request may have taken effect. */
+  boolean isRetried;
+
+  private HoldfastException failure;
+
+  Response(int status, Json body) {
+    this.status = status;
+    this.body = body;
+  }
+
+  static Response failed(HoldfastException failure) {
+    Response response = new Response(0, Json.EMPTY);
+    response.failure = failure;
+    return response;
+  }
+
+  static Response unavailable(String why, Throwable cause) {
+    return failed(new UnavailableException(why, cause));
+  }
+
+  boolean isOk() {
+    return status >= 200 && status < 300;
+  }
+
+  /** Returns the code of a node's rejection, or an empty string. */
+  String code() {
+    return body.string("code");
+  }
+
+  boolean hasCode(String... codes) {
+    return Arrays.asList(codes).contains(code());
+  }
+
+  String reason() {
+    return body.has("reason") ? body.string("reason") : body.get("ended").string("reason");
+  }
+
+  /** Returns true if a request on a session found that the session has ended. */
+  boolean isSessionOver() {
+    return hasCode("session-expired", "not-found");
+  }
+
+  /** Returns the exception for a response that is not OK. */
+  HoldfastException error() {
+    if (failure != null) {
+      return failure;
+    } else if (hasCode("deadlock", "already-held")) {
+      return new DeadlockException(code(), body.string("detail"), NotAcquiredException.blockerOf(body));
+    } else if (hasCode("locked", "wait-timeout", "superseded")) {
+      return new NotAcquiredException(code(), reason(), body.string("detail"), NotAcquiredException.blockerOf(body));
+    }
+    return new HoldfastException(code(), reason(), body.string("detail"), null);
+  }
+
+  /** Returns the body, or throws if the response is not OK. */
+  Json orThrow() {
+    if (!isOk()) {
+      throw error().copy();
+    }
+    return body;
+  }
+}

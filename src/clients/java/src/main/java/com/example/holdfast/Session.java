@@ -1,0 +1,206 @@
+package com.example.holdfast;
+
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.Consumer;
+
+/**
+ * One session in the cluster: renews its lease, and reports every loss in time. A failed renewal does not end the
+ * lease; only the clock does. Confined to the loop, except for {@link #lapse}.
+ */
+final class Session {
+  final Sessions client;
+  final Cluster cluster;
+  final String id;
+  /** Closes when the session ends. */
+  final Scope scope;
+  final Waiters waiters;
+  /** Requested, or granted and not yet closed by the application. */
+  final Set<Claim> claims = new HashSet<>();
+  /** A named holder's lost claims that {@link Hold#close} has already reported. */
+  final Set<String> reported = new HashSet<>();
+
+  private final String ref;
+  private volatile long leaseEnd;
+  private volatile HoldfastException renewalFailure;
+  private volatile HoldfastException endedBy;
+  /** The last successful renewal, and when it was sent. */
+  private Json renewal;
+  private long renewalSent;
+  private long acknowledged;
+  private long claimCount;
+  private Scope renewalTimer;
+  private boolean isRenewalRequested;
+  private Scope deadlineTimer;
+
+  Session(Sessions client, String id, long sent, Json opened) {
+    this.client = client;
+    this.id = id;
+    cluster = client.cluster;
+    scope = client.scope.child();
+    waiters = new Waiters(this);
+    ref = opened.string("sessionRef");
+    leaseEnd = sent + opened.number("leaseMs");
+    renewal = opened;
+    renewalSent = sent;
+  }
+
+  void start() {
+    deadlineTimer = scope.after(0, this::checkDeadlines);
+    scheduleRenewal(renewalSent + renewal.number("renewAfterMs"));
+    cluster.discover(scope);
+  }
+
+  /** The cluster rejects a delayed duplicate of a numbered claim forever. A named holder has no shared counter. */
+  String nextClaimId() {
+    return client.named == null ? ref + "_" + ++claimCount : Sessions.randomId();
+  }
+
+  /** Returns why the session cannot be relied on, or null. Safe on any thread. */
+  HoldfastException lapse() {
+    if (endedBy != null || Clock.now() < leaseEnd) {
+      return endedBy;
+    }
+    HoldfastException failure = renewalFailure;
+    String why = failure == null ? "the process was paused, or no node responded" : failure.getMessage();
+    return new UnavailableException("the session was not renewed in time: " + why, failure);
+  }
+
+  /** Ends the session if its lease has run out. */
+  boolean isLive() {
+    HoldfastException why = lapse();
+    if (why != null) {
+      end(why);
+    }
+    return why == null;
+  }
+
+  void end(HoldfastException why) {
+    if (endedBy == null) {
+      endedBy = why;
+      List.copyOf(claims).forEach(claim -> claim.lose(why.getMessage(), why));
+      scope.close();
+    }
+  }
+
+  /** Ends whatever is due. Runs at least every second, because timers stop while the machine is suspended. */
+  void checkDeadlines() {
+    deadlineTimer.close();
+    if (!isLive()) {
+      return;
+    }
+    long next = Math.min(leaseEnd, Clock.now() + 1_000);
+    for (Claim claim : claims) {
+      if (claim.deadline() < next && claim.loss() == null && !claim.ended.isDone()) {
+        next = claim.deadline();
+      }
+    }
+    deadlineTimer = scope.after(next - Clock.now(), this::checkDeadlines);
+  }
+
+  /** Lets the cluster reassign a lost lock without waiting for the next regular renewal. */
+  void renewSoon() {
+    if (renewalTimer.isOpen()) {
+      renewalTimer.close();
+      scheduleRenewal(0);
+    } else {
+      isRenewalRequested = true;
+    }
+  }
+
+  private void scheduleRenewal(long due) {
+    renewalTimer = scope.after(isRenewalRequested ? 0 : due - Clock.now(), this::keepAlive);
+    isRenewalRequested = false;
+  }
+
+  private void keepAlive() {
+    long sent = Clock.now();
+    renew(acknowledged, scope, response -> {
+      if (!response.isOk()) {
+        scheduleRenewal(Clock.now() + Call.RETRY_MS / 2);
+        return;
+      }
+      long revision = acknowledgeable(response.body);
+      isRenewalRequested |= revision > acknowledged; // Other clients are blocked until the acknowledgment arrives.
+      acknowledged = Math.max(acknowledged, revision);
+      scheduleRenewal(sent + response.body.number("renewAfterMs"));
+    });
+  }
+
+  /** Sends one keepalive and applies its result. */
+  void renew(long seen, Scope caller, Consumer<Response> then) {
+    long sent = Clock.now();
+    // Half of the remaining lease accepts a slow response, and still leaves time for another node.
+    long timeoutMs = Math.min(Math.max((leaseEnd - sent) / 2, 2 * Call.RETRY_MS), Transport.ATTEMPT_MS);
+    Request request = Request.post("/v1/sessions/" + id + ":keepalive", Map.of("seen", seen));
+    cluster.send(request.renewal().timeout(timeoutMs), caller, response -> {
+      if (isLive()) { // A late response does not revive the lease.
+        handleRenewal(sent, response);
+      }
+      then.accept(response);
+    });
+  }
+
+  private void handleRenewal(long sent, Response response) {
+    if (response.isSessionOver()) {
+      end(response.error());
+    } else if (!response.isOk()) {
+      if (renewalFailure == null) {
+        cluster.threads.warn("Session renewal failed, retrying", response.error());
+      }
+      renewalFailure = response.error();
+    } else {
+      renewal = response.body;
+      renewalSent = sent;
+      renewalFailure = null;
+      // Losses come first: another thread must never see the longer lease without them.
+      applyRenewal(claims);
+      // The lease counts from when the request was sent, because the cluster may have received it immediately.
+      leaseEnd = Math.max(leaseEnd, sent + renewal.number("leaseMs"));
+      checkDeadlines();
+    }
+  }
+
+  /** Applies what the last renewal reported about these claims. */
+  void applyRenewal(Collection<Claim> affected) {
+    Map<String, Json> revokes = byClaimId(renewal.list("revokes"));
+    Map<String, Json> ends = byClaimId(renewal.list("ended"));
+    for (Claim claim : affected) {
+      Json revoke = revokes.get(claim.id);
+      if (revoke != null) {
+        claim.limit(renewalSent + revoke.number("leftMs"), "an operator revoked it (" + revoke.string("reason") + ")");
+      }
+      if (ends.containsKey(claim.id)) {
+        claim.lose("the cluster ended it (" + ends.get(claim.id).string("reason") + ")", null);
+      }
+    }
+  }
+
+  /**
+   * Returns the revision to send as {@code seen}, or 0. An acknowledgment lets the cluster reassign the locks, so it
+   * must exclude holds under which work may still be running. The client of a named holder cannot know that.
+   */
+  private long acknowledgeable(Json response) {
+    Map<String, Json> ends = byClaimId(response.list("ended"));
+    if (ends.isEmpty() || client.named != null) {
+      return 0;
+    }
+    long revision = ends.values().stream().mapToLong(end -> end.number("revision")).reduce(0, Math::max);
+    for (Claim claim : claims) {
+      if (ends.containsKey(claim.id)) {
+        revision = Math.min(revision, ends.get(claim.id).number("revision") - 1);
+      }
+    }
+    return Math.min(revision, response.number("revision"));
+  }
+
+  private static Map<String, Json> byClaimId(List<Json> entries) {
+    Map<String, Json> map = new HashMap<>();
+    entries.forEach(entry -> map.put(entry.string("claimId"), entry));
+    return map;
+  }
+}

@@ -1,0 +1,2 @@
+/** Lets a resource reject stale lock holders. */
+package com.example.holdfast.fencing;
