@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { hasPython } from "../clients/python/python-program.ts";
 import { goEnvironment, goSkipReason } from "../interop/go/go.ts";
+import { compileDriver, javaSkipReason, quickStart } from "../interop/java/java.ts";
 import { root } from "../support/root.ts";
 import type { DriverCommand } from "./driver.ts";
 
@@ -32,10 +33,17 @@ function goDriver(): DriverCommand | undefined {
   return { command: `"${binary}"` };
 }
 
+function javaDriver(): DriverCommand | undefined {
+  if (javaSkipReason() !== undefined) return undefined;
+  const classPath = compileDriver(join(drivers, "JavaDriver.java"));
+  return { command: `java ${quickStart.join(" ")} -cp "${classPath}" JavaDriver` };
+}
+
 export const clients: readonly Client[] = [
   { name: "TypeScript", prepare: () => nodeDriver("typescript.mjs") },
   { name: "Python", prepare: pythonDriver },
   { name: "Go", prepare: goDriver },
+  { name: "Java", prepare: javaDriver },
   { name: "holdfast run", prepare: () => nodeDriver("run.mjs") },
   { name: "client.mjs", prepare: () => nodeDriver("example.mjs") },
 ];

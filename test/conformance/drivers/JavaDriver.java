@@ -1,0 +1,190 @@
+import com.example.holdfast.DeadlockException;
+import com.example.holdfast.Hold;
+import com.example.holdfast.Holdfast;
+import com.example.holdfast.JsonLines;
+import com.example.holdfast.Leader;
+import com.example.holdfast.LockLostException;
+import com.example.holdfast.LockRequest;
+import com.example.holdfast.NotAcquiredException;
+import com.example.holdfast.Resource;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+
+/** The conformance driver for the Java client. The protocol is in test/conformance/README.md. */
+final class JavaDriver {
+  private static final String FEATURES = "shared permits slots several notes once named max-hold elections changes "
+      + "deadlock cancel check crowd position failover tls invalid";
+
+  private static final Map<Object, JavaDriver> CALLS = new ConcurrentHashMap<>();
+  private static volatile Holdfast client;
+
+  private final Map<?, ?> request;
+  /** Completed by `resume`, or by the `release` of an election. */
+  private final CompletableFuture<Void> resumed = new CompletableFuture<>();
+  private final CompletableFuture<Void> campaignEnded = new CompletableFuture<>();
+  private CompletableFuture<Hold> hold;
+
+  private JavaDriver(Map<?, ?> request) {
+    this.request = request;
+  }
+
+  public static void main(String[] args) throws IOException {
+    ExecutorService threads = Executors.newCachedThreadPool();
+    for (Map<?, ?> request = JsonLines.read(); request != null; request = JsonLines.read()) {
+      JavaDriver call = new JavaDriver(request);
+      CALLS.put(request.get("id"), call);
+      if (request.get("op").equals("acquire")) {
+        call.respondTo(call::acquire);
+      } else {
+        threads.execute(() -> call.respondTo(call::handle));
+      }
+    }
+    System.exit(0);
+  }
+
+  /** A handler that returns null responds by itself. */
+  private void respondTo(Callable<Map<String, ?>> handler) {
+    try {
+      Map<String, ?> response = handler.call();
+      if (response != null) {
+        emit(response);
+      }
+    } catch (Exception e) {
+      fail(e);
+    }
+  }
+
+  private Map<String, ?> handle() throws Exception {
+    JavaDriver target = request.containsKey("hold") ? CALLS.get(request.get("hold")) : null;
+    switch (string("op")) {
+      case "open":
+        return open();
+      case "cancel":
+        target.hold.cancel(false);
+        return Map.of();
+      case "check":
+        return Map.of("held", target.hold.join().isValid());
+      case "write":
+        target.hold.join().writeNote(string("note"));
+        return Map.of();
+      case "release":
+        target.release();
+        return Map.of();
+      case "nest":
+        return client.withLock(LockRequest.of(string("outer")), outer -> {
+          emit(Map.of("event", "outer"));
+          resumed.join();
+          return client.withLock(LockRequest.of(string("inner")), inner -> Map.of());
+        });
+      case "resume":
+        target.resumed.complete(null);
+        return Map.of();
+      case "once":
+        return Map.of("ran", client.once(LockRequest.of(string("name")), string("key"), held -> {}));
+      case "elect":
+        client.elect(string("name"), string("value"), term -> {
+          emit(Map.of("fence", term.fence()));
+          resumed.get();
+        });
+        campaignEnded.complete(null);
+        return null;
+      case "observe":
+        client.observe(string("name"), leader -> {
+          Map<String, String> event = new HashMap<>(Map.of("event", "leader"));
+          event.put("value", leader.map(Leader::value).orElse(null));
+          emit(event);
+        });
+        return null;
+      case "changes":
+        client.changes(string("prefix"), 0, change -> emit(Map.of("event", "change", "state", change.state())));
+        return null;
+      default:
+        throw new IllegalArgumentException("unknown operation " + string("op"));
+    }
+  }
+
+  private Map<String, ?> open() {
+    var builder = Holdfast.builder().ttl(duration("ttlMs")).timeout(Duration.ofSeconds(30));
+    client = (request.containsKey("as") ? builder.as(string("as")) : builder).build();
+    return Map.of("features", List.of(FEATURES.split(" ")));
+  }
+
+  private Map<String, ?> acquire() {
+    List<?> resources = (List<?>) request.get("resources");
+    LockRequest wanted = LockRequest.of(resources.stream().map(each -> resource((Map<?, ?>) each)).toArray(Resource[]::new));
+    if (request.containsKey("waitMs")) {
+      wanted = wanted.waitAtMost(duration("waitMs"));
+    }
+    if (request.containsKey("maxHoldMs")) {
+      wanted = wanted.maxHold(duration("maxHoldMs"));
+    }
+    hold = client.acquireAsync(wanted);
+    hold.whenComplete((held, error) -> {
+      if (error != null) {
+        fail(error);
+        return;
+      }
+      emit(Map.of("fence", held.fence(), "note", held.note(), "slots", held.slots()));
+      held.lost().thenRun(() -> emit(Map.of("event", "lost")));
+    });
+    return null;
+  }
+
+  private Resource resource(Map<?, ?> fields) {
+    if (fields.containsKey("lock")) {
+      String name = fields.get("lock") + (request.containsKey("invalid") ? "\ud800" : "");
+      return "shared".equals(fields.get("mode")) ? Resource.shared(name) : Resource.lock(name);
+    }
+    int count = ((Number) fields.get("permits")).intValue();
+    int capacity = ((Number) fields.get("capacity")).intValue();
+    Resource permits = Resource.permits((String) fields.get("semaphore"), count, capacity);
+    return Boolean.TRUE.equals(fields.get("slots")) ? permits.withSlots() : permits;
+  }
+
+  private void release() {
+    if (hold != null) {
+      hold.join().close();
+    } else {
+      resumed.complete(null);
+      campaignEnded.join();
+    }
+  }
+
+  private void fail(Throwable error) {
+    emit(Map.of("error", kindOf(error), "message", error.toString()));
+  }
+
+  private static String kindOf(Throwable error) {
+    if (error instanceof DeadlockException) {
+      return "deadlock";
+    } else if (error instanceof NotAcquiredException) {
+      return "not-acquired";
+    } else if (error instanceof LockLostException) {
+      return "lost";
+    }
+    return error instanceof CancellationException ? "cancelled" : "other";
+  }
+
+  private void emit(Map<String, ?> fields) {
+    Map<String, Object> line = new HashMap<>(fields);
+    line.put("id", request.get("id"));
+    JsonLines.write(line);
+  }
+
+  private String string(String key) {
+    return (String) request.get(key);
+  }
+
+  private Duration duration(String key) {
+    return Duration.ofMillis((Long) request.get(key));
+  }
+}
