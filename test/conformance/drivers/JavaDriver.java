@@ -120,7 +120,8 @@ final class JavaDriver {
 
   private Map<String, ?> acquire() {
     List<?> resources = (List<?>) request.get("resources");
-    LockRequest wanted = LockRequest.of(resources.stream().map(each -> resource((Map<?, ?>) each)).toArray(Resource[]::new));
+    LockRequest wanted =
+        LockRequest.of(resources.stream().map(each -> resource((Map<?, ?>) each)).toArray(Resource[]::new));
     if (request.containsKey("waitMs")) {
       wanted = wanted.waitAtMost(duration("waitMs"));
     }

@@ -146,7 +146,8 @@ final class Acquisition {
   private void handleDecision(Response response, boolean mayExist) {
     if (response.isOk() && response.body.string("state").equals("held")) {
       accept(response.body);
-    } else if (named != null && response.hasCode("already-held") && NamedHolder.covers(response.body.get("claim"), request)) {
+    } else if (named != null && response.hasCode("already-held")
+        && NamedHolder.covers(response.body.get("claim"), request)) {
       accept(response.body.get("claim"));
     } else {
       handleFailure(response, mayExist && !response.isOk());

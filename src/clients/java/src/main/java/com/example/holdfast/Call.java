@@ -170,7 +170,8 @@ final class Call {
       String advice = "; start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS";
       why = failure.getMessage() + (hasListener ? "" : advice);
     }
-    finish(Response.unavailable("The Holdfast cluster is unavailable: " + why, failure == null ? null : failure.getCause()));
+    Throwable cause = failure == null ? null : failure.getCause();
+    finish(Response.unavailable("The Holdfast cluster is unavailable: " + why, cause));
   }
 
   private void finish(Response response) {

@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
+import java.util.concurrent.Future;
 import java.util.stream.Collectors;
 
 /**
@@ -14,8 +15,14 @@ import java.util.stream.Collectors;
  */
 final class CallQueue {
   private static final int CALLS_MAX = 16;
-  private static final int BATCHES_MAX = Integer.getInteger("lanes", 2);
+  private static final int BATCHES_MAX = 4;
   private static final int BATCH_SIZE_MAX = 128;
+  /** How long calls wait for a batch in flight. It limits the latency that batching adds on a slow network. */
+  private static final long BEHIND_BATCH_MS = 10;
+  /** How long calls wait for the callers of a batch that has just completed, which are likely to call again. */
+  private static final long LINGER_MS = Integer.getInteger("linger", 1);
+  /** With fewer concurrent callers, lingering would cost more than it saves. */
+  private static final int LINGER_CALLERS_MIN = 4;
 
   /** When a queued request last completed. */
   long servedAt = Long.MIN_VALUE / 2;
@@ -26,6 +33,10 @@ final class CallQueue {
   private int singlesInFlight;
   private int batchesInFlight;
   private boolean isDrainScheduled;
+  /** The number of recent concurrent callers, which is the size worth lingering for. */
+  private int callers;
+  /** Sends the batchable calls when they have waited long enough. Null if none is waiting. */
+  private Future<?> flushTimer;
 
   CallQueue(Cluster cluster) {
     this.cluster = cluster;
@@ -54,8 +65,12 @@ final class CallQueue {
     if (!cluster.nodes.hasReachableLeader()) {
       singles.addAll(take(batchable, Integer.MAX_VALUE));
     }
-    while (batchesInFlight < BATCHES_MAX && !batchable.isEmpty()) {
-      sendBatch(take(batchable, BATCH_SIZE_MAX));
+    boolean isWorthSending = callers < LINGER_CALLERS_MIN || batchable.size() >= callers;
+    if (batchable.size() >= BATCH_SIZE_MAX || batchesInFlight == 0 && isWorthSending) {
+      flush();
+    }
+    if (!batchable.isEmpty() && flushTimer == null && batchesInFlight < BATCHES_MAX) {
+      flushTimer = cluster.threads.schedule(batchesInFlight == 0 ? LINGER_MS : BEHIND_BATCH_MS, this::flush);
     }
     for (Call call : take(singles, CALLS_MAX - singlesInFlight)) {
       singlesInFlight++;
@@ -63,6 +78,23 @@ final class CallQueue {
         singlesInFlight--;
         scheduleDrain();
       });
+    }
+  }
+
+  private void flush() {
+    cancelFlushTimer();
+    while (batchesInFlight < BATCHES_MAX && !batchable.isEmpty() && cluster.nodes.hasReachableLeader()) {
+      sendBatch(take(batchable, BATCH_SIZE_MAX));
+    }
+    if (!batchable.isEmpty() && !cluster.nodes.hasReachableLeader()) {
+      scheduleDrain();
+    }
+  }
+
+  private void cancelFlushTimer() {
+    if (flushTimer != null) {
+      flushTimer.cancel(false);
+      flushTimer = null;
     }
   }
 
@@ -85,6 +117,8 @@ final class CallQueue {
     batchesInFlight++;
     Runnable done = () -> {
       batchesInFlight--;
+      callers = calls.size() + batchable.size();
+      cancelFlushTimer();
       scheduleDrain();
     };
     if (calls.size() == 1) {

@@ -9,6 +9,8 @@ import java.util.function.Consumer;
  * {@link #lose} are safe on any thread; the other methods are confined to the loop.
  */
 final class Claim {
+  private static final Json FORGOTTEN = Json.of(Map.of("state", "ended", "reason", "forgotten"));
+
   final Session session;
   final String name;
   /** Completes with the loss, or with null when the application gives the claim up. */
@@ -65,8 +67,9 @@ final class Claim {
   /** Reads the claim, long-polling for up to {@code pollMs} while it is waiting. */
   void fetch(long pollMs, Scope scope, Consumer<Response> then) {
     Request request = Request.get("/v1/claims/" + id + "?pollMs=" + pollMs).session(session.id).held(pollMs);
-    session.cluster.send(request, scope, response -> then.accept(
-        response.hasCode("not-found") ? new Response(200, Json.of(Map.of("state", "ended", "reason", "forgotten"))) : response));
+    session.cluster.send(request, scope, response -> {
+      then.accept(response.hasCode("not-found") ? new Response(200, FORGOTTEN) : response);
+    });
   }
 
   /** Records that no work runs under the claim, so that its end may be acknowledged. */
@@ -118,7 +121,8 @@ final class Claim {
       if (!response.isOk() || ended.getNow(null) != null) {
         session.renewSoon();
       }
-      result.complete(response.isOk() ? null : LockLostException.of(name, response.error().getMessage(), response.error()));
+      HoldfastException rejection = response.isOk() ? null : response.error();
+      result.complete(rejection == null ? null : LockLostException.of(name, rejection.getMessage(), rejection));
       scope.close();
     });
   }

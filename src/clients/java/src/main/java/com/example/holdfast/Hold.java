@@ -185,7 +185,7 @@ public final class Hold implements AutoCloseable {
 
   /**
    * Releases the hold, and waits for the cluster's confirmation, even if the thread is interrupted. If no node responds
-   * within the client's timeout, it logs a warning and returns, and the client keeps retrying. Further calls do nothing.
+   * within the client's timeout, it logs a warning and returns, and the client keeps retrying. It is idempotent.
    *
    * @throws LockLostException if the hold had been lost
    */

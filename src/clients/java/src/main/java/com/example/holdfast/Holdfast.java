@@ -136,7 +136,8 @@ public final class Holdfast implements AutoCloseable {
    * @throws E if the job fails
    * @throws InterruptedException if the thread is interrupted
    */
-  public <E extends Exception> boolean once(LockRequest request, String key, Job<E> job) throws E, InterruptedException {
+  public <E extends Exception> boolean once(LockRequest request, String key, Job<E> job)
+      throws E, InterruptedException {
     return run(new Once(key), request, job);
   }
 
@@ -223,6 +224,7 @@ public final class Holdfast implements AutoCloseable {
   }
 
   private <E extends Exception> boolean run(Once once, LockRequest request, Job<E> job) throws E, InterruptedException {
-    return this.<Boolean, E>withLock(request, hold -> unnamed == null ? once.run(hold, job) : once.runGuarded(hold, unnamed, job));
+    return this.<Boolean, E>withLock(
+        request, hold -> unnamed == null ? once.run(hold, job) : once.runGuarded(hold, unnamed, job));
   }
 }

@@ -187,7 +187,8 @@ public final class HoldfastBuilder {
     List<String> origins = parseEndpoints();
     Threads threads = new Threads();
     SSLContext tls = sslContext != null ? sslContext : TrustedCa.createContext(ca);
-    Cluster cluster = new Cluster(threads, new Transport(threads, new Token(token, tokenFile), tls), origins, timeoutMs);
+    Transport transport = new Transport(threads, new Token(token, tokenFile), tls);
+    Cluster cluster = new Cluster(threads, transport, origins, timeoutMs);
     return new Holdfast(createAcquirer(cluster, named, ttlMs), named == null ? null : createAcquirer(cluster, null, 0));
   }
 

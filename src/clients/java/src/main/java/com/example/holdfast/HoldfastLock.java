@@ -38,7 +38,7 @@ public final class HoldfastLock implements Lock {
 
   HoldfastLock(Acquirer acquirer, ThreadLocal<Map<String, Entry>> entries, String name, boolean isShared) {
     if (acquirer.sessions.named != null) {
-      throw new IllegalStateException("The threads of a named holder share its locks. Use acquire(), or a client without as().");
+      throw new IllegalStateException("A named holder's threads share its locks. Use a client without as().");
     }
     this.acquirer = acquirer;
     this.entries = entries;

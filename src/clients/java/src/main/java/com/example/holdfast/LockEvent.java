@@ -89,6 +89,7 @@ public final class LockEvent {
 
   @Override
   public String toString() {
-    return kind + " " + name + (fence == 0 ? "" : ", fence " + fence) + (error == null ? "" : ": " + error.getMessage());
+    String text = kind + " " + name + (fence == 0 ? "" : ", fence " + fence);
+    return error == null ? text : text + ": " + error.getMessage();
   }
 }

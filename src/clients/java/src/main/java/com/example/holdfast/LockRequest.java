@@ -17,7 +17,8 @@ public final class LockRequest {
   private final Map<String, Object> options;
   private final Map<String, String> metadata;
 
-  private LockRequest(List<Resource> resources, long waitMs, Map<String, Object> options, Map<String, String> metadata) {
+  private LockRequest(
+      List<Resource> resources, long waitMs, Map<String, Object> options, Map<String, String> metadata) {
     this.resources = resources;
     this.waitMs = waitMs;
     this.options = options;

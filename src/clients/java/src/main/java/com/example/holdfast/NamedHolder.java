@@ -81,7 +81,8 @@ final class NamedHolder {
     }
     Json session = found.hasCode("session-expired") ? found.body.get("ended") : found.orThrow();
     // The creation time prevents a delayed duplicate from closing a later session.
-    Response closed = cluster.await(Request.delete(path, Map.of("createdAt", session.string("createdAt"))), client.scope);
+    Request close = Request.delete(path, Map.of("createdAt", session.string("createdAt")));
+    Response closed = cluster.await(close, client.scope);
     if (session.isTrue("lostHolds")) {
       throw lostEverything(found);
     } else if (!session.list("ended").isEmpty()) {
@@ -96,7 +97,10 @@ final class NamedHolder {
   }
 
   private static LockLostException lossOf(List<Json> ends) {
-    String names = ends.stream().flatMap(end -> end.list("names").stream()).map(Json::string).collect(Collectors.joining(", "));
+    String names = ends.stream()
+        .flatMap(end -> end.list("names").stream())
+        .map(Json::string)
+        .collect(Collectors.joining(", "));
     return LockLostException.of(names, "the cluster ended it (" + ends.get(0).string("reason") + ")", null);
   }
 }

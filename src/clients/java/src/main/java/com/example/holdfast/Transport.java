@@ -135,8 +135,8 @@ final class Transport {
   }
 
   private static boolean isPlaintext(Throwable e) {
-    return e != null
-        && (e instanceof SSLException && String.valueOf(e.getMessage()).contains("plaintext") || isPlaintext(e.getCause()));
+    return e instanceof SSLException && String.valueOf(e.getMessage()).contains("plaintext")
+        || e != null && isPlaintext(e.getCause());
   }
 
   private static boolean hasCause(Throwable e, Class<?> type) {

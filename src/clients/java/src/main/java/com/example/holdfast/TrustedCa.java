@@ -15,7 +15,7 @@ import javax.net.ssl.TrustManager;
 import javax.net.ssl.TrustManagerFactory;
 import javax.net.ssl.X509TrustManager;
 
-/** Trusts the CAs in a PEM file, or else the system's. Reads the file for every handshake, so that it can be rotated. */
+/** Trusts the CAs in a PEM file, or else the system's. Every handshake reads the file, so it can be rotated. */
 final class TrustedCa implements X509TrustManager {
   private final Path file;
   private X509TrustManager current;

@@ -48,7 +48,8 @@ public final class TestCluster implements AutoCloseable {
     String data = directory.resolve("data").toString();
     Process process;
     try {
-      process = new ProcessBuilder(program, "dev", "--nodes", "1", "--port", "" + port, "--data", data, "--output", "json")
+      process = new ProcessBuilder()
+          .command(program, "dev", "--nodes", "1", "--port", "" + port, "--data", data, "--output", "json")
           .redirectErrorStream(true)
           .redirectOutput(directory.resolve("log").toFile())
           .start();
