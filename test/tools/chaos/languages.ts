@@ -1,5 +1,5 @@
 /**
- * Runs applications that use the Python and Go clients. The applications contend for the same locks while
+ * Runs applications that use the Python, Go and Java clients. The applications contend for the same locks while
  * nodes fail. Each communicates with the controller in JSON lines, as described in `drivers/driver.py`.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
@@ -10,6 +10,7 @@ import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { hasPython } from "../../clients/python/python-program.ts";
 import { createGoProject, goEnvironment, goSkipReason } from "../../interop/go/go.ts";
+import { compileDriver, javaSkipReason, quickStart } from "../../interop/java/java.ts";
 import { root } from "../../support/root.ts";
 import type { LeaseInterval } from "../check/history.ts";
 import type { FencedAccess, Resource } from "../check/resource.ts";
@@ -41,6 +42,12 @@ export class Languages {
     spec: Pick<WorkloadSpec, "urls" | "ttlMs" | "commonLocks">,
     progress: (line: string) => void,
   ): Promise<void> {
+    // First, because compiling blocks the event loop that serves the running applications.
+    const reason = javaSkipReason();
+    if (reason === undefined) {
+      const classPath = compileDriver(join(drivers, "ChaosDriver.java"));
+      this.#run("java", ["java", ...quickStart, "-cp", classPath, "ChaosDriver"], spec);
+    } else progress(`skipping the Java client: ${reason}`);
     if (hasPython) this.#run("python", ["python3", join(drivers, "driver.py")], spec);
     else progress("skipping the Python client: `python3` is not on the PATH");
     if (goSkipReason !== undefined) return progress(`skipping the Go client: ${goSkipReason}`);
