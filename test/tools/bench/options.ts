@@ -5,7 +5,7 @@ import { type Fault, faults } from "./result.ts";
 const workloads = ["W1a", "W2", "W3", "W4", "W5", "W6", "W7", "W8", "W9"] as const;
 export type Workload = (typeof workloads)[number];
 
-const builtInNames = ["etcd", "ZooKeeper", "Redis", "Redis-shared"] as const;
+const builtInNames = ["etcd", "ZooKeeper", "Redis", "Redis-shared", "Java"] as const;
 export type BuiltInName = (typeof builtInNames)[number];
 
 /** A system with a built-in driver, or with a shell command that acts as its driver. */
@@ -75,8 +75,9 @@ Benchmarks a real cluster: three nodes of the current build on 127.0.0.1, with e
   --out FILE            result file (default test/.artifacts/bench-result.json); docs/reference/benchmarks.md is generated from
                         the files in test/tools/bench/results
   --data DIR            parent of the data directories, which selects the disk under test (default: temporary directory)
-  --beside NAME         measure etcd, ZooKeeper, Redis or Redis-shared (one connection for all clients) in the same run,
-                        in alternating windows; repeatable; reports the Debian packages to install if any are missing
+  --beside NAME         measure etcd, ZooKeeper, Redis, Redis-shared (one connection for all clients) or Java (Holdfast with
+                        its Java client) in the same run, in alternating windows; repeatable; reports the Debian packages to
+                        install if any are missing
   --beside NAME=COMMAND measure any other system through your own driver, see below
   --json                print the result as JSON instead of tables
   --docs                only regenerate docs/reference/benchmarks.md and the sizing table in docs/operations/sizing.md from

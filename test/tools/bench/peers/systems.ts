@@ -2,6 +2,7 @@
 import type { BuiltInName } from "../options.ts";
 import { etcd } from "./etcd.ts";
 import { holdfast } from "./holdfast.ts";
+import { holdfastWithJava } from "./java.ts";
 import { isInstalled } from "./programs.ts";
 import { createRedis } from "./redis.ts";
 import type { System } from "./system.ts";
@@ -15,6 +16,7 @@ export const systems: Readonly<Record<SystemName, System>> = {
   ZooKeeper: zookeeper,
   Redis: createRedis("redis"),
   "Redis-shared": createRedis("redis-shared"),
+  Java: holdfastWithJava,
 };
 
 /** Returns the command that installs everything the systems need on Debian 12. */
