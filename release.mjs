@@ -1,7 +1,7 @@
 /**
- * Writes a release to `release/`: the npm package, its SBOM, a Linux archive that includes Node.js, the Python wheel and sdist, and their
- * checksums. The archive gets the Node.js that runs this script, if that is portable; `--no-archive` skips it. The same sources, Node.js and
- * Python give byte-identical files.
+ * Writes a release to `release/`: the npm package, its SBOM, a Linux archive that includes Node.js, the Python wheel and sdist, the Java
+ * jars and POM, and their checksums. The archive gets the Node.js that runs this script, if that is portable; `--no-archive` skips it, and
+ * `--no-java` the Java files. The same sources, Node.js, Python and JDK give byte-identical files.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -34,7 +34,9 @@ esac
 exec "$root/runtime/node" "$root/bin/holdfast.js" "$@"
 `;
 
-const { values: options } = parseArgs({ options: { "no-archive": { type: "boolean" } } });
+const { values: options } = parseArgs({
+  options: { "no-archive": { type: "boolean" }, "no-java": { type: "boolean" } },
+});
 const root = fileURLToPath(new URL(".", import.meta.url));
 const release = join(root, "release");
 const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
@@ -114,12 +116,24 @@ function maybeMakePythonPackages() {
   run("python3", "-B", "src/clients/python/build_backend.py", release);
 }
 
+function maybeMakeJavaPackages() {
+  const [, major] =
+    /javac (\d+)/.exec(spawnSync("javac", ["--version"], { encoding: "utf8" }).stdout ?? "") ?? [];
+  if (!(Number(major) >= 11)) {
+    process.stderr.write("no Java jars or POM: javac (11 or later) is not on the PATH\n");
+    return;
+  }
+  process.stderr.write("the Java jars and POM …\n");
+  run(process.execPath, "src/clients/java/build.mjs", release);
+}
+
 try {
   rmSync(release, { recursive: true, force: true });
   mkdirSync(release);
   makePackage();
   if (!options["no-archive"]) maybeMakeArchive();
   maybeMakePythonPackages();
+  if (!options["no-java"]) maybeMakeJavaPackages();
 
   const sums = readdirSync(release).map((file) => {
     const hash = createHash("sha256").update(readFileSync(join(release, file)));

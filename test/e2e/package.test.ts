@@ -51,7 +51,7 @@ beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "holdfast-package-"));
   const clone = join(directory, "clone");
   copyClone(clone);
-  execFileSync(process.execPath, ["release.mjs", "--no-archive"], { cwd: clone, stdio: "pipe" });
+  execFileSync(process.execPath, ["release.mjs", "--no-archive", "--no-java"], { cwd: clone, stdio: "pipe" });
   const file = join(clone, `release/holdfast-${manifest.version}.tgz`);
   project = join(directory, "project");
   installed = join(project, "node_modules/holdfast");
@@ -153,7 +153,11 @@ it("the package contains its supporting files, including those that the README l
   const linked = [...readme.matchAll(/\]\((?!https?:)([^)#]+)/g)].map(([, path]) => path ?? "");
 
   expect(linked.length).toBeGreaterThan(10);
-  const clients = ["src/clients/python/holdfast/__init__.py", "src/clients/go/holdfast.go"];
+  const clients = [
+    "src/clients/python/holdfast/__init__.py",
+    "src/clients/go/holdfast.go",
+    "src/clients/java/pom.xml",
+  ];
   const needed = [...linked, ...clients, "docs/deploy/systemd/holdfast@.service", "docs/cluster.schema.json"];
   expect(needed.filter((path) => !existsSync(join(installed, path)))).toEqual([]);
 });

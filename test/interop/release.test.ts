@@ -17,6 +17,7 @@ import { copyClone, expectPackageRuns } from "../e2e/packed.ts";
 import { startShortCluster } from "../e2e/run-harness.ts";
 import { freeBase } from "../support/ports.ts";
 import { root } from "../support/root.ts";
+import { javaSkipReason } from "./java/java.ts";
 
 const canRelease =
   process.platform === "linux" && Reflect.get(process.config.variables, "node_shared") !== true;
@@ -97,7 +98,7 @@ describe.skipIf(!canRelease)("a release", () => {
     const sums = readFileSync(join(release, "SHA256SUMS"), "utf8").trim().split("\n");
     const others = files.filter((name) => name !== "SHA256SUMS");
 
-    expect(others).toHaveLength(hasPython ? 5 : 3);
+    expect(others).toHaveLength(3 + (hasPython ? 2 : 0) + (javaSkipReason() === undefined ? 3 : 0));
     expect(sums).toEqual(
       others.map((name) => {
         const hash = createHash("sha256").update(readFileSync(join(release, name)));
@@ -266,7 +267,10 @@ it("a release build on macOS produces the npm package but no Linux archive", () 
   const clone = join(temporary.path, "clone");
   copyClone(clone);
   const asMac = 'data:text/javascript,Object.defineProperty(process,"platform",{value:"darwin"})';
-  execFileSync(process.execPath, ["--import", asMac, "release.mjs"], { cwd: clone, stdio: "ignore" });
+  execFileSync(process.execPath, ["--import", asMac, "release.mjs", "--no-java"], {
+    cwd: clone,
+    stdio: "ignore",
+  });
 
   const files = readdirSync(join(clone, "release")).filter((name) => /^holdfast-.*gz$/.test(name));
   const tarball = join(clone, "release", files[0] ?? "");
