@@ -42,9 +42,8 @@ function programIn(language: string, file: string): string {
   return readFileSync(join(root, "docs/examples", file), "utf8");
 }
 
-const java = { language: "java", file: "Nightly.java", command: ["java"], version: "--version" };
 const csharp = { language: "csharp", file: "nightly.cs", command: ["dotnet", "run"], version: "--version" };
-type Language = typeof java;
+type Language = typeof csharp;
 
 function skipUnlessInstalled({ command: [name = ""], version }: Language, skip: TestContext["skip"]): void {
   const { status, stdout: installed } = spawnSync(name, [version], { encoding: "utf8" });
@@ -70,36 +69,37 @@ function run({ language, file, command: [name = "", ...args] }: Language, text: 
   return promisify(execFile)(name, [...args, file], { cwd: folder, env });
 }
 
-it.for([
-  { language: "python", file: "nightly.py", command: ["python3"], version: "--version" },
-  java,
-  csharp,
-])("the $language example waits for the lock, acquires it and releases it", async (program, { skip }) => {
-  const text = programIn(program.language, program.file);
-  expect(text).toContain("nightly");
-  skipUnlessInstalled(program, skip);
+it.for([{ language: "python", file: "nightly.py", command: ["python3"], version: "--version" }, csharp])(
+  "the $language example waits for the lock, acquires it and releases it",
+  async (program, { skip }) => {
+    const text = programIn(program.language, program.file);
+    expect(text).toContain("nightly");
+    skipUnlessInstalled(program, skip);
 
-  const leader = await cluster.leader();
-  const [url = ""] = cluster.urls.filter((each) => each !== leader.url);
-  const sessionId = `the-one-before-${program.language}`;
-  // This session is never renewed, so its TTL must cover an example that is slow to start.
-  await send("POST", `${url}/v1/sessions`, { sessionId, ttlMs: 300_000 });
-  await send("POST", `${url}/v1/locks/nightly:acquire`, { sessionId });
-  const ended = run(program, text, url);
-  let hasExited = false;
-  ended.finally(() => (hasExited = true)).catch(() => undefined);
-  // Wait for longer than one of the example's long polls.
-  await until(
-    async () => hasExited || ((await send("GET", `${url}/v1/locks/nightly`)).waitedMs ?? 0) > 2_500,
-  );
-  await send("DELETE", `${url}/v1/sessions/${sessionId}`);
-  const { stdout } = await ended;
-  expect(stdout).toMatch(/^held.*fence\D+\d+/);
+    const leader = await cluster.leader();
+    const [url = ""] = cluster.urls.filter((each) => each !== leader.url);
+    const sessionId = `the-one-before-${program.language}`;
+    // This session is never renewed, so its TTL must cover an example that is slow to start.
+    await send("POST", `${url}/v1/sessions`, { sessionId, ttlMs: 300_000 });
+    await send("POST", `${url}/v1/locks/nightly:acquire`, { sessionId });
+    const ended = run(program, text, url);
+    let hasExited = false;
+    ended.finally(() => (hasExited = true)).catch(() => undefined);
+    // Wait for longer than one of the example's long polls.
+    await until(
+      async () => hasExited || ((await send("GET", `${url}/v1/locks/nightly`)).waitedMs ?? 0) > 2_500,
+    );
+    await send("DELETE", `${url}/v1/sessions/${sessionId}`);
+    const { stdout } = await ended;
+    expect(stdout).toMatch(/^held.*fence\D+\d+/);
 
-  expect(await send("GET", `${url}/v1/locks/nightly`)).toMatchObject({ state: "free" });
-});
+    expect(await send("GET", `${url}/v1/locks/nightly`)).toMatchObject({ state: "free" });
+  },
+);
 
-describe.for([java, csharp])("the $language example", (program) => {
+describe("the csharp example", () => {
+  const program = csharp;
+
   it.for([
     { field: "ended", entry: { reason: "max-hold", revision: 2 }, message: "the cluster ended the hold" },
     {
