@@ -1,0 +1,93 @@
+package checks;
+
+import java.util.Objects;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** A minimal test runner, because the tests must build without a package repository. */
+final class Checks {
+  static final ExecutorService THREADS = Executors.newCachedThreadPool();
+  /** Detects a hang. It is not a limit on speed. */
+  private static final long HANG_SECONDS = 40;
+
+  private static final AtomicInteger NAMES = new AtomicInteger();
+  private static int failures;
+
+  interface Body {
+    void run() throws Exception;
+  }
+
+  private Checks() {}
+
+  /** Runs the body on a new thread, and prints the result. */
+  static void test(String title, Body body) {
+    try {
+      new Task(body).join();
+      System.out.println("ok " + title);
+    } catch (Exception e) {
+      failures++;
+      System.out.println("FAILED " + title);
+      e.printStackTrace(System.out);
+    }
+  }
+
+  static void exit() {
+    System.exit(failures == 0 ? 0 : 1);
+  }
+
+  static String uniqueName() {
+    return "test/" + NAMES.incrementAndGet();
+  }
+
+  static void expect(Object expected, Object actual) {
+    if (!Objects.equals(expected, actual)) {
+      throw new AssertionError("expected " + expected + ", but got " + actual);
+    }
+  }
+
+  static <T extends Exception> T expectThrows(Class<T> type, Body body) throws Exception {
+    try {
+      body.run();
+    } catch (Exception e) {
+      if (type.isInstance(e)) {
+        return type.cast(e);
+      }
+      throw e;
+    }
+    throw new AssertionError("expected " + type.getName());
+  }
+
+  static <T> T elsewhere(Callable<T> call) throws Exception {
+    return THREADS.submit(call).get();
+  }
+
+  /** A body that runs on its own thread. */
+  static final class Task {
+    final Thread thread;
+    private final FutureTask<Void> result;
+
+    Task(Body body) {
+      result = new FutureTask<>(() -> {
+        body.run();
+        return null;
+      });
+      thread = new Thread(result);
+      thread.start();
+    }
+
+    Task untilBlocked() throws InterruptedException {
+      while (thread.getState() == Thread.State.RUNNABLE) {
+        Thread.sleep(1);
+      }
+      return this;
+    }
+
+    void join() throws Exception {
+      result.get(HANG_SECONDS, TimeUnit.SECONDS);
+    }
+  }
+}

@@ -1,0 +1,333 @@
+package checks;
+
+import static checks.Checks.expect;
+import static checks.Checks.expectThrows;
+import static checks.Checks.test;
+import static checks.Checks.uniqueName;
+
+import com.example.holdfast.DeadlockException;
+import com.example.holdfast.Hold;
+import com.example.holdfast.Holdfast;
+import com.example.holdfast.HoldfastBuilder;
+import com.example.holdfast.HoldfastException;
+import com.example.holdfast.HoldfastLock;
+import com.example.holdfast.HoldfastReadWriteLock;
+import com.example.holdfast.Job;
+import com.example.holdfast.LockEvent;
+import com.example.holdfast.LockLostException;
+import com.example.holdfast.LockRequest;
+import com.example.holdfast.NotAcquiredException;
+import com.example.holdfast.Resource;
+import com.example.holdfast.UnavailableException;
+import com.example.holdfast.fencing.FencingException;
+import com.example.holdfast.fencing.FencingGuard;
+import com.example.holdfast.testing.TestCluster;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.Lock;
+import java.util.function.Consumer;
+
+/** What is specific to the Java client. The conformance suite checks the protocol. */
+final class ClientChecks {
+  private static final ThreadLocal<String> CONTEXT = new ThreadLocal<>();
+
+  private static TestCluster cluster;
+  private static Holdfast client;
+
+  private ClientChecks() {}
+
+  public static void main(String[] args) throws Exception {
+    try (TestCluster started = TestCluster.start(); Holdfast opened = started.client()) {
+      cluster = started;
+      client = opened;
+      client.acquire(uniqueName()).close(); // Keeps the JVM's warm-up out of the tests with short timeouts.
+      LockContract.run(client);
+      testLocks();
+      testLosses();
+      testEvents();
+      testJobs();
+      testFailures();
+      testFencing();
+    }
+    Checks.exit();
+  }
+
+  private static void testLocks() {
+    test("locks with equivalent names are one reentrant lock", () -> {
+      String name = uniqueName();
+      client.getLock(name + "/caf\u00e9").lock();
+      HoldfastLock same = client.getReadWriteLock(name + "/ cafe\u0301 ").writeLock();
+      expect(true, same.tryLock());
+      expect(2, same.getHoldCount());
+      expect(true, same.hold().sequencer().startsWith("hf1."));
+    });
+    test("lock() throws instead of waiting forever for an upgrade or in a cycle", () -> {
+      HoldfastReadWriteLock shared = client.getReadWriteLock(uniqueName());
+      shared.readLock().lock();
+      expectThrows(DeadlockException.class, shared.writeLock()::lock);
+      CountDownLatch waiting = new CountDownLatch(1);
+      try (Holdfast watched = builder().listener(countDownOnWait(waiting)).build()) {
+        Lock a = watched.getLock(uniqueName());
+        Lock b = watched.getLock(uniqueName());
+        b.lock();
+        Checks.Task other = new Checks.Task(() -> {
+          a.lock();
+          b.lock();
+        });
+        waiting.await();
+        expectThrows(DeadlockException.class, a::lock);
+        b.unlock();
+        other.join();
+      }
+    });
+    test("concurrent calls, which share batches, each get their own result", () -> {
+      String busy = uniqueName();
+      client.acquire(busy);
+      List<String> names = new ArrayList<>();
+      List<CompletableFuture<Hold>> calls = new ArrayList<>();
+      for (int i = 0; i < 300; i++) {
+        names.add(i % 3 == 0 ? uniqueName() : i % 3 == 1 ? busy : "_reserved");
+        calls.add(client.acquireAsync(LockRequest.of(names.get(i)).waitAtMost(Duration.ZERO)));
+      }
+      for (int i = 0; i < calls.size(); i++) {
+        Object result = calls.get(i)
+            .handle((hold, e) -> e == null ? hold.sequencer().isEmpty() : ((HoldfastException) e).code()).get();
+        expect(List.of(false, "locked", "invalid").get(i % 3), result);
+      }
+    });
+  }
+
+  private static void testLosses() {
+    test("a loss interrupts on request, completes the future, and fails check and close", () -> {
+      Hold hold = client.acquire(shortLived()).interruptOnLoss();
+      expectThrows(InterruptedException.class, () -> Thread.sleep(30_000));
+      expect(true, hold.lost().get().getMessage().contains("was lost"));
+      LockLostException thrown = expectThrows(LockLostException.class, () -> {
+        try (hold) {
+          hold.check();
+        }
+      });
+      expect(1, thrown.getSuppressed().length);
+    });
+    test("a blocked loss handler delays no other", () -> {
+      CompletableFuture<Void> blocker = new CompletableFuture<>();
+      client.acquire(shortLived()).lost().thenRun(blocker::join);
+      expect("lost", client.acquire(shortLived()).lost().get().code());
+      blocker.complete(null);
+    });
+    test("a closed hold interrupts no later task of its thread", () -> {
+      Holdfast own = cluster.client();
+      Hold hold = own.acquire(uniqueName()).interruptOnLoss();
+      Hold witness = own.acquire(uniqueName());
+      hold.close();
+      own.close();
+      witness.lost().get();
+      expect(List.of(false, true), List.of(Thread.interrupted(), hold.lost().isCancelled()));
+      expectThrows(IllegalStateException.class, hold::check);
+    });
+    test("closing the client ends its waits, and a lost Lock says so", () -> {
+      Holdfast own = cluster.client();
+      String name = uniqueName();
+      HoldfastLock lock = own.getLock(name);
+      lock.lock();
+      Checks.Task waiter =
+          new Checks.Task(() -> expect("closed", expectThrows(HoldfastException.class, lock::lock).code()));
+      waiter.untilBlocked();
+      own.close();
+      waiter.join();
+      expectThrows(LockLostException.class, lock::lock);
+      expectThrows(LockLostException.class, lock::unlock);
+      expect(0, lock.getHoldCount());
+      expect("closed", expectThrows(HoldfastException.class, lock::lock).code());
+      expect(true, client.getLock(name).tryLock());
+    });
+    test("a leader is interrupted by a loss, campaigns again, and stops before it resigns", () -> {
+      String name = uniqueName();
+      BlockingQueue<String> steps = new LinkedBlockingQueue<>();
+      Job<Exception> lead = term -> {
+        steps.add("leading");
+        expectThrows(InterruptedException.class, () -> Thread.sleep(30_000));
+        steps.add("stopped, valid: " + term.isValid());
+      };
+      Holdfast own = builder().ttl(Duration.ofSeconds(6)).build();
+      Checks.Task campaign =
+          new Checks.Task(() -> expectThrows(InterruptedException.class, () -> own.elect(name, "a", lead)));
+      expect("leading", steps.take());
+      revoke(name);
+      expect(List.of("stopped, valid: false", "leading"), List.of(steps.take(), steps.take()));
+      campaign.thread.interrupt();
+      campaign.join();
+      expect("stopped, valid: true", steps.poll());
+      expect(true, client.getLock(name).tryLock());
+      own.close();
+    });
+  }
+
+  private static void testEvents() {
+    test("a listener runs in the caller's context, and its failure leaks no lock", () -> {
+      List<String> seen = new CopyOnWriteArrayList<>();
+      String name = uniqueName();
+      Hold blocker = client.acquire(name);
+      Consumer<LockEvent> listener = event -> {
+        seen.add(event.kind() + " in " + CONTEXT.get());
+        blocker.close();
+        throw new IllegalStateException("a failing listener");
+      };
+      try (Holdfast own = builder().listener(listener).build()) {
+        CONTEXT.set("request");
+        own.acquire(name).close();
+        expect(true, client.getLock(name).tryLock());
+      }
+      expect(List.of("WAITING in request", "GRANTED in request", "RELEASED in request"), seen);
+    });
+    test("a listener per call captures the context for an asynchronous grant and its loss", () -> {
+      BlockingQueue<String> seen = new LinkedBlockingQueue<>();
+      try (Holdfast own = builder().listenerPerCall(() -> {
+        String captured = CONTEXT.get();
+        return event -> seen.add(event.kind() + " in " + captured);
+      }).build()) {
+        CONTEXT.set("request");
+        Hold hold = own.acquireAsync(shortLived()).get();
+        expect(List.of("GRANTED in request", "LOST in request"), List.of(seen.take(), seen.take()));
+        expectThrows(LockLostException.class, hold::close);
+        expect(null, seen.poll());
+      }
+    });
+  }
+
+  private static void testJobs() {
+    test("a failed job runs again, and a numbered one only if it is newer", () -> {
+      LockRequest request = LockRequest.of(uniqueName());
+      expectThrows(IOException.class, () -> client.onceNewer(request, 5, hold -> {
+        throw new IOException();
+      }));
+      List<Boolean> ran = new ArrayList<>();
+      for (long number : new long[] {5, 5, 4, 10}) {
+        ran.add(client.onceNewer(request, number, hold -> {}));
+      }
+      expect(List.of(true, false, false, true), ran);
+    });
+    test("a job that ends with a pending interrupt is still recorded", () -> {
+      LockRequest request = LockRequest.of(uniqueName());
+      expect(true, client.once(request, "monday", hold -> Thread.currentThread().interrupt()));
+      expect(true, Thread.interrupted());
+      expect(false, client.once(request, "monday", hold -> {}));
+    });
+    test("a named holder runs a job once across threads, and holds its lock until releaseAll", () -> {
+      String name = uniqueName();
+      AtomicInteger runs = new AtomicInteger();
+      try (Holdfast named = builder().as("release 42").build()) {
+        named.acquire(name).close();
+        Checks.Body job = () -> named.once(LockRequest.of(name), "key", hold -> {
+          runs.incrementAndGet();
+          Thread.sleep(50);
+        });
+        for (Checks.Task task : List.of(new Checks.Task(job), new Checks.Task(job))) {
+          task.join();
+        }
+        expect(List.of(1, false), List.of(runs.get(), client.getLock(name).tryLock()));
+        named.releaseAll();
+        expect(true, client.getLock(name).tryLock());
+        expectThrows(IllegalStateException.class, () -> named.getLock(name));
+      }
+    });
+  }
+
+  private static void testFailures() {
+    test("a failed wait names the holder, and a nested withLock is a deadlock", () -> {
+      LockRequest request = LockRequest.of(uniqueName());
+      try (Holdfast own = builder().label("report").build()) {
+        own.withLock(request, hold -> {
+          expectThrows(DeadlockException.class, () -> own.withLock(request, inner -> null));
+          var error =
+              expectThrows(NotAcquiredException.class, () -> client.acquire(request.waitAtMost(Duration.ofMillis(20))));
+          expect(List.of("wait-timeout", "report"), List.of(error.code(), error.holder()));
+          return null;
+        });
+      }
+    });
+    test("a silent node fails lock() after the client's timeout, and a timed wait after its own", () -> {
+      try (ServerSocket silent = new ServerSocket(0, 5, InetAddress.getByName("127.0.0.1"))) {
+        HoldfastBuilder builder = Holdfast.builder().endpoints("127.0.0.1:" + silent.getLocalPort());
+        try (Holdfast hasty = builder.timeout(Duration.ofMillis(200)).build();
+            Holdfast patient = builder.timeout(Duration.ofHours(1)).build()) {
+          expectThrows(UnavailableException.class, hasty.getLock("a")::lock);
+          expect(false, patient.getLock("a").tryLock(1, TimeUnit.MILLISECONDS));
+        }
+      }
+    });
+    test("invalid settings are rejected before any request", () -> {
+      for (String address : List.of("7400", "ftp://127.0.0.1", "", "127.0.0.1:74000")) {
+        expectThrows(IllegalArgumentException.class, () -> Holdfast.builder().endpoints(address).build());
+      }
+      Exception badToken = expectThrows(IllegalArgumentException.class, builder().token("hft_a\nb")::build);
+      expect(false, badToken.getMessage().contains("hft_a"));
+      expectThrows(IllegalArgumentException.class, builder().ca(Path.of("missing.crt"))::build);
+      expectThrows(IllegalArgumentException.class, () -> LockRequest.of("a").waitAtMost(Duration.ofSeconds(-1)));
+    });
+  }
+
+  private static void testFencing() {
+    test("a guard admits readers in any order, and rejects stale and foreign holders", () -> {
+      FencingGuard guard = FencingGuard.inMemory();
+      String name = uniqueName();
+      Resource read = Resource.shared(name);
+      List<String> grants = new ArrayList<>();
+      Resource write = Resource.lock(name);
+      for (Resource resource : List.of(write, read, read, write, Resource.lock(uniqueName()))) {
+        grants.add(client.withLock(LockRequest.of(resource), Hold::sequencer));
+      }
+      List<String> results = new ArrayList<>();
+      for (int i : new int[] {0, 2, 1, 0, 3, 2, 3, 4}) {
+        results.add(use(guard, name, grants.get(i)));
+      }
+      expect(List.of("ok", "ok", "ok", "stale", "ok", "stale", "ok", "other-lock"), results);
+      expect("other-cluster", use(guard.forCluster("another"), name, grants.get(3)));
+      expect("malformed", use(guard, name, grants.get(3).replace("hf1.", "hf1.AAAA")));
+      expect("missing", use(guard, name, null));
+      expect("stale", expectThrows(FencingException.class, () -> guard.use(name, 1, () -> "ok")).code());
+    });
+  }
+
+  private static String use(FencingGuard guard, String name, String sequencer) throws InterruptedException {
+    try {
+      return guard.use(name, sequencer, () -> "ok");
+    } catch (FencingException e) {
+      return e.code();
+    }
+  }
+
+  private static void revoke(String name) throws IOException, InterruptedException {
+    ProcessBuilder command = new ProcessBuilder(System.getenv("HOLDFAST_BIN"), "revoke", name, "--reason", "test");
+    command.environment().put("HOLDFAST_ENDPOINTS", cluster.endpoint());
+    expect(0, command.inheritIO().start().waitFor());
+  }
+
+  private static Consumer<LockEvent> countDownOnWait(CountDownLatch latch) {
+    return event -> {
+      if (event.kind() == LockEvent.Kind.WAITING) {
+        latch.countDown();
+      }
+    };
+  }
+
+  private static LockRequest shortLived() {
+    return LockRequest.of(uniqueName()).maxHold(Duration.ofSeconds(1));
+  }
+
+  private static HoldfastBuilder builder() {
+    return Holdfast.builder().endpoints(cluster.endpoint());
+  }
+}

@@ -1,0 +1,161 @@
+/**
+ * Tests what is specific to the Java client: its jar, its threads, and the checks in `checks/`. Skipped if there
+ * is no JDK.
+ */
+import { appendFileSync, copyFileSync, mkdirSync, readFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { nameOf } from "../../../src/clients/typescript/name-of.ts";
+import { type RunningProcess, startFile } from "../../cli/process.ts";
+import { Cluster, holdfast } from "../../e2e/cluster.ts";
+import { root } from "../../support/root.ts";
+import { buildJar, compileJava, javaProject, javaSkipReason, javaSourcesIn, quickStart } from "./java.ts";
+
+const skipReason = javaSkipReason();
+if (skipReason !== undefined) console.warn(`Skipping the Java client tests: ${skipReason}`);
+
+let cluster: Cluster;
+let classPath: string;
+/** The environment of a client with a restricted token. */
+let access: Readonly<Record<string, string>>;
+
+function java(args: readonly string[], environment = access): RunningProcess {
+  return startFile("java", [...quickStart, "-cp", classPath, ...args], { environment });
+}
+
+async function lockOf(name: string): Promise<unknown> {
+  return (await fetch(`${cluster.urls[0]}/v1/locks/${name}`)).json();
+}
+
+it("the Java client's POM has the package's version", () => {
+  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
+
+  expect(/<version>(.*?)</.exec(readFileSync(join(javaProject, "pom.xml"), "utf8"))?.[1]).toBe(version);
+});
+
+describe.skipIf(skipReason !== undefined)("the Java client", () => {
+  beforeAll(async () => {
+    classPath = compileJava(javaSourcesIn(join(root, "test/interop/java")));
+    cluster = await Cluster.create({ size: 1 });
+    await holdfast(["cert", "--config", cluster.configPath], []);
+    appendFileSync(cluster.configPath, "security: { tls: tls, plain: true, anonymous: admin }\n");
+    for (const node of cluster.nodes) node.start();
+    await cluster.leader();
+    const token = join(cluster.directory, "app.token");
+    const grants = ["acquire:app/", "acquire:nightly"];
+    expect(await holdfast(["token", "set", "app", ...grants, "--to", token], cluster.urls)).toMatchObject({
+      code: 0,
+    });
+    access = {
+      HOLDFAST_ENDPOINTS: cluster.urls.join().replace("http:", "https:"),
+      HOLDFAST_CA: join(cluster.directory, "tls/ca.crt"),
+      HOLDFAST_TOKEN_FILE: token,
+    };
+  }, 120_000);
+
+  afterAll(() => cluster.destroy());
+
+  it("meets the contracts of Lock and ReadWriteLock, and passes its own checks", async () => {
+    const { code, stdout } = await java(["checks.ClientChecks"], {
+      HOLDFAST_BIN: join(root, "bin/holdfast.js"),
+    }).ended;
+
+    expect(code, stdout).toBe(0);
+    expect(stdout).toContain("ok HoldfastLock is reentrant");
+  }, 120_000);
+
+  it.concurrent("runs the manual's example outside the checkout, in a secured cluster, with only its jar", async () => {
+    const cwd = join(cluster.directory, "project");
+    const jar = basename(buildJar());
+    mkdirSync(cwd);
+    copyFileSync(buildJar(), join(cwd, jar));
+    copyFileSync(join(root, "docs/examples/Nightly.java"), join(cwd, "Nightly.java"));
+    const [, command = ""] = /^\/\/ (.*)/.exec(readFileSync(join(cwd, "Nightly.java"), "utf8")) ?? [];
+    const environment = { ...access, JDK_JAVA_OPTIONS: quickStart.join(" ") };
+
+    const result = await startFile("sh", ["-c", command], { environment, cwd }).ended;
+
+    expect(result).toMatchObject({ code: 0, stdout: expect.stringMatching(/^held, fence \d+/) });
+    expect(await lockOf("nightly")).toMatchObject({ state: "free" });
+  });
+
+  it.concurrent("lets a JVM that holds nothing exit, even if the client is not closed", async () => {
+    expect(await java(["Programs", "unclosed"]).ended).toMatchObject({ code: 0, stderr: "" });
+  });
+
+  it.concurrent("acquires, writes and releases in a shutdown hook", async () => {
+    const running = java(["Programs", "hook"]);
+    await running.waitForOutput("stdout", /held/);
+
+    running.child.kill("SIGTERM");
+
+    expect(await running.ended).toMatchObject({ stderr: "" });
+    expect(await lockOf("app/hook")).toMatchObject({ state: "free", note: "stopped" });
+    expect(await lockOf("app/last")).toMatchObject({ state: "free" });
+  });
+
+  it.concurrent("rejects a node whose CA it does not trust", async () => {
+    const { code, stderr } = await java(["Programs", "unclosed"], { ...access, HOLDFAST_CA: "" }).ended;
+
+    expect(code).toBe(1);
+    expect(stderr).toMatch(/UnavailableException.*is not trusted.*HOLDFAST_CA/);
+  });
+
+  it.concurrent("rejects a certificate for another host name", async () => {
+    const hosts = join(cluster.directory, "hosts");
+    appendFileSync(hosts, "127.0.0.1 other.test\n");
+    const endpoint = access["HOLDFAST_ENDPOINTS"]?.replace("127.0.0.1", "other.test") ?? "";
+
+    const args = [`-Djdk.net.hosts.file=${hosts}`, "Programs", "unclosed"];
+    const { code, stderr } = await java(args, { ...access, HOLDFAST_ENDPOINTS: endpoint }).ended;
+
+    expect(code).toBe(1);
+    expect(stderr).toMatch(/is not trusted \(No .*matching other\.test/);
+  });
+
+  it.concurrent("admits only signed sequencers if its guard has the cluster's key", async ({ skip }) => {
+    const { stdout, stderr } = await java([
+      "Programs",
+      "signed",
+      join(cluster.directory, "tls/sequencer.pub"),
+    ]).ended;
+    skip(stderr.includes("need Java 15"), "this JDK has no Ed25519");
+
+    expect(stdout, stderr).toBe("admitted\nmalformed\nmalformed\n");
+  });
+
+  it.concurrent("encodes names as the TypeScript client does", async () => {
+    const texts = [
+      "",
+      "order-42",
+      "_a/../b c",
+      "ü🔒~",
+      "x".repeat(201),
+      "é".repeat(99),
+      `a${"/".repeat(99)}`,
+    ];
+
+    const { stdout } = await java([
+      "Programs",
+      "names",
+      ...texts.map((text) => Buffer.from(text).toString("base64")),
+    ]).ended;
+
+    expect(stdout.trim().split("\n")).toEqual(texts.map(nameOf));
+  });
+
+  it.concurrent("has Javadoc without warnings", async () => {
+    const options = [
+      ...quickStart.map((option) => `-J${option}`),
+      "-quiet",
+      "-Xdoclint:all",
+      "-encoding",
+      "UTF-8",
+    ];
+    const output = ["-d", join(cluster.directory, "javadoc")];
+
+    const result = await startFile("javadoc", [...options, ...output, ...javaSourcesIn(javaProject)]).ended;
+
+    expect(result).toMatchObject({ code: 0, stderr: expect.not.stringContaining("warning") });
+  });
+});
