@@ -20,7 +20,7 @@ final class CallQueue {
   /** How long calls wait for a batch in flight. It limits the latency that batching adds on a slow network. */
   private static final long BEHIND_BATCH_MS = 10;
   /** How long calls wait for the callers of a batch that has just completed, which are likely to call again. */
-  private static final long LINGER_MS = Integer.getInteger("linger", 1);
+  private static final long LINGER_MS = 1;
   /** With fewer concurrent callers, lingering would cost more than it saves. */
   private static final int LINGER_CALLERS_MIN = 4;
 
