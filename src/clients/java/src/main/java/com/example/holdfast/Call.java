@@ -68,6 +68,13 @@ final class Call {
     enqueue();
   }
 
+  /** Treats the node of the attempt in flight as unreachable, until it responds. */
+  void avoidPendingNode() {
+    if (pendingAt != null) {
+      nodes.recordFailure(pendingAt, true);
+    }
+  }
+
   static boolean isFinal(Response response) {
     return response.isOk() || !response.code().isEmpty() && !isTransient(response);
   }
@@ -158,9 +165,7 @@ final class Call {
       scope.after(leftMs, this::handleTimeout);
       return;
     }
-    if (pendingAt != null) {
-      nodes.recordFailure(pendingAt, true);
-    }
+    avoidPendingNode();
     giveUp();
   }
 

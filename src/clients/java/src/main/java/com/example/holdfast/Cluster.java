@@ -27,8 +27,10 @@ final class Cluster {
   }
 
   /** Calls back with the final response or a failure, unless the scope closes first. */
-  void send(Request request, Scope scope, Consumer<Response> then) {
-    new Call(this, request, scope, then).start();
+  Call send(Request request, Scope scope, Consumer<Response> then) {
+    Call call = new Call(this, request, scope, then);
+    call.start();
+    return call;
   }
 
   /** Sends a request from an application thread. */

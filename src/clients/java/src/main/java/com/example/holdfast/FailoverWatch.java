@@ -46,7 +46,7 @@ final class FailoverWatch {
     attempt.term = nodes.term;
     attempt.abandon = () -> finish.accept(Response.unavailable(origin + " did not respond before a failover", null));
     // The leader batches keepalives for up to 250 ms, and idle holders must not all start to poll.
-    long slowMs = request.isRenewal ? Math.min(1_000, request.timeoutMs / 2) : SLOW_MS;
+    long slowMs = request.isRenewal ? Math.min(1_000, request.timeoutMs / 4) : SLOW_MS;
     scope.after(slowMs, () -> add(attempt, scope.threads));
     transport.send(origin, request, request.canPassOn && nodes.needsProxy(origin), scope, finish);
   }

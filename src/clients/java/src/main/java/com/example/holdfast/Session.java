@@ -117,9 +117,14 @@ final class Session {
     isRenewalRequested = false;
   }
 
+  /**
+   * After half of the remaining lease without a response, another keepalive goes to another node. The first stays in
+   * flight, because its node may only be slow.
+   */
   private void keepAlive() {
     long sent = Clock.now();
-    renew(acknowledged, scope, response -> {
+    Scope awaited = scope.child();
+    Call call = renew(acknowledged, scope, response -> awaited.finish(() -> {
       if (!response.isOk()) {
         scheduleRenewal(Clock.now() + Call.RETRY_MS / 2);
         return;
@@ -128,17 +133,21 @@ final class Session {
       isRenewalRequested |= revision > acknowledged; // Other clients are blocked until the acknowledgment arrives.
       acknowledged = Math.max(acknowledged, revision);
       scheduleRenewal(sent + response.body.number("renewAfterMs"));
-    });
+    }));
+    awaited.after(Math.max((leaseEnd - sent) / 2, 2 * Call.RETRY_MS), () -> awaited.finish(() -> {
+      call.avoidPendingNode();
+      keepAlive();
+    }));
   }
 
   /** Sends one keepalive and applies its result. */
-  void renew(long seen, Scope caller, Consumer<Response> then) {
+  Call renew(long seen, Scope caller, Consumer<Response> then) {
     long sent = Clock.now();
-    // Half of the remaining lease accepts a slow response, and still leaves time for another node.
-    long timeoutMs = Math.min(Math.max((leaseEnd - sent) / 2, 2 * Call.RETRY_MS), Transport.ATTEMPT_MS);
+    long timeoutMs = Math.min(Math.max(leaseEnd - sent, 2 * Call.RETRY_MS), Transport.ATTEMPT_MS);
     Request request = Request.post("/v1/sessions/" + id + ":keepalive", Map.of("seen", seen));
-    cluster.send(request.renewal().timeout(timeoutMs), caller, response -> {
-      if (isLive()) { // A late response does not revive the lease.
+    return cluster.send(request.renewal().timeout(timeoutMs), caller, response -> {
+      // A late response neither revives the lease nor replaces a newer one.
+      if (isLive() && sent >= renewalSent) {
         handleRenewal(sent, response);
       }
       then.accept(response);
