@@ -147,7 +147,7 @@ final class Session {
     Request request = Request.post("/v1/sessions/" + id + ":keepalive", Map.of("seen", seen));
     return cluster.send(request.renewal().timeout(timeoutMs), caller, response -> {
       // A late response neither revives the lease nor replaces a newer one.
-      if (isLive() && sent >= renewalSent) {
+      if (isLive() && (sent >= renewalSent || response.isSessionOver())) {
         handleRenewal(sent, response);
       }
       then.accept(response);
