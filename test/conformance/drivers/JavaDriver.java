@@ -8,6 +8,7 @@ import com.example.holdfast.LockRequest;
 import com.example.holdfast.NotAcquiredException;
 import com.example.holdfast.Resource;
 import java.io.IOException;
+import java.lang.reflect.Field;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -18,11 +19,12 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.function.LongSupplier;
 
 /** The conformance driver for the Java client. The protocol is in test/conformance/README.md. */
 final class JavaDriver {
   private static final String FEATURES = "shared permits slots several notes once named max-hold elections changes "
-      + "deadlock cancel check crowd position failover tls invalid";
+      + "deadlock cancel check crowd position failover tls invalid clock";
 
   private static final Map<Object, JavaDriver> CALLS = new ConcurrentHashMap<>();
   private static volatile Holdfast client;
@@ -107,8 +109,21 @@ final class JavaDriver {
       case "changes":
         client.changes(string("prefix"), 0, change -> emit(Map.of("event", "change", "state", change.state())));
         return null;
+      case "set-clock":
+        shiftWallClock(((Number) request.get("byMs")).longValue());
+        return Map.of();
       default:
         throw new IllegalArgumentException("unknown operation " + string("op"));
+    }
+  }
+
+  private static void shiftWallClock(long byMs) throws ReflectiveOperationException {
+    Class<?> clock = Class.forName("com.example.holdfast.Clock");
+    Field wallMs = clock.getDeclaredField("wallMs");
+    wallMs.setAccessible(true);
+    synchronized (clock) {
+      LongSupplier before = (LongSupplier) wallMs.get(null);
+      wallMs.set(null, (LongSupplier) () -> before.getAsLong() + byMs);
     }
   }
 

@@ -268,6 +268,12 @@ final class ClientChecks {
         }
       }
     });
+    test("the health check passes only while a node responds", () -> {
+      client.checkHealth();
+      try (Holdfast unreachable = Holdfast.builder().endpoints("127.0.0.1:1").build()) {
+        expectThrows(UnavailableException.class, unreachable::checkHealth);
+      }
+    });
     test("invalid settings are rejected before any request", () -> {
       for (String address : List.of("7400", "ftp://127.0.0.1", "", "127.0.0.1:74000")) {
         expectThrows(IllegalArgumentException.class, () -> Holdfast.builder().endpoints(address).build());

@@ -2,6 +2,7 @@ package com.example.holdfast;
 
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
 
 /**
  * Measures leases by the monotonic clock or the wall clock, whichever advances more. The monotonic clock may stop while
@@ -10,6 +11,9 @@ import java.util.concurrent.TimeUnit;
 final class Clock {
   /** Smaller differences between the clocks come from their resolution. They count once they have added up. */
   private static final long JUMP_MS = 50;
+
+  /** The conformance driver replaces it to simulate a clock change. */
+  private static LongSupplier wallMs = System::currentTimeMillis;
 
   private static final long START_NANOS = System.nanoTime();
   private static long wallAheadMs = System.currentTimeMillis();
@@ -20,11 +24,11 @@ final class Clock {
   /** Returns milliseconds since an arbitrary start. */
   static synchronized long now() {
     long elapsed = monotonicMs();
-    long jump = System.currentTimeMillis() - elapsed - wallAheadMs;
+    long jump = wallMs.getAsLong() - elapsed - wallAheadMs;
     // A pause between the two readings looks like a jump, and would be counted twice.
     while (Math.abs(jump) > JUMP_MS && monotonicMs() - elapsed > JUMP_MS / 2) {
       elapsed = monotonicMs();
-      jump = System.currentTimeMillis() - elapsed - wallAheadMs;
+      jump = wallMs.getAsLong() - elapsed - wallAheadMs;
     }
     if (Math.abs(jump) > JUMP_MS) {
       wallAheadMs += jump;

@@ -198,6 +198,23 @@ public final class Holdfast implements AutoCloseable {
   }
 
   /**
+   * Checks that a node responds within two seconds and knows a leader. Use it in an application's health check.
+   *
+   * @throws InterruptedException if the thread is interrupted
+   * @throws HoldfastException with the reason, if the check fails
+   */
+  public void checkHealth() throws InterruptedException {
+    Sessions sessions = acquirer.sessions;
+    Response response = sessions.cluster.await(Request.cluster("").timeout(2_000), sessions.scope);
+    if (!response.isOk()) {
+      throw response.error();
+    }
+    if (response.body.string("leader").isEmpty()) {
+      throw new UnavailableException("the cluster has no leader", null);
+    }
+  }
+
+  /**
    * Releases everything that the {@linkplain HoldfastBuilder#as named holder} holds, whichever client acquired it. Call
    * it only after all work under those locks has stopped.
    *

@@ -183,8 +183,11 @@ final class Session {
       if (revoke != null) {
         claim.limit(renewalSent + revoke.number("leftMs"), "an operator revoked it (" + revoke.string("reason") + ")");
       }
-      if (ends.containsKey(claim.id)) {
-        claim.lose("the cluster ended it (" + ends.get(claim.id).string("reason") + ")", null);
+      Json end = ends.get(claim.id);
+      if (end != null && end.string("reason").equals("revoked")) {
+        claim.lose("an operator revoked it (" + end.string("note") + ")", null);
+      } else if (end != null) {
+        claim.lose("the cluster ended it (" + end.string("reason") + ")", null);
       }
     }
   }
