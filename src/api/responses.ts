@@ -459,6 +459,7 @@ export const responseSchemas = {
       fence,
       waitedMs: count,
       heldMs: count,
+      value: { ...text, description: "With `values`: a Redis key's new string, one character per byte." },
     },
   ),
   Revoked: shape(

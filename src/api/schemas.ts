@@ -524,6 +524,16 @@ export const changesQuery = object({
     description:
       "Immediately returns this many of the most recent changes, 1 to 1000. Use instead of `since`.",
   },
+  values: {
+    type: "string",
+    enum: ["true", "false"],
+    description: "Adds the `value` of Redis strings, and reports each new value as `held`.",
+  },
+  eager: {
+    type: "string",
+    enum: ["true", "false"],
+    description: "Responds at the first change, instead of collecting changes for 20 ms.",
+  },
 });
 
 export const clusterQuery = object({

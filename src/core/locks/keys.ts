@@ -14,7 +14,15 @@ import { enqueue, maybeGrant } from "./grants.ts";
 import { indexClaim, unindexClaim } from "./live-claims.ts";
 import type { Outcome } from "./outcomes.ts";
 import { claimsQuota } from "./quotas.ts";
-import { type Claim, isKey, keysSessionId, type LockState, type Session, type Touched } from "./records.ts";
+import {
+  type Claim,
+  isKey,
+  keysSessionId,
+  type LockState,
+  type Session,
+  stringValueOf,
+  type Touched,
+} from "./records.ts";
 import { createLock } from "./resources.ts";
 import { insertSession } from "./sessions.ts";
 import { limitsOf } from "./settings.ts";
@@ -83,12 +91,14 @@ function isApplicable(state: LockState, { name, seen, fate }: KeyChange): boolea
 function updateKey(state: LockState, claim: Claim, { value, leaseMs }: KeyChange): void {
   const since = present(claim.grant, "grant of a held claim").at;
   const maxHoldMs = leaseMs === "kept" ? claim.terms.maxHoldMs : leaseMs && state.now + leaseMs - since;
+  const before = stringValueOf(claim);
   unindexClaim(state, claim);
   claim.terms = { ...claim.terms, metadata: value, maxHoldMs };
   indexClaim(state, claim);
   claim.revision = state.revision;
   for (const { resource } of claim.resources) resource.revision = state.revision;
-  state.changes.push({ claim, state: "held" });
+  const after = stringValueOf(claim);
+  state.changes.push({ claim, state: "held", isOverwrite: after !== undefined && after !== before });
 }
 
 function createKey(state: LockState, { name, value, leaseMs }: KeyChange, touched: Touched): void {

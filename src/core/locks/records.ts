@@ -200,6 +200,13 @@ export function isSortedSet({ session, terms }: Pick<Claim, "session" | "terms">
   return session.id === keysSessionId && terms.metadata[0]?.[0] === "members";
 }
 
+/** Returns the value of a Redis key, or undefined if the claim is not a key or its value is a sorted set. */
+export function stringValueOf({ session, terms }: Claim): string | undefined {
+  if (session.id !== keysSessionId) return undefined;
+  const [kind, text] = terms.metadata[0] ?? [];
+  return kind === "value" ? text : undefined;
+}
+
 /** A claim's own fields, without references to other records. */
 export interface PlainClaim extends Omit<Claim, "session" | "resources"> {}
 
@@ -407,6 +414,8 @@ export interface ClaimChange {
   readonly leftMs?: number;
   /** Present if the holder wrote this lock's note. */
   readonly noted?: { readonly name: string; readonly text: string };
+  /** True if a Redis key was set to another string, and kept its hold. */
+  readonly isOverwrite?: boolean;
 }
 
 /**

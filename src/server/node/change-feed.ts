@@ -4,7 +4,13 @@
  * log.
  */
 import type { ResourceRequest } from "../../core/locks/commands.ts";
-import { type Claim, type ClaimChange, type ClaimEndReason, isKey } from "../../core/locks/records.ts";
+import {
+  type Claim,
+  type ClaimChange,
+  type ClaimEndReason,
+  isKey,
+  stringValueOf,
+} from "../../core/locks/records.ts";
 
 /** An immutable copy of the relevant fields, because the claim itself keeps changing. */
 export interface Change {
@@ -31,6 +37,10 @@ export interface Change {
   readonly leftMs: number | undefined;
   /** The new note text, if the holder wrote a note on the lock named in `asked`. */
   readonly noted: string | undefined;
+  /** The new value, if a Redis key was set to a string. */
+  readonly value: string | undefined;
+  /** True if only `value` has changed. Such a change is reported only to watchers that ask for values. */
+  readonly isOverwrite: boolean;
 }
 
 export interface ChangesBounds {
@@ -148,13 +158,14 @@ export class Changes {
  * - the end of a rejected claim
  * - a Redis client's renewal of an existing hold
  */
-function isMomentary({ claim, state }: ClaimChange, revision: number): boolean {
+function isMomentary({ claim, state, isOverwrite }: ClaimChange, revision: number): boolean {
   if (state === "waiting") return claim.state !== "waiting";
   if (state === "ended") return claim.end?.reason === "refused";
-  return isKey(claim) && claim.grant?.revision !== revision;
+  return isKey(claim) && claim.grant?.revision !== revision && isOverwrite !== true;
 }
 
-function copyOf({ claim, state, leftMs, noted }: ClaimChange, revision: number, wallMs: number): Change {
+function copyOf(change: ClaimChange, revision: number, wallMs: number): Change {
+  const { claim, state, leftMs, noted, isOverwrite = false } = change;
   const { id, session, asked, terms, grant, enqueuedAt, resources } = claim;
   const end = state === "ended" ? claim.end : undefined;
   const first = resources[0];
@@ -175,6 +186,8 @@ function copyOf({ claim, state, leftMs, noted }: ClaimChange, revision: number, 
     note: noteOf(claim, leftMs === undefined ? end?.reason : "revoked"),
     leftMs,
     noted: noted?.text,
+    value: state === "held" && leftMs === undefined ? stringValueOf(claim) : undefined,
+    isOverwrite,
   };
 }
 
@@ -184,9 +197,9 @@ function noteOf({ revocation, session }: Claim, reason: ClaimEndReason | undefin
 }
 
 /** Estimates the memory used by a change, at two bytes per character. */
-function bytesOf({ claimId, label, owner, asked, note, noted }: Change): number {
+function bytesOf({ claimId, label, owner, asked, note, noted, value }: Change): number {
   let characters = claimId.length + label.length + (owner?.length ?? 0) + (note?.length ?? 0);
-  characters += noted?.length ?? 0;
+  characters += (noted?.length ?? 0) + (value?.length ?? 0);
   for (const { name } of asked) characters += name.length + 32;
   return recordBytes + 2 * characters;
 }

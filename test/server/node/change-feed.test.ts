@@ -90,6 +90,24 @@ describe("the change history", () => {
     expect(machine.feed.list.map(({ state }) => state)).toEqual(["held", "ended"]);
   });
 
+  it("records each new string of a Redis key, and marks those that keep the hold", () => {
+    const machine = new RecordingMachine();
+    for (const [i, text] of ["a", "a", "b"].entries())
+      machine.run(() => {
+        const seen = machine.state.resources.get("k")?.revision ?? 0;
+        const fate = i === 0 ? "new" : "changed";
+        machine.do({
+          kind: "change-keys",
+          keys: [{ name: "k", seen, fate, value: [["value", text]], leaseMs: 9_000 }],
+        });
+      });
+
+    expect(machine.feed.list).toMatchObject([
+      { value: "a", isOverwrite: false },
+      { value: "b", isOverwrite: true },
+    ]);
+  });
+
   it("keeps the newest changes that fit, and tracks where its complete history starts", () => {
     const machine = new RecordingMachine({ count: 100, bytes: 1_000_000 });
     const begin = machine.feed.completeAfter;

@@ -62,7 +62,10 @@ describe("fairness between callers", () => {
   });
 });
 
-/** A lock machine with one watcher per prefix. Each watcher re-registers right after a notification. */
+/**
+ * A lock machine with one watcher per prefix. Each watcher re-registers right after a notification. It is eager
+ * if its prefix starts with `eager`.
+ */
 class WatcherFixture {
   readonly bench = new Bench();
   readonly changes = new Changes(this.bench.state.revision);
@@ -91,6 +94,7 @@ class WatcherFixture {
       caller: "",
       prefix: about,
       since,
+      isEager: about.startsWith("eager"),
       end: () => this.ended++,
       scan: () => {
         const found = this.changes.list
@@ -152,6 +156,20 @@ describe("watchers", () => {
     fixture.advance(1_000);
 
     expect(fixture.ended).toBe(2);
+  });
+
+  it("are notified at once only if they are eager, and only once", () => {
+    const fixture = new WatcherFixture(["eager/", "e"]);
+    fixture.advance(5);
+    fixture.acquire("other");
+    fixture.advance(1);
+    const revision = fixture.acquire("eager/a");
+    fixture.advance(1);
+    const soon = [...fixture.notified.keys()];
+    fixture.advance(100);
+
+    expect(soon).toEqual(["eager/"]);
+    expect(Object.fromEntries(fixture.notified)).toEqual({ "eager/": [revision], e: [revision] });
   });
 
   it("are notified gradually when there are many of them", () => {

@@ -90,6 +90,7 @@ function follow(exchange: Exchange, incoming: HandlerRequest, query: ChangesQuer
     caller: owner,
     prefix: name ?? query.prefix ?? "",
     since: since === undefined ? latestRevision(node) : Number(since),
+    isEager: query.eager === "true",
     scan: () => {
       let result: WatcherProgress = { work: 0, next: "over" };
       exchange.guard(() => {

@@ -11,9 +11,11 @@ export class ChangeJsonCache {
   #characters = 0;
 
   /** Returns the change as JSON, including only the resources that the caller may read. */
-  serialize(change: Change, to: { mayKnow(name: string): boolean }): string {
+  serialize(change: Change, to: { mayKnow(name: string): boolean; readonly wantsValues: boolean }): string {
     const mayKnow = ({ name }: ResourceRequest): boolean => to.mayKnow(name);
     if (!change.asked.every(mayKnow)) return JSON.stringify(changeView(change, change.asked.filter(mayKnow)));
+    if (to.wantsValues && change.value !== undefined)
+      return JSON.stringify({ ...changeView(change, change.asked), value: change.value });
     let json = this.#cache.get(change);
     if (json !== undefined) return json;
     json = JSON.stringify(changeView(change, change.asked));

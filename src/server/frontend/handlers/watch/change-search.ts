@@ -51,14 +51,17 @@ export class ChangeFilter {
   readonly #prefix: string;
   readonly #names: ReadonlySet<string> | undefined;
   readonly mayKnow: (name: string) => boolean;
+  readonly wantsValues: boolean;
 
-  constructor(caller: Caller, { name, prefix = "" }: ChangesQuery) {
+  constructor(caller: Caller, { name, prefix = "", values }: ChangesQuery) {
+    this.wantsValues = values === "true";
     this.#prefix = prefix;
     this.#names = name === undefined ? undefined : new Set([name, trimName(name)]);
     this.mayKnow = createRoleFilter(caller, "read");
   }
 
-  has({ asked }: Change): boolean {
+  has({ asked, isOverwrite }: Change): boolean {
+    if (isOverwrite && !this.wantsValues) return false;
     for (const { name } of asked) if (this.#isRequested(name) && this.mayKnow(name)) return true;
     return false;
   }

@@ -18,6 +18,8 @@ export interface Watcher {
   readonly prefix: string;
   /** The watcher needs only changes after this revision. */
   since: number;
+  /** True if the watcher does not wait for `gatherMs`. The limit on work still applies. */
+  readonly isEager?: boolean;
   /** Scans the changes after `since`, and responds if any match. */
   scan(): WatcherProgress;
   /** Makes the watcher respond even if nothing has changed. */
@@ -64,6 +66,9 @@ export class Watchers {
   readonly #due = new RoundRobinQueue<Watcher>();
   /** Watchers waiting for a change after revision `#seen`. */
   readonly #idle = new ByPrefix<Watcher>();
+  /** The idle watchers that scan again right after the next change. */
+  readonly #eager = new Set<Watcher>();
+  #isListeningEagerly = false;
   #seen = 0;
   #isListening = false;
   #isPausing = false;
@@ -107,6 +112,7 @@ export class Watchers {
   remove(watcher: Watcher): void {
     this.#due.remove(watcher.caller, watcher);
     this.#idle.remove(watcher.prefix, watcher);
+    this.#eager.delete(watcher);
   }
 
   #runDue(): void {
@@ -117,7 +123,7 @@ export class Watchers {
       const progress = watcher.scan();
       work += progress.work;
       if (progress.next === "more") this.#due.add(watcher.caller, watcher);
-      else if (progress.next === "wait") this.#idle.add(watcher.prefix, watcher);
+      else if (progress.next === "wait") this.#park(watcher);
     }
     if (work === 0) return;
     this.#isPausing = true;
@@ -125,6 +131,24 @@ export class Watchers {
       this.#isPausing = false;
       this.#runDue();
     });
+  }
+
+  #park(watcher: Watcher): void {
+    this.#idle.add(watcher.prefix, watcher);
+    if (watcher.isEager !== true) return;
+    this.#eager.add(watcher);
+    if (this.#isListeningEagerly) return;
+    this.#isListeningEagerly = true;
+    this.#changes.onNext(() => void this.#after(0, () => this.#wakeEager()));
+  }
+
+  #wakeEager(): void {
+    const watchers = [...this.#eager];
+    this.#eager.clear();
+    this.#isListeningEagerly = false;
+    for (const watcher of watchers)
+      if (this.#idle.remove(watcher.prefix, watcher)) this.#due.add(watcher.caller, watcher);
+    if (!this.#isPausing) this.#runDue();
   }
 
   /**
