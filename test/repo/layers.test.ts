@@ -33,7 +33,8 @@ const groups: Readonly<Record<string, readonly string[]>> = {
   clients: ["base", "api"],
   server: ["base", "api", "core", "fencing"],
   testing: ["base", "api", "core", "server", "clients"],
-  cli: ["base", "api", "core", "server", "clients"],
+  bridges: ["base", "api", "clients"],
+  cli: ["base", "api", "core", "server", "clients", "bridges"],
 };
 
 const layers: Readonly<Record<string, Layer>> = {
@@ -190,6 +191,11 @@ const layers: Readonly<Record<string, Layer>> = {
     imports: ["base", "api"],
     packages: ["node:", "ws"],
   },
+  "bridges/zookeeper": {
+    pure: false,
+    imports: ["api", "base", "clients/typescript"],
+    packages: ["node:"],
+  },
   "cli/mcp": {
     pure: false,
     imports: ["api", "base", "clients/typescript"],
@@ -205,6 +211,7 @@ const layers: Readonly<Record<string, Layer>> = {
       "clients/typescript",
       "server/config",
       "cli/mcp",
+      "bridges/zookeeper/bridge.ts",
       "server/server.ts",
       "server/storage",
       "cli/doctor",

@@ -1,9 +1,67 @@
 /** `holdfast bridge`: runs a bridge until it is stopped. Each bridge is imported only when it is called. */
+import { once } from "node:events";
+import type { AddressInfo, Server } from "node:net";
+import { errorMessageOf } from "../../base/error-message.ts";
+import { formatAddress } from "../../base/host-port.ts";
+import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
-import { watchForStop } from "../signals.ts";
+import { CliError, exitCodes, usageError } from "../exit-codes.ts";
+import { connect, withOutageAdvice } from "../http-client.ts";
+import { type StopReason, watchForStop } from "../signals.ts";
 
-export async function zookeeper({ operands }: Online): Promise<void> {
-  process.argv.splice(2, Infinity, operands[0] ?? "2181");
-  await import(new URL("../../../docs/bridges/zookeeper.mjs", import.meta.url).href);
-  await new Promise((resolve) => watchForStop().signal.addEventListener("abort", resolve));
+interface ListenAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+export async function zookeeper({ operands, options, output }: Online): Promise<number> {
+  const address = parseListenAddress(operands[0] ?? "2181");
+  const client = connect(options);
+  // Reports a missing permission, or nodes that are too old, in the terms of the command line.
+  mustSucceed(await client.request({ method: "GET", path: "/v1/changes?name=zk&values=true" }));
+  const { createZooKeeperBridge } = await import("../../bridges/zookeeper/bridge.ts");
+  const { signal } = watchForStop();
+  const server = await createZooKeeperBridge({
+    endpoints: client.endpoints,
+    timeoutMs: client.timeoutMs,
+    usesFullTimeout: options.hasExplicitTimeout === true,
+    signal,
+    log: (text) => output.note("bridge", text),
+  }).catch((error: unknown) => Promise.reject(startFailure(error)));
+  const bound = await listen(server, address);
+  output.line({ event: "listening", address: bound }, `clients of ZooKeeper can connect to ${bound}`);
+  return untilStopped(signal);
+}
+
+/** Parses `[HOST:]PORT`. The default host is the loopback address. */
+function parseListenAddress(text: string): ListenAddress {
+  const [, host, port] = /^(?:\[?(.*?)\]?:)?(\d+)$/.exec(text) ?? [];
+  if (port === undefined || Number(port) > 65_535)
+    throw usageError(`"${text}" is not an address to listen on: expected PORT or HOST:PORT.`);
+  return { host: host || "127.0.0.1", port: Number(port) };
+}
+
+function startFailure(error: unknown): unknown {
+  const advised = withOutageAdvice(error);
+  if (advised instanceof CliError) return advised;
+  const detail = `The bridge cannot start: ${errorMessageOf(error)}`;
+  return new CliError({ exitCode: exitCodes.failed, code: "failed", detail }, error);
+}
+
+/** Returns the address that the server is bound to, with the actual port if port 0 was requested. */
+async function listen(server: Server, address: ListenAddress): Promise<string> {
+  try {
+    await once(server.listen(address), "listening");
+  } catch (error) {
+    const detail = `Cannot listen on ${formatAddress(address)}: ${errorMessageOf(error)}`;
+    throw new CliError({ exitCode: exitCodes.cannotListen, code: "cannot-listen", detail }, error);
+  }
+  const { address: host, port } = server.address() as AddressInfo;
+  return formatAddress({ host, port });
+}
+
+/** Resolves with the exit code for the signal that stops the bridge. */
+async function untilStopped(signal: AbortSignal): Promise<number> {
+  if (!signal.aborted) await once(signal, "abort");
+  return (signal.reason as StopReason).exitCode;
 }

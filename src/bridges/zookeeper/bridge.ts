@@ -1,0 +1,126 @@
+/**
+ * The ZooKeeper bridge (docs/guides/migrating.md). Nodes are Redis keys of the cluster. Each bridge keeps a
+ * replica of them, serves reads and watches from it, and stores writes with a compare-and-set. This file
+ * assembles the parts, accepts connections, and passes each change of the replica on to them.
+ */
+import { setMaxListeners } from "node:events";
+import { createServer, type Server, type Socket } from "node:net";
+import { errorMessageOf } from "../../base/error-message.ts";
+import { createConnectedHost } from "../../clients/typescript/connection.ts";
+import { createRequests, learnEveryMs } from "../../clients/typescript/requests.ts";
+import { Committer } from "./committer.ts";
+import { Connection } from "./connection.ts";
+import { contenderAt, leadersOf } from "./contenders.ts";
+import type { BridgeContext } from "./context.ts";
+import { Feed } from "./feed.ts";
+import { FrameSplitter } from "./jute.ts";
+import { decodeHandshake } from "./protocol.ts";
+import { startReaper } from "./reaper.ts";
+import { RedisClient } from "./redis.ts";
+import { Store } from "./store.ts";
+import { Tree, type TreeChange } from "./tree.ts";
+import { Watches } from "./watches.ts";
+import { ensureRoot } from "./writes.ts";
+
+export interface ZooKeeperBridgeOptions {
+  /** Node origins. */
+  readonly endpoints: readonly string[];
+  /** How long a request to the cluster is retried. */
+  readonly timeoutMs: number;
+  /** Whether to keep retrying even if no node is listening. */
+  readonly usesFullTimeout: boolean;
+  /** Stops the bridge. Sessions live on, and their clients can resume them at another bridge. */
+  readonly signal: AbortSignal;
+  readonly log: (text: string) => void;
+}
+
+const connectionsMax = 10_000;
+const handshakeBytesMax = 1_024;
+const handshakeMsMax = 10_000;
+/** ZooKeeper's `jute.maxbuffer`. */
+const requestBytesMax = 0xf_ffff;
+
+/** Loads the nodes from the cluster, and returns a server that is not listening yet. */
+export async function createZooKeeperBridge(options: ZooKeeperBridgeOptions): Promise<Server> {
+  const { signal, log, ...cluster } = options;
+  // Every connection, and every request that waits to retry, listens to the signal.
+  setMaxListeners(0, signal);
+  const host = createConnectedHost();
+  const requests = createRequests({ ...cluster, learnEveryMs, host, ended: signal });
+  const redis = new RedisClient(() => requests.endpoints);
+  const tree = new Tree();
+  const feed = new Feed(requests, tree);
+  const committer = new Committer(tree, new Store(redis));
+  const bridge: BridgeContext = { requests, tree, feed, committer, watches: new Watches(), log };
+  signal.addEventListener("abort", () => {
+    host.close?.();
+    redis.close();
+  });
+
+  await requests.checkCluster();
+  await feed.load();
+  void feed.follow(signal, log);
+  await committer.submit(ensureRoot);
+  startReaper(bridge, signal);
+
+  const connections = new Map<number, Connection>();
+  tree.listen((change) => dispatch(bridge, connections, change));
+  const server = createServer({ noDelay: true }, (socket) => void serve(bridge, connections, socket, signal));
+  server.maxConnections = connectionsMax;
+  signal.addEventListener("abort", () => server.close());
+  return server;
+}
+
+function dispatch(
+  { tree, watches }: BridgeContext,
+  connections: ReadonlyMap<number, Connection>,
+  { events, sessions, deleted }: TreeChange,
+): void {
+  for (const sessionId of sessions) connections.get(sessionId)?.closeIfReplaced();
+  // Releases come first, so that the next contender finds the lock free.
+  for (const { path, owner } of deleted) connections.get(owner)?.locks.maybeRelease(path);
+  for (const parent of new Set(events.flatMap(({ path }) => contenderAt(path)?.parent ?? [])))
+    for (const contender of leadersOf(tree, parent))
+      connections.get(tree.nodes.get(contender.path)?.owner ?? 0)?.locks.maybeClaim(contender);
+  for (const event of events) watches.fire(event);
+}
+
+async function serve(
+  bridge: BridgeContext,
+  connections: Map<number, Connection>,
+  socket: Socket,
+  signal: AbortSignal,
+): Promise<void> {
+  const close = (): void => void socket.destroy();
+  const handshakeTimer = setTimeout(close, handshakeMsMax);
+  const splitter = new FrameSplitter();
+  let connection: Connection | undefined;
+  signal.addEventListener("abort", close);
+  socket.on("error", close);
+  try {
+    // Nothing more is read while requests are in flight, which bounds the work that one client can queue.
+    for await (const chunk of socket.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      if (connection === undefined && /^ruok\s*$/.test(chunk.toString("latin1")))
+        return void socket.end("imok");
+      const messages = splitter.take(chunk, connection === undefined ? handshakeBytesMax : requestBytesMax);
+      const handshake = connection === undefined ? messages.shift() : undefined;
+      if (handshake !== undefined) {
+        clearTimeout(handshakeTimer);
+        connection = new Connection(bridge, socket, decodeHandshake(handshake));
+        if (!(await connection.open())) return;
+        connection.start(connections);
+      }
+      await connection?.handle(messages);
+    }
+  } catch (error) {
+    if (!socket.destroyed) bridge.log(`${socket.remoteAddress}: ${errorMessageOf(error)}`);
+  } finally {
+    clearTimeout(handshakeTimer);
+    signal.removeEventListener("abort", close);
+    connection?.stop();
+    if (connection !== undefined && connections.get(connection.sessionId) === connection)
+      connections.delete(connection.sessionId);
+    if (socket.writableLength === 0) socket.destroySoon();
+    else close();
+  }
+}

@@ -1,0 +1,150 @@
+/**
+ * Runs writes in order. It applies the queued writes to a draft of the replica, and stores them as one commit.
+ * If another bridge has committed first, it runs them again once the replica has caught up. A write's result,
+ * including a rejection, is reported only after the cluster has confirmed the state that it was computed from.
+ */
+import { randomUUID } from "node:crypto";
+import { InvariantError, unreachable } from "../../base/assert.ts";
+import { sleep } from "../../clients/typescript/abort.ts";
+import { Draft, NeedsNextCommit } from "./draft.ts";
+import { headPath, sessionOfPath } from "./paths.ts";
+import { Rejection } from "./protocol.ts";
+import { encodeHead } from "./records.ts";
+import type { Commit, Store } from "./store.ts";
+import type { Tree } from "./tree.ts";
+
+interface QueuedWrite {
+  /** Changes the draft, and returns the function that reports the result. */
+  readonly run: (draft: Draft) => () => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** Long enough for a failover. After that, clients are disconnected and retry as they would with ZooKeeper. */
+const commitMsMax = 10_000;
+const retryMs = 50;
+/** Another bridge's turn can end without a change, if all its writes are rejected. */
+const turnPollMs = 5;
+const writesMax = 1_000;
+
+export class Committer {
+  readonly #tree: Tree;
+  readonly #store: Store;
+  /** Bounded by the connections, each of which reads no more requests while it has some in flight. */
+  readonly #queue: QueuedWrite[] = [];
+  #isRunning = false;
+
+  constructor(tree: Tree, store: Store) {
+    this.#tree = tree;
+    this.#store = store;
+  }
+
+  /** Rejects with a Rejection if the write had no effect, and with another error if its outcome is unknown. */
+  submit<Result>(write: (draft: Draft) => Result): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      const run = (draft: Draft): (() => void) => {
+        const result = write(draft);
+        return () => resolve(result);
+      };
+      this.#queue.push({ run, reject });
+      if (!this.#isRunning) void this.#run();
+    });
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    // Lets the other requests of the same network read join the first commit.
+    await Promise.resolve();
+    for (let batchMax = writesMax; this.#queue.length > 0; ) {
+      try {
+        batchMax = await this.#commitBatch(batchMax);
+      } catch (error) {
+        if (error instanceof InvariantError) throw error;
+        // Later writes fail too, or they could overtake an earlier one from the same client.
+        for (const { reject } of this.#queue.splice(0)) reject(error);
+      }
+    }
+    this.#isRunning = false;
+  }
+
+  /** Returns the size limit for the next batch. It shrinks until a write that the cluster rejects is alone. */
+  async #commitBatch(batchMax: number): Promise<number> {
+    const draft = new Draft(this.#tree);
+    const reports = runWrites(draft, this.#queue.slice(0, batchMax));
+    const outcome = await this.#storeCommit(this.#commitOf(draft));
+    if (outcome === "superseded") return batchMax;
+    if (outcome === "stored") {
+      this.#queue.splice(0, reports.length);
+      for (const report of reports) report();
+    } else if (reports.length === 1) this.#queue.shift()?.reject(outcome);
+    else return Math.ceil(reports.length / 2);
+    return Math.min(writesMax, 2 * batchMax);
+  }
+
+  #commitOf(draft: Draft): Commit {
+    const values = new Map(draft.values());
+    const isNew = (path: string): boolean => !this.#tree.nodes.has(path) && sessionOfPath(path) === undefined;
+    const created = new Set([...values.keys()].filter(isNew));
+    if (values.size > 0) values.set(headPath, encodeHead(draft.zxid, randomUUID()));
+    return { base: this.#tree.head, values, created };
+  }
+
+  /**
+   * Resends the same commit until the head has moved, because an attempt without a reply may still arrive.
+   * The head that follows the base then shows whether the commit was stored. Throws if that remains unknown.
+   */
+  async #storeCommit(commit: Commit): Promise<"stored" | "superseded" | Rejection> {
+    const tree = this.#tree;
+    const giveUpAtMs = performance.now() + commitMsMax;
+    let successor: { readonly head: string; readonly isReload: boolean } | undefined;
+    let failure: unknown;
+    const stop = tree.listen(({ isReload }) => {
+      if (tree.head !== commit.base) successor ??= { head: tree.head, isReload };
+    });
+    try {
+      while (performance.now() < giveUpAtMs) {
+        const result = await this.#store.commit(commit);
+        switch (result.kind) {
+          case "stored":
+            tree.apply(commit.values);
+            return "stored";
+          case "rejected":
+            if (failure === undefined) return result.rejection;
+            await sleep(retryMs);
+            break;
+          case "failed":
+            failure = result.error;
+            await sleep(retryMs);
+            break;
+          case "conflict":
+            if (successor === undefined) await tree.nextChange(turnPollMs);
+            break;
+          default:
+            unreachable(result);
+        }
+        if (successor === undefined) continue;
+        if (successor.head === commit.values.get(headPath)) return "stored";
+        if (successor.isReload && failure !== undefined) break;
+        return "superseded";
+      }
+    } finally {
+      stop();
+    }
+    throw new Error("the outcome of a write is unknown", { cause: failure });
+  }
+}
+
+/** Runs as many writes as fit in the draft, and returns the functions that report their results. */
+function runWrites(draft: Draft, writes: readonly QueuedWrite[]): readonly (() => void)[] {
+  const reports: (() => void)[] = [];
+  for (const { run, reject } of writes) {
+    if (draft.isFull) break;
+    try {
+      reports.push(run(draft));
+    } catch (error) {
+      if (error instanceof NeedsNextCommit) break;
+      if (!(error instanceof Rejection)) throw error;
+      reports.push(() => reject(error));
+    }
+  }
+  return reports;
+}

@@ -1,0 +1,253 @@
+/**
+ * One client connection: the handshake, and then requests, whose responses keep their order. Consecutive writes
+ * are submitted together, and a read waits for the writes before it. If the outcome of a request is unknown, the
+ * connection is closed, which ZooKeeper clients report as a connection loss.
+ */
+import type { Socket } from "node:net";
+import { errorMessageOf } from "../../base/error-message.ts";
+import { contenderAt } from "./contenders.ts";
+import type { BridgeContext } from "./context.ts";
+import { Lease } from "./lease.ts";
+import { parentOf } from "./paths.ts";
+import {
+  decodeRequest,
+  encodeEvent,
+  encodeHandshake,
+  encodeResponse,
+  expiredHandshake,
+  type Handshake,
+  type NodeEvent,
+  type ReadRequest,
+  Rejection,
+  type Request,
+  type ResponseBody,
+  type WriteRequest,
+} from "./protocol.ts";
+import { read } from "./reads.ts";
+import { RecipeLocks } from "./recipe-locks.ts";
+import type { Watcher } from "./watches.ts";
+import { checkConnection, closeSession, moveSession, openSession, type Writer, write } from "./writes.ts";
+
+export class Connection implements Watcher {
+  readonly locks: RecipeLocks;
+  readonly #bridge: BridgeContext;
+  readonly #socket: Socket;
+  readonly #handshake: Handshake;
+  readonly #lease: Lease;
+  /** The number that the cluster has recorded for this connection. */
+  #number = 0;
+  #isClosing = false;
+  #leaseTimer: NodeJS.Timeout | undefined;
+
+  constructor(bridge: BridgeContext, socket: Socket, handshake: Handshake) {
+    this.#bridge = bridge;
+    this.#socket = socket;
+    this.#handshake = handshake;
+    this.#lease = new Lease(bridge.requests, handshake);
+    this.locks = new RecipeLocks(bridge.tree, this.#lease, {
+      rivalLeft: (path) => this.#announceRivalLeft(path),
+      failed: (error) => this.#fail(error),
+    });
+  }
+
+  get sessionId(): number {
+    return this.#lease.sessionId;
+  }
+
+  /** Records this connection in the cluster. Returns false, and tells the client, if its session has expired. */
+  async open(): Promise<boolean> {
+    const lease = this.#lease;
+    const number = this.#handshake.sessionId === 0 ? await this.#openSession() : await this.#moveSession();
+    // Opening may have taken much of the lease.
+    await lease.touch();
+    if (number === undefined || lease.isLost) {
+      this.#socket.end(expiredHandshake);
+      await lease.close();
+      return false;
+    }
+    this.#number = number;
+    return true;
+  }
+
+  /** Completes the handshake, and joins `connections`, which receive the tree's changes. */
+  start(connections: Map<number, Connection>): void {
+    this.closeIfReplaced();
+    if (this.#socket.destroyed) return;
+    connections.set(this.sessionId, this);
+    this.#socket.write(encodeHandshake(this.#lease));
+    this.locks.resume();
+    this.#closeIfExpired();
+  }
+
+  /** Must be called when the socket has closed. The session lives on until it expires. */
+  stop(): void {
+    clearTimeout(this.#leaseTimer);
+    this.locks.stop();
+    this.#bridge.watches.removeAll(this);
+  }
+
+  /** Closes the connection if its session has ended or moved to another one. */
+  closeIfReplaced(): void {
+    if (!this.#isClosing && this.#bridge.tree.sessions.get(this.sessionId) !== this.#number) this.#close();
+  }
+
+  notify(event: NodeEvent): void {
+    this.#socket.write(encodeEvent(event));
+  }
+
+  #fail(error: unknown): void {
+    if (!this.#socket.destroyed) this.#bridge.log(`${this.#socket.remoteAddress}: ${errorMessageOf(error)}`);
+    this.#close();
+  }
+
+  /** Handles requests that have arrived together. */
+  async handle(messages: readonly Buffer[]): Promise<void> {
+    const requests = messages.map(decodeRequest);
+    let confirmation: Promise<void> | undefined;
+    const confirm = (): Promise<void> => (confirmation ??= this.#bridge.feed.confirm());
+    let responded: Promise<unknown> = Promise.resolve();
+    for (const { xid, request } of requests) {
+      if (isWrite(request)) {
+        const result = this.#write(request);
+        responded = Promise.all([result, responded]).then(([body]) => this.#respond(xid, () => body));
+        continue;
+      }
+      await responded;
+      if (this.#socket.destroyed) return;
+      if (request.kind === "close") return this.#closeSession(xid);
+      if (request.kind === "ping") await this.#respond(xid, () => []);
+      else if (request.kind === "unsupported") await this.#respond(xid, () => request.rejection);
+      else await this.#read(xid, request, confirm);
+    }
+    await responded;
+  }
+
+  get #writer(): Writer {
+    return { sessionId: this.sessionId, connection: this.#number };
+  }
+
+  async #openSession(): Promise<number> {
+    const label = `ZooKeeper client ${this.#socket.remoteAddress}:${this.#socket.remotePort}`;
+    const fence = await this.#lease.open(this.#handshake.timeoutMs, label);
+    return this.#bridge.committer.submit((draft) => openSession(draft, this.sessionId, fence));
+  }
+
+  async #moveSession(): Promise<number | undefined> {
+    await this.#lease.touch();
+    if (this.#lease.isLost) return undefined;
+    // The client may have given up on this handshake, and be using a newer connection.
+    if (this.#socket.destroyed || this.#socket.readableEnded) throw new Error("the client has disconnected");
+    const number = await this.#bridge.committer.submit((draft) => moveSession(draft, this.sessionId));
+    if (number !== undefined) await this.locks.inherit();
+    return number;
+  }
+
+  async #closeSession(xid: number): Promise<void> {
+    const { committer, tree } = this.#bridge;
+    this.#isClosing = true;
+    let isClosed = await committer.submit((draft) => {
+      checkConnection(draft, this.#writer);
+      return closeSession(draft, this.sessionId);
+    });
+    while (!isClosed) isClosed = await committer.submit((draft) => closeSession(draft, this.sessionId));
+    await this.#lease.close();
+    this.#socket.end(encodeResponse(xid, tree.zxid, []));
+  }
+
+  async #write(request: WriteRequest): Promise<ResponseBody | Rejection> {
+    const result = await this.#bridge.committer
+      .submit((draft) => write(draft, this.#writer, request))
+      .catch(onlyRejection);
+    // Once a client has deleted its contender, a Holdfast client must find the lock free.
+    if (request.kind === "delete") await this.locks.released;
+    return result;
+  }
+
+  async #read(xid: number, request: ReadRequest, confirm: () => Promise<void>): Promise<void> {
+    const { tree, watches } = this.#bridge;
+    const { locks } = this;
+    const compute = (): ResponseBody => read({ tree, watches, locks, watcher: this }, request);
+    if (request.kind === "set-watches") {
+      await confirm();
+      // A watch may be on a rival.
+      await Promise.allSettled(locks.pending());
+      // Clients ignore the result of this request, so a rejection must close the connection.
+      return this.#respond(xid, compute);
+    }
+    // A contender's own create has brought the replica up to date with all its predecessors.
+    if (request.kind === "sync" || !this.#isContending(request.path)) await confirm();
+    // A contender that sees no predecessor takes the lock, so it must first be known whether it has a rival.
+    const pending = request.kind.startsWith("get-children") ? () => locks.pending(request.path) : undefined;
+    try {
+      await this.#respond(xid, compute, pending);
+    } catch (error) {
+      const rejection = onlyRejection(error);
+      await this.#respond(xid, () => rejection);
+    }
+  }
+
+  /** Returns true if `path` is a lock for which this session has a contender, or a contender for such a lock. */
+  #isContending(path: string): boolean {
+    const lock = contenderAt(path)?.parent ?? path;
+    for (const own of this.#bridge.tree.ephemeralsOf(this.sessionId))
+      if (parentOf(own) === lock && contenderAt(own) !== undefined) return true;
+    return false;
+  }
+
+  /** Waits until nothing is pending. Then computes and sends the result in one step, which no event can split. */
+  async #respond(
+    xid: number,
+    compute: () => ResponseBody | Rejection,
+    pending: () => readonly Promise<void>[] = () => [],
+  ): Promise<void> {
+    const socket = this.#socket;
+    if (socket.writableNeedDrain) await drained(socket);
+    do {
+      await Promise.all(pending());
+      await this.#lease.touch();
+    } while (pending().length > 0 && !socket.destroyed);
+    if (this.#lease.isLost) this.#close();
+    if (socket.destroyed) return;
+    const result = compute();
+    if (result instanceof Rejection && result.message !== "") this.#bridge.log(result.message);
+    socket.write(encodeResponse(xid, this.#bridge.tree.zxid, result));
+  }
+
+  #announceRivalLeft(path: string): void {
+    if (this.locks.virtualNode(path) !== undefined) return;
+    this.#bridge.watches.fireFor(this, { kind: "deleted", path });
+    this.#bridge.watches.fireFor(this, { kind: "childrenChanged", path: parentOf(path) });
+  }
+
+  /** Events alone could keep a client connected after its lease has run out. */
+  #closeIfExpired(): void {
+    const { leftMs } = this.#lease;
+    if (leftMs <= 0) this.#close();
+    else this.#leaseTimer = setTimeout(() => this.#closeIfExpired(), leftMs);
+  }
+
+  #close(): void {
+    this.#socket.destroy();
+    this.stop();
+  }
+}
+
+function isWrite(request: Request): request is WriteRequest {
+  return request.kind === "create" || request.kind === "delete" || request.kind === "set-data";
+}
+
+/** Returns a Rejection, and throws any other error. */
+function onlyRejection(error: unknown): Rejection {
+  if (error instanceof Rejection) return error;
+  throw error;
+}
+
+function drained(socket: Socket): Promise<void> {
+  return new Promise((resolve) => {
+    const finish = (): void => {
+      socket.off("drain", finish).off("close", finish);
+      resolve();
+    };
+    socket.on("drain", finish).on("close", finish);
+  });
+}

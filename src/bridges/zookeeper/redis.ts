@@ -1,0 +1,91 @@
+/**
+ * A minimal client for the cluster's Redis protocol, whose scripts are the only way to change several keys in
+ * one step. It sends one command at a time, and supports only replies that fit on one line.
+ */
+import { connect, isIP, type Socket } from "node:net";
+import { connect as connectSecurely } from "node:tls";
+import { caFor, tokenFor } from "../../clients/typescript/credentials.ts";
+import { lookup } from "../../clients/typescript/lookup.ts";
+
+export interface RedisReply {
+  readonly isError: boolean;
+  readonly text: string;
+}
+
+/** A node that takes longer is assumed to be unreachable. */
+const replyMsMax = 2_000;
+
+export class RedisClient {
+  readonly #endpoints: () => readonly string[];
+  #socket: Socket | undefined;
+  /** The token that the connection has authenticated with. */
+  #token: string | undefined;
+  #connections = 0;
+  #settle: ((reply: RedisReply | Error) => void) | undefined;
+
+  /** `endpoints` returns the origins of the nodes. Each new connection goes to the next one. */
+  constructor(endpoints: () => readonly string[]) {
+    this.#endpoints = endpoints;
+  }
+
+  /** Rejects if the connection fails, in which case the command may or may not have run. */
+  async call(words: readonly string[]): Promise<RedisReply> {
+    const socket = this.#socket ?? this.#connect();
+    const token = tokenFor(undefined);
+    if (token !== undefined && token !== this.#token) {
+      // An open cluster rejects AUTH but accepts the command, so only the command's reply matters.
+      const { isError } = await this.#send(socket, ["AUTH", token]);
+      if (!isError) this.#token = token;
+    }
+    return this.#send(socket, words);
+  }
+
+  close(): void {
+    this.#socket?.destroy();
+  }
+
+  #send(socket: Socket, words: readonly string[]): Promise<RedisReply> {
+    return new Promise((resolve, reject) => {
+      if (socket.destroyed) throw new Error("the connection to the cluster was closed");
+      const timer = setTimeout(() => socket.destroy(new Error("the node did not respond")), replyMsMax);
+      this.#settle = (reply) => {
+        this.#settle = undefined;
+        clearTimeout(timer);
+        if (reply instanceof Error) reject(reply);
+        else resolve(reply);
+      };
+      const encoded = words.map((word) => `$${word.length}\r\n${word}\r\n`);
+      socket.write(`*${words.length}\r\n${encoded.join("")}`, "latin1");
+    });
+  }
+
+  #connect(): Socket {
+    const endpoints = this.#endpoints();
+    const socket = openSocket(new URL(endpoints[this.#connections++ % endpoints.length] ?? ""));
+    let failure = new Error("the connection to the cluster was closed");
+    let text = "";
+    socket.setNoDelay(true).setEncoding("latin1");
+    socket.on("data", (more: string) => {
+      text += more;
+      if (!text.endsWith("\r\n")) return;
+      if (/^[-+:$]/.test(text)) this.#settle?.({ isError: text.startsWith("-"), text: text.slice(1, -2) });
+      else socket.destroy(new Error("the endpoint does not pass the Redis protocol to a node"));
+      text = "";
+    });
+    socket.on("error", (error) => (failure = error));
+    socket.on("close", () => {
+      this.#socket = undefined;
+      this.#settle?.(failure);
+    });
+    this.#socket = socket;
+    this.#token = undefined;
+    return socket;
+  }
+}
+
+function openSocket({ protocol, hostname, port }: URL): Socket {
+  const host = hostname.replace(/^\[|\]$/g, "");
+  if (protocol !== "https:") return connect({ host, port: Number(port || 80), lookup });
+  const servername = isIP(host) === 0 ? host : undefined;
+  return connectSecurely({ host, port: Number(port || 443), lookup, servername, ca: caFor(undefined) });
+}

@@ -1,0 +1,65 @@
+/**
+ * The one-time watches of a bridge's connections. A read registers its watch in the same step in which it reads
+ * the tree, and the tree reports a change in the step that applies it. So a watch fires only for a later change,
+ * and before any response that shows this change.
+ */
+import { type NodeEvent, Rejection } from "./protocol.ts";
+import { addTo, removeFrom } from "./tree.ts";
+
+/** As in ZooKeeper, a watch for a node's creation is a data watch. */
+export type WatchKind = "data" | "children";
+
+export interface Watcher {
+  notify(event: NodeEvent): void;
+}
+
+const watchesPerConnectionMax = 10_000;
+
+const firedBy: Readonly<Record<NodeEvent["kind"], readonly WatchKind[]>> = {
+  created: ["data"],
+  dataChanged: ["data"],
+  deleted: ["data", "children"],
+  childrenChanged: ["children"],
+};
+
+export class Watches {
+  /** Both maps identify a watch by its kind and path. */
+  readonly #watchers = new Map<string, Set<Watcher>>();
+  readonly #byWatcher = new Map<Watcher, Set<string>>();
+
+  has(watcher: Watcher, kind: WatchKind, path: string): boolean {
+    return this.#byWatcher.get(watcher)?.has(`${kind} ${path}`) === true;
+  }
+
+  add(watcher: Watcher, kind: WatchKind, path: string): void {
+    if (this.has(watcher, kind, path)) return;
+    if ((this.#byWatcher.get(watcher)?.size ?? 0) >= watchesPerConnectionMax)
+      throw new Rejection("systemError", `a connection can have at most ${watchesPerConnectionMax} watches`);
+    addTo(this.#watchers, `${kind} ${path}`, watcher);
+    addTo(this.#byWatcher, watcher, `${kind} ${path}`);
+  }
+
+  remove(watcher: Watcher, kind: WatchKind, path: string): void {
+    removeFrom(this.#watchers, `${kind} ${path}`, watcher);
+    removeFrom(this.#byWatcher, watcher, `${kind} ${path}`);
+  }
+
+  removeAll(watcher: Watcher): void {
+    for (const watch of this.#byWatcher.get(watcher) ?? []) removeFrom(this.#watchers, watch, watcher);
+    this.#byWatcher.delete(watcher);
+  }
+
+  /** Notifies each affected watcher once, even if it has both kinds of watch. */
+  fire(event: NodeEvent): void {
+    const watchers = firedBy[event.kind].flatMap((kind) => [
+      ...(this.#watchers.get(`${kind} ${event.path}`) ?? []),
+    ]);
+    for (const watcher of watchers) this.fireFor(watcher, event);
+  }
+
+  fireFor(watcher: Watcher, event: NodeEvent): void {
+    const kinds = firedBy[event.kind].filter((kind) => this.has(watcher, kind, event.path));
+    for (const kind of kinds) this.remove(watcher, kind, event.path);
+    if (kinds.length > 0) watcher.notify(event);
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * ZooKeeper's writes, as functions of a draft. A write makes all its checks, in ZooKeeper's order, before its
+ * first change. It may run again on a newer draft, so it has no other effects.
+ */
+import { unreachable } from "../../base/assert.ts";
+import { contenderAt } from "./contenders.ts";
+import type { Draft } from "./draft.ts";
+import { string } from "./jute.ts";
+import { checkPathLength, isValidPath, parentOf } from "./paths.ts";
+import {
+  type CreateRequest,
+  encodeStat,
+  Rejection,
+  type ResponseBody,
+  type WriteRequest,
+} from "./protocol.ts";
+import { emptyNode, type ZNode } from "./records.ts";
+
+/** One connection of one session. */
+export interface Writer {
+  readonly sessionId: number;
+  readonly connection: number;
+}
+
+/** Keeps a value within one Redis argument. The cluster's `metadataBytes` is usually the lower limit. */
+const dataBytesMax = 32 * 1_024;
+
+export function write(draft: Draft, writer: Writer, request: WriteRequest): ResponseBody {
+  checkConnection(draft, writer);
+  checkPathLength(request.path);
+  switch (request.kind) {
+    case "create":
+      return create(draft, writer, request);
+    case "delete":
+      return deleteNode(draft, request.path, request.version);
+    case "set-data":
+      return setData(draft, request.path, request.data, request.version);
+    default:
+      return unreachable(request);
+  }
+}
+
+/** Rejects a request that was delayed on a connection that its session has since replaced. */
+export function checkConnection(draft: Draft, { sessionId, connection }: Writer): void {
+  const current = draft.connectionOf(sessionId) ?? 0;
+  if (current !== connection) throw new Rejection(current === 0 ? "sessionExpired" : "sessionMoved");
+}
+
+function create(draft: Draft, { sessionId }: Writer, request: CreateRequest): ResponseBody {
+  const { data, wantsStat } = request;
+  const { isEphemeral, isSequential, isContainer } = modeOf(request.flags);
+  checkHasParent(request.path);
+  if (!request.isOpen) throw new Rejection("invalidAcl", "ACLs other than world:anyone are not supported");
+  const parent = existing(draft, parentOf(request.path));
+  const pathWith = (number: number): string =>
+    isSequential ? request.path + String(number).padStart(10, "0") : request.path;
+  const isContender = isSequential && contenderAt(pathWith(0)) !== undefined;
+  // Number 0 belongs to the rival, which must sort before every contender (contenders.ts).
+  const number = Math.max(parent.creations, isContender ? 1 : 0);
+  const path = pathWith(number);
+  if (!isValidPath(path)) throw new Rejection("badArguments");
+  checkPathLength(path);
+  if (draft.node(path) !== undefined) throw new Rejection("nodeExists");
+  if (parent.owner !== 0) throw new Rejection("noChildrenForEphemerals");
+  if (isContender && !isEphemeral)
+    throw new Rejection("badArguments", `the lock node ${path} must be ephemeral`);
+  checkDataLength(data);
+
+  const [zxid, now] = [draft.begin(path), Date.now()];
+  const stamps = { czxid: zxid, mzxid: zxid, pzxid: zxid, ctime: now, mtime: now };
+  const node = { ...emptyNode, ...stamps, owner: isEphemeral ? sessionId : 0, isContainer, data };
+  draft.create(path, node, number + 1);
+  return wantsStat ? [string(path), encodeStat(node, 0)] : [string(path)];
+}
+
+function modeOf(flags: number): Readonly<Record<"isEphemeral" | "isSequential" | "isContainer", boolean>> {
+  if (flags === 5 || flags === 6) throw new Rejection("unimplemented", "nodes with a TTL are not supported");
+  if (flags < 0 || flags > 4) throw new Rejection("badArguments");
+  return { isEphemeral: (flags & 1) !== 0, isSequential: (flags & 2) !== 0, isContainer: flags === 4 };
+}
+
+function deleteNode(draft: Draft, path: string, version: number): ResponseBody {
+  checkHasParent(path);
+  if (path === "/") throw new Rejection("badArguments");
+  checkVersion(existing(draft, path), version);
+  if (draft.childCount(path) > 0) throw new Rejection("notEmpty");
+
+  draft.begin(path);
+  draft.delete(path);
+  return [];
+}
+
+function setData(draft: Draft, path: string, data: Buffer | undefined, version: number): ResponseBody {
+  if (!isValidPath(path)) throw new Rejection("badArguments");
+  const before = existing(draft, path);
+  checkVersion(before, version);
+  checkDataLength(data);
+
+  const node = { ...before, data, version: before.version + 1, mzxid: draft.begin(path), mtime: Date.now() };
+  draft.write(path, node);
+  return [encodeStat(node, draft.childCount(path))];
+}
+
+function checkHasParent(path: string): void {
+  if (!path.includes("/") || path.includes("\0")) throw new Rejection("badArguments");
+}
+
+function existing(draft: Draft, path: string): ZNode {
+  const node = draft.node(path);
+  if (node === undefined) throw new Rejection("noNode");
+  return node;
+}
+
+function checkVersion(node: ZNode, version: number): void {
+  if (version !== -1 && version !== node.version) throw new Rejection("badVersion");
+}
+
+function checkDataLength(data: Buffer | undefined): void {
+  if ((data?.length ?? 0) > dataBytesMax) throw new Rejection("badArguments", "a node's data is too long");
+}
+
+export function ensureRoot(draft: Draft): void {
+  if (draft.node("/") !== undefined) return;
+  draft.begin("/");
+  draft.write("/", emptyNode);
+}
+
+/**
+ * Records a new session, and returns the number of its first connection. Zxids jump to the session's fencing
+ * token, so they exceed all earlier ones even after a restore, or after release 0.2.0 used the clock.
+ */
+export function openSession(draft: Draft, sessionId: number, fence: number): number {
+  draft.begin(undefined, fence);
+  draft.setConnection(sessionId, 1);
+  return 1;
+}
+
+/** Moves a session to a new connection and returns its number, or undefined if the session has closed. */
+export function moveSession(draft: Draft, sessionId: number): number | undefined {
+  const current = draft.connectionOf(sessionId) ?? 0;
+  if (current === 0) return undefined;
+  draft.begin();
+  draft.setConnection(sessionId, current + 1);
+  return current + 1;
+}
+
+/** Closes a session and deletes its nodes. Returns false if some did not fit and it must be called again. */
+export function closeSession(draft: Draft, sessionId: number): boolean {
+  const paths = draft.ephemeralsOf(sessionId);
+  if (draft.connectionOf(sessionId) === undefined) return true;
+  draft.begin();
+  draft.setConnection(sessionId, 0);
+  for (const path of paths) {
+    if (draft.isFull) return false;
+    draft.delete(path);
+  }
+  draft.setConnection(sessionId, undefined);
+  return true;
+}
+
+/** Deletes a container if its last child is gone. */
+export function maybeDeleteContainer(draft: Draft, path: string): void {
+  const node = draft.node(path);
+  if (node?.isContainer === true && node.creations > 0 && draft.childCount(path) === 0)
+    deleteNode(draft, path, -1);
+}

@@ -1,0 +1,313 @@
+/**
+ * Tests `holdfast bridge zookeeper` without Java: against traces recorded from real ZooKeeper, and in the
+ * situations that ZooKeeper does not have. test/interop/zookeeper compares it with a live server.
+ */
+import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import type { ChangesView, LockView } from "../../../src/api/types.ts";
+import { Feed } from "../../../src/bridges/zookeeper/feed.ts";
+import { int } from "../../../src/bridges/zookeeper/jute.ts";
+import { Tree } from "../../../src/bridges/zookeeper/tree.ts";
+import { createRequests } from "../../../src/clients/typescript/requests.ts";
+import { createHoldfast, type Holdfast } from "../../../src/index.ts";
+import { endAll, run } from "../../cli/process.ts";
+import { hasCommit } from "../../compat/checkout.ts";
+import { ClientProxy } from "../../conformance/proxy.ts";
+import { Cluster } from "../../e2e/cluster.ts";
+import { root } from "../../support/root.ts";
+import { recordingPath, startBridge } from "./bridges.ts";
+import { calls, errors, flags, ZooKeeperClient } from "./client.ts";
+import { checkSameTrace, traceOf } from "./history.ts";
+
+const release = "0aef9792";
+const contender = flags.ephemeral | flags.sequential;
+const binary = Buffer.from([0, 34, 92, 200, 255]);
+/** Each needs another kind of escaping in a lock name. */
+const oddNames = ["100%", "a\\b", "e\u0301", "\u00e9", " padded "];
+
+let cluster: Cluster;
+let holdfast: Holdfast;
+/** Between the second bridge and the cluster. */
+let proxy: ClientProxy;
+let first: string;
+let second: string;
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ size: 1, inProcess: true });
+  holdfast = createHoldfast({ endpoints: cluster.urls });
+  proxy = await ClientProxy.start(cluster.urls);
+  if (hasCommit(release)) await storeWithReleasedBridge();
+  const launcher = { command: [join(root, "docs/bridges/zookeeper.mjs")] };
+  const proxied = cluster.urls.map((url) => proxy.urlOf(url));
+  [{ address: first }, { address: second }] = await Promise.all([
+    startBridge(cluster.urls, launcher),
+    startBridge(proxied),
+  ]);
+});
+
+afterAll(async () => {
+  await holdfast.close();
+  await endAll();
+  proxy.close();
+  await cluster.destroy();
+});
+
+async function storeWithReleasedBridge(): Promise<void> {
+  const file = join(cluster.directory, "zookeeper.mjs");
+  writeFileSync(file, execFileSync("git", ["show", `${release}:docs/bridges/zookeeper.mjs`], { cwd: root }));
+  const bridge = await startBridge(cluster.urls, { command: [file] });
+  const client = await ZooKeeperClient.open(bridge.address);
+  await client.call(calls.create("/old"));
+  await client.call(calls.setData("/old", binary));
+  for (const name of oddNames) await client.call(calls.create(`/old/${name}`, Buffer.from(name)));
+  await client.call(calls.create("/old/item-", undefined, flags.sequential));
+  await client.call(calls.create("/full", Buffer.alloc(3_990, "x")));
+  bridge.child.kill("SIGKILL");
+  await bridge.ended;
+}
+
+async function open(address: string): Promise<ZooKeeperClient> {
+  const client = await ZooKeeperClient.open(address);
+  onTestFinished(() => client.link?.destroy());
+  return client;
+}
+
+async function get<View>(path: string): Promise<View> {
+  return (await (await fetch(`${cluster.urls[0]}/v1/${path}`)).json()) as View;
+}
+
+it("the ZooKeeper bridge reproduces the recorded traces of real ZooKeeper", async () => {
+  const recorded = readFileSync(recordingPath, "utf8").trimEnd().split("\n\n");
+
+  const traces = await Promise.all(
+    recorded.map((_, i) => traceOf(i + 1, { addresses: [first, second], isBridge: true })),
+  );
+
+  expect(traces.length).toBeGreaterThan(1);
+  for (const [i, trace] of traces.entries()) checkSameTrace(i + 1, trace, recorded[i]?.split("\n") ?? []);
+});
+
+describe.runIf(hasCommit(release))("nodes that release 0.2.0 stored", () => {
+  it("keep their names, data and versions", async () => {
+    const client = await open(first);
+
+    const names = [...oddNames, "item-0000000006"].sort();
+    expect((await client.call(calls.getChildren("/old"))).children).toEqual(names);
+    const stat = { version: 1, numChildren: 6 };
+    expect(await client.call(calls.getData("/old"))).toMatchObject({ data: binary.toString("latin1"), stat });
+    for (const name of oddNames)
+      expect((await client.call(calls.getData(`/old/${name}`))).data).toBe(
+        Buffer.from(name).toString("latin1"),
+      );
+  });
+
+  it("can be changed, with higher zxids and sequence numbers than before", async () => {
+    const [writer, reader] = [await open(first), await open(second)];
+    const before = await reader.call(calls.exists("/old/item-0000000006"));
+
+    const created = await writer.call(calls.create("/old/item-", undefined, flags.sequential));
+    for (const name of oddNames) await writer.call(calls.delete(`/old/${name}`));
+
+    expect(created.stat?.czxid).toBeGreaterThan(before.stat?.czxid ?? Infinity);
+    expect((await reader.call(calls.getChildren("/old"))).children).toEqual([
+      "item-0000000006",
+      "item-0000000007",
+    ]);
+    expect((await writer.call(calls.create("/full/child"))).error).toBe(0);
+    expect((await reader.call(calls.exists("/full"))).stat?.dataLength).toBe(3_990);
+  });
+});
+
+describe("a recipe's lock", () => {
+  it("waits for a Holdfast client across a move to another bridge, and then excludes it", async () => {
+    const client = await open(first);
+    const ours = await holdfast.lock("shared");
+    await client.call(calls.create("/shared"));
+    const { path = "" } = await client.call(calls.create("/shared/c__lock__", Buffer.from("me"), contender));
+    const rival = "holdfast-__lock__0000000000";
+    expect((await client.call(calls.getChildren("/shared"))).children).toEqual([
+      "c__lock__0000000001",
+      rival,
+    ]);
+    await client.call(calls.exists(`/shared/${rival}`, true));
+    await client.connect(second);
+    await client.restoreWatches();
+    expect(client.events).toEqual([]);
+
+    await ours.release();
+
+    await expect.poll(() => client.events).toEqual([`deleted /shared/${rival}`]);
+    const { holders } = await get<LockView>("locks/shared");
+    const fence = Number((await client.call(calls.getData(`${path}/fence`))).data);
+    expect(holders).toMatchObject([
+      { fence, label: expect.stringMatching(/^ZooKeeper client/), metadata: { data: "me" } },
+    ]);
+    await client.call(calls.delete(path));
+    expect((await get<LockView>("locks/shared")).state).toBe("free");
+  });
+
+  it("is released on reconnection if its node was deleted meanwhile", async () => {
+    const [owner, other] = [await open(first), await open(second)];
+    await owner.call(calls.create("/broken"));
+    const { path = "" } = await owner.call(calls.create("/broken/lock-", undefined, contender));
+    await owner.call(calls.getChildren("/broken"));
+    owner.link?.destroy();
+    await other.call(calls.delete(path));
+
+    await owner.connect(second);
+
+    await expect.poll(async () => (await get<LockView>("locks/broken")).state).toBe("free");
+  });
+});
+
+describe("the ZooKeeper bridge", () => {
+  it("applies a write once if the cluster's reply is lost", async () => {
+    const client = await open(second);
+    await client.call(calls.create("/once"));
+    const dropped = proxy.dropResponse(/^:1\r\n/);
+
+    const { path } = await client.call(calls.create("/once/", undefined, flags.sequential));
+
+    await dropped;
+    expect(path).toBe("/once/0000000000");
+    expect((await client.call(calls.getChildren("/once"))).children).toEqual(["0000000000"]);
+  });
+
+  it("deletes the ephemeral nodes of a session that has ended in the cluster", async () => {
+    const [owner, observer] = [await open(first), await open(second)];
+    await owner.call(calls.create("/member", undefined, flags.ephemeral));
+    await observer.call(calls.exists("/member", true));
+    const [high = 0, low = 0] = owner.id.split(":").map(Number);
+    const sessionId = `zk.${(high * 2 ** 32 + (low >>> 0)).toString(16)}.${owner.password.toString("hex")}`;
+
+    await fetch(`${cluster.urls[0]}/v1/sessions/${sessionId}`, { method: "DELETE" });
+
+    await expect.poll(() => observer.events).toEqual(["deleted /member"]);
+    expect(await owner.connect(first)).toBe(false);
+  });
+
+  it("does not resume or end a session for a wrong password", async () => {
+    const client = await open(first);
+    const { link, password } = client;
+
+    for (const wrong of [Buffer.alloc(16), password.subarray(1)]) {
+      client.password = wrong;
+      expect(await client.connect(second)).toBe(false);
+    }
+
+    expect((await client.call(calls.create("/still-open"), link)).error).toBe(0);
+    link?.destroy();
+  });
+
+  it("rejects a node whose key a Holdfast client holds, and no other write of the same commit", async () => {
+    const client = await open(first);
+    await holdfast.lock("zk/taken");
+
+    const replies = await Promise.all(
+      ["/before", "/taken", "/after"].map((path) => client.call(calls.create(path))),
+    );
+
+    expect(replies.map(({ error }) => error)).toEqual([0, errors.system, 0]);
+  });
+
+  it("rejects more than 10,000 watches on one connection", async () => {
+    const client = await open(first);
+
+    const replies = await Promise.all(
+      Array.from({ length: 10_001 }, (_, i) => client.call(calls.exists(`/w${i}`, true))),
+    );
+
+    expect(replies.slice(-2).map(({ error }) => error)).toEqual([errors.noNode, errors.system]);
+  });
+
+  it.each([
+    ["is truncated", [int(1_000)]],
+    ["announces more items than it has", [int(0), int(0), int(2 ** 31 - 1)]],
+    ["exceeds 1 MB", [Buffer.alloc(2 ** 20)]],
+  ])("closes only the connection whose request %s", async (_, body) => {
+    const [sender, neighbor] = [await open(first), await open(first)];
+
+    expect((await sender.call({ opcode: 1, body, fields: [] })).error).toBe(errors.connectionLoss);
+    expect((await neighbor.call(calls.exists("/"))).error).toBe(0);
+  });
+
+  it("reports exactly the real changes after a gap in the change feed", async () => {
+    const client = await open(first);
+    for (const name of ["", "/same", "/set", "/deleted", "/replaced", "/visited"])
+      await client.call(calls.create(`/gap${name}`));
+    const stop = new AbortController();
+    onTestFinished(() => stop.abort());
+    const requests = createRequests({ endpoints: cluster.urls, timeoutMs: 30_000, ended: stop.signal });
+    const request = requests.request.bind(requests);
+    const tree = new Tree();
+    const feed = new Feed(requests, tree);
+    await feed.load();
+    const events: string[] = [];
+    tree.listen((change) => events.push(...change.events.map(({ kind, path }) => `${kind} ${path}`)));
+    const changes = [
+      calls.setData("/gap/set", binary),
+      ...["deleted", "replaced"].map((name) => calls.delete(`/gap/${name}`)),
+      ...["replaced", "visited/briefly"].map((name) => calls.create(`/gap/${name}`)),
+      calls.delete("/gap/visited/briefly"),
+    ];
+    for (const change of changes) await client.call(change);
+    requests.request = async () => {
+      requests.request = request;
+      return { status: 200, body: { revision: 0, changes: [], forgotten: true }, text: "" };
+    };
+
+    void feed.follow(stop.signal, () => undefined);
+
+    await expect
+      .poll(() => [...new Set(events)].sort())
+      .toEqual([
+        "childrenChanged /gap",
+        "childrenChanged /gap/visited",
+        "created /gap/replaced",
+        "dataChanged /gap/set",
+        "deleted /gap/deleted",
+        "deleted /gap/replaced",
+      ]);
+  });
+
+  it("loads nodes with any data when it starts", async () => {
+    const writer = await open(first);
+    const values = [
+      binary,
+      Buffer.from("caf\u00e9 au lait"),
+      Buffer.from("caf\u00e9 au lait", "latin1"),
+      undefined,
+    ];
+    for (const [i, data] of values.entries()) await writer.call(calls.create(`/data${i}`, data));
+
+    const reader = await open((await startBridge(cluster.urls)).address);
+
+    for (const i of values.keys())
+      expect(await reader.call(calls.getData(`/data${i}`))).toEqual(
+        await writer.call(calls.getData(`/data${i}`)),
+      );
+  });
+
+  it("shows a node's new value only to watchers that ask for values", async () => {
+    const client = await open(first);
+    await client.call(calls.create("/watched"));
+    const { revision } = await get<ChangesView>("changes");
+
+    await client.call(calls.setData("/watched", Buffer.from("new")));
+
+    const query = `changes?name=zk/watched&since=${revision}`;
+    expect((await get<ChangesView>(query)).changes).toEqual([]);
+    const { changes } = await get<ChangesView>(`${query}&values=true`);
+    expect(changes).toMatchObject([{ state: "held", value: expect.stringMatching(/new$/) }]);
+  });
+
+  it("exits with 64 for an invalid address, and with 71 for one that is in use", async () => {
+    const exitCodeFor = async (address: string) =>
+      (await run(["bridge", "zookeeper", address, "--endpoint", cluster.urls.join()], { inProcess: false }))
+        .code;
+
+    expect(await Promise.all(["localhost", first].map(exitCodeFor))).toEqual([64, 71]);
+  });
+});
