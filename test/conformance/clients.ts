@@ -5,11 +5,15 @@ import { hasPython } from "../clients/python/python-program.ts";
 import { goEnvironment, goSkipReason } from "../interop/go/go.ts";
 import { root } from "../support/root.ts";
 import type { DriverCommand } from "./driver.ts";
+import { kazoo } from "./kazoo.ts";
+import type { Scenario } from "./scene.ts";
 
 export interface Client {
   readonly name: string;
   /** Builds the driver if necessary. Returns undefined if the language is not installed. */
   readonly prepare: () => DriverCommand | undefined;
+  /** The scenarios for a client behind a bridge, which the manual's table omits. Default: all. */
+  readonly only?: readonly Scenario[];
 }
 
 const drivers = join(root, "test/conformance/drivers");
@@ -38,4 +42,5 @@ export const clients: readonly Client[] = [
   { name: "Go", prepare: goDriver },
   { name: "holdfast run", prepare: () => nodeDriver("run.mjs") },
   { name: "client.mjs", prepare: () => nodeDriver("example.mjs") },
+  kazoo,
 ];

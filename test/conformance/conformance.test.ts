@@ -27,11 +27,13 @@ async function featuresOf(command: DriverCommand): Promise<readonly Feature[]> {
 }
 
 const prepared = await Promise.all(
-  chosen.map(async ({ name, prepare }) => {
+  chosen.map(async ({ name, prepare, only }) => {
     const command = prepare();
-    return { name, command, features: command && (await featuresOf(command)) };
+    return { name, command, only, features: command && (await featuresOf(command)) };
   }),
 );
+
+const documented = prepared.filter(({ only }) => only === undefined);
 
 let shared: Cluster;
 
@@ -42,17 +44,17 @@ beforeAll(async () => {
 
 afterAll(() => shared.destroy());
 
-it.runIf(isFullRun && prepared.every(({ features }) => features !== undefined))(
+it.runIf(isFullRun && documented.every(({ features }) => features !== undefined))(
   "the manual's table of features matches what the drivers declare",
   () => {
     const rows = Object.entries(documentedFeatures).map(([feature, text]) => [
       text,
-      ...prepared.map(({ features }) => (features?.includes(feature as Feature) ? "yes" : "no")),
+      ...documented.map(({ features }) => (features?.includes(feature as Feature) ? "yes" : "no")),
     ]);
-    const table = [["Feature", ...prepared.map(({ name }) => name)], ...rows].map(
+    const table = [["Feature", ...documented.map(({ name }) => name)], ...rows].map(
       (row) => `| ${row.join(" | ")} |`,
     );
-    table.splice(1, 0, `|${"---|".repeat(prepared.length + 1)}`);
+    table.splice(1, 0, `|${"---|".repeat(documented.length + 1)}`);
 
     expect(readManual("reference/other-languages.md")).toContain(table.join("\n"));
   },
@@ -76,7 +78,8 @@ describe("conformance:", () => {
   for (const bug of seededBugs) if (isFullRun && bug.hangs === true) testSeededBug(bug);
 
   for (const scenario of scenarios)
-    for (const { name, command, features } of prepared) {
+    for (const { name, command, only, features } of prepared) {
+      if (only?.includes(scenario) === false) continue;
       const title = `${name} ${scenario.title}`;
       if (command === undefined) it.concurrent.skip(`${title} (the language is not installed)`);
       else if ((scenario.needs ?? []).every((feature) => features?.includes(feature)))
