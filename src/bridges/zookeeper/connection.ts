@@ -108,7 +108,9 @@ export class Connection implements Watcher {
     let responded: Promise<unknown> = Promise.resolve();
     for (const { xid, request } of requests) {
       if (isWrite(request)) {
-        const result = this.#write(request);
+        const result = this.#bridge.committer
+          .submit((draft) => write(draft, this.#writer, request))
+          .catch(onlyRejection);
         responded = Promise.all([result, responded]).then(([body]) => this.#respond(xid, () => body));
         continue;
       }
@@ -152,15 +154,6 @@ export class Connection implements Watcher {
     while (!isClosed) isClosed = await committer.submit((draft) => closeSession(draft, this.sessionId));
     await this.#lease.close();
     this.#socket.end(encodeResponse(xid, tree.zxid, []));
-  }
-
-  async #write(request: WriteRequest): Promise<ResponseBody | Rejection> {
-    const result = await this.#bridge.committer
-      .submit((draft) => write(draft, this.#writer, request))
-      .catch(onlyRejection);
-    // Once a client has deleted its contender, a Holdfast client must find the lock free.
-    if (request.kind === "delete") await this.locks.released;
-    return result;
   }
 
   async #read(xid: number, request: ReadRequest, confirm: () => Promise<void>): Promise<void> {

@@ -54,18 +54,12 @@ export class RecipeLocks {
   readonly #claims = new Map<string, Claim>();
   /** The attempts that an earlier connection has left live, by czxid. */
   readonly #inherited = new Map<number, number>();
-  #releases: Promise<unknown> = Promise.resolve();
   #isStopped = false;
 
   constructor(tree: Tree, lease: Lease, host: RecipeLocksHost) {
     this.#tree = tree;
     this.#lease = lease;
     this.#host = host;
-  }
-
-  /** Resolves when the claims of all deleted contenders have been released. */
-  get released(): Promise<unknown> {
-    return this.#releases;
   }
 
   /** Finds the claims of the session's earlier connections. Must be followed by `resume`. */
@@ -201,8 +195,9 @@ export class RecipeLocks {
 
   /** Also cancels an acquire that is still in flight, because the cluster remembers the released ID. */
   #release(claim: Pick<Claim, "czxid" | "attempt">): void {
-    const release = this.#lease.request({ method: "DELETE", path: `/v1/claims/${claimIdOf(claim)}` });
-    this.#releases = Promise.all([this.#releases, release.catch(this.#host.failed)]).then(() => undefined);
+    this.#lease
+      .request({ method: "DELETE", path: `/v1/claims/${claimIdOf(claim)}` })
+      .catch(this.#host.failed);
   }
 }
 

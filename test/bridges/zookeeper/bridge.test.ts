@@ -145,7 +145,7 @@ describe("a recipe's lock", () => {
       { fence, label: expect.stringMatching(/^ZooKeeper client/), metadata: { data: "me" } },
     ]);
     await client.call(calls.delete(path));
-    expect((await get<LockView>("locks/shared")).state).toBe("free");
+    await expect.poll(async () => (await get<LockView>("locks/shared")).state).toBe("free");
   });
 
   it("is released on reconnection if its node was deleted meanwhile", async () => {
