@@ -86,6 +86,8 @@ test("the CLI has exactly the expected commands", () => {
     "holdfast token ls",
     "holdfast token delete",
     "holdfast mcp",
+    "holdfast bridge",
+    "holdfast bridge zookeeper",
     "holdfast completion",
   ]);
 });
@@ -157,6 +159,7 @@ test("the top-level help groups commands by topic", () => {
     "Cluster:",
     "Access control:",
     "Coding agents:",
+    "Bridges:",
     "Other:",
     "Commands:",
     "Examples:",

@@ -137,8 +137,6 @@ export class Connection implements Watcher {
   async #moveSession(): Promise<number | undefined> {
     await this.#lease.touch();
     if (this.#lease.isLost) return undefined;
-    // The client may have given up on this handshake, and be using a newer connection.
-    if (this.#socket.destroyed || this.#socket.readableEnded) throw new Error("the client has disconnected");
     const number = await this.#bridge.committer.submit((draft) => moveSession(draft, this.sessionId));
     if (number !== undefined) await this.locks.inherit();
     return number;

@@ -102,7 +102,11 @@ export class Feed {
     if (forgotten === true) return;
     let values = new Map<string, string | undefined>();
     for (const [i, change] of changes.entries()) {
-      this.#collect(change, values);
+      // An expiry can share its log entry with a commit that the tree already has, and will therefore ignore.
+      const isExpiry = change.state === "ended" && change.reason !== "released";
+      const expired = new Map<string, undefined>();
+      this.#collect(change, isExpiry ? expired : values);
+      if (expired.size > 0) this.#tree.apply(expired);
       if (changes[i + 1]?.revision === change.revision || values.size === 0) continue;
       this.#tree.apply(values);
       values = new Map();

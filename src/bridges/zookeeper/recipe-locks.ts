@@ -42,7 +42,7 @@ interface ClaimsPage {
 const waitMs = 600_000;
 const pollMs = 10_000;
 /** How long a listing waits for another bridge to release a deleted contender's claim, before it shows a rival. */
-const handOffMs = 1_000;
+const handOffMs = 2_000;
 const claimIdPattern = /^zk\.(\d+)\.(\d+)$/;
 const shownDataBytesMax = 256;
 

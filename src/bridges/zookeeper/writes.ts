@@ -94,6 +94,9 @@ function setData(draft: Draft, path: string, data: Buffer | undefined, version: 
   if (!isValidPath(path)) throw new Rejection("badArguments");
   const before = existing(draft, path);
   checkVersion(before, version);
+  // Release 0.2.0 let such a node expire through its key's TTL, which a new value would remove.
+  if (before.owner !== 0 && draft.connectionOf(before.owner) === undefined)
+    throw new Rejection("systemError", `${path} belongs to a session of an older bridge`);
   checkDataLength(data);
 
   const node = { ...before, data, version: before.version + 1, mzxid: draft.begin(path), mtime: Date.now() };

@@ -5,10 +5,11 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { ChangesView, LockView } from "../../../src/api/types.ts";
 import { Feed } from "../../../src/bridges/zookeeper/feed.ts";
 import { int } from "../../../src/bridges/zookeeper/jute.ts";
+import { headLock } from "../../../src/bridges/zookeeper/paths.ts";
 import { Tree } from "../../../src/bridges/zookeeper/tree.ts";
 import { createRequests } from "../../../src/clients/typescript/requests.ts";
 import { createHoldfast, type Holdfast } from "../../../src/index.ts";
@@ -64,6 +65,7 @@ async function storeWithReleasedBridge(): Promise<void> {
   for (const name of oddNames) await client.call(calls.create(`/old/${name}`, Buffer.from(name)));
   await client.call(calls.create("/old/item-", undefined, flags.sequential));
   await client.call(calls.create("/full", Buffer.alloc(3_990, "x")));
+  await client.call(calls.create("/old-member", undefined, flags.ephemeral));
   bridge.child.kill("SIGKILL");
   await bridge.ended;
 }
@@ -76,6 +78,23 @@ async function open(address: string): Promise<ZooKeeperClient> {
 
 async function get<View>(path: string): Promise<View> {
   return (await (await fetch(`${cluster.urls[0]}/v1/${path}`)).json()) as View;
+}
+
+/** Loads a replica in this process. `follow` makes it follow the feed, starting with the given response. */
+async function loadReplica() {
+  const stop = new AbortController();
+  onTestFinished(() => stop.abort());
+  const requests = createRequests({ endpoints: cluster.urls, timeoutMs: 30_000, ended: stop.signal });
+  const tree = new Tree();
+  const feed = new Feed(requests, tree);
+  await feed.load();
+  const events: string[] = [];
+  tree.listen((change) => events.push(...change.events.map(({ kind, path }) => `${kind} ${path}`)));
+  const follow = (body: object): void => {
+    vi.spyOn(requests, "request").mockResolvedValueOnce({ status: 200, body, text: "" });
+    void feed.follow(stop.signal, () => undefined);
+  };
+  return { tree, events, follow };
 }
 
 it("the ZooKeeper bridge reproduces the recorded traces of real ZooKeeper", async () => {
@@ -101,6 +120,12 @@ describe.runIf(hasCommit(release))("nodes that release 0.2.0 stored", () => {
       expect((await client.call(calls.getData(`/old/${name}`))).data).toBe(
         Buffer.from(name).toString("latin1"),
       );
+  });
+
+  it("cannot be overwritten if they are ephemeral, because they would then never expire", async () => {
+    const client = await open(first);
+
+    expect((await client.call(calls.setData("/old-member", binary))).error).toBe(errors.system);
   });
 
   it("can be changed, with higher zxids and sequence numbers than before", async () => {
@@ -237,15 +262,7 @@ describe("the ZooKeeper bridge", () => {
     const client = await open(first);
     for (const name of ["", "/same", "/set", "/deleted", "/replaced", "/visited"])
       await client.call(calls.create(`/gap${name}`));
-    const stop = new AbortController();
-    onTestFinished(() => stop.abort());
-    const requests = createRequests({ endpoints: cluster.urls, timeoutMs: 30_000, ended: stop.signal });
-    const request = requests.request.bind(requests);
-    const tree = new Tree();
-    const feed = new Feed(requests, tree);
-    await feed.load();
-    const events: string[] = [];
-    tree.listen((change) => events.push(...change.events.map(({ kind, path }) => `${kind} ${path}`)));
+    const { events, follow } = await loadReplica();
     const changes = [
       calls.setData("/gap/set", binary),
       ...["deleted", "replaced"].map((name) => calls.delete(`/gap/${name}`)),
@@ -253,12 +270,8 @@ describe("the ZooKeeper bridge", () => {
       calls.delete("/gap/visited/briefly"),
     ];
     for (const change of changes) await client.call(change);
-    requests.request = async () => {
-      requests.request = request;
-      return { status: 200, body: { revision: 0, changes: [], forgotten: true }, text: "" };
-    };
 
-    void feed.follow(stop.signal, () => undefined);
+    follow({ revision: 0, changes: [], forgotten: true });
 
     await expect
       .poll(() => [...new Set(events)].sort())
@@ -270,6 +283,18 @@ describe("the ZooKeeper bridge", () => {
         "deleted /gap/deleted",
         "deleted /gap/replaced",
       ]);
+  });
+
+  it("notices a key that expires in the log entry of a commit that it already has", async () => {
+    await (await open(first)).call(calls.create("/expiring"));
+    const { tree, events, follow } = await loadReplica();
+    const { revision } = await get<ChangesView>("changes");
+    const changeOf = (lock: string) => ({ revision, claimId: "key:1", resources: [{ lock }] });
+    const expiry = { ...changeOf("zk/expiring"), state: "ended", reason: "max-hold" };
+
+    follow({ revision, changes: [expiry, { ...changeOf(headLock), state: "held", value: tree.head }] });
+
+    await expect.poll(() => events).toEqual(["deleted /expiring", "childrenChanged /"]);
   });
 
   it("loads nodes with any data when it starts", async () => {

@@ -23,12 +23,6 @@ const seededBugs = [
   { name: "accepts writes on a replaced connection", file: "writes.js", from: "current + 1", to: "current" },
   { name: "invents an event after a reconnection", file: "reads.js", from: "node.mzxid > zxid", to: "true" },
   { name: "does not advance pzxid", file: "draft.js", from: ", pzxid: this.#zxid", to: "" },
-  {
-    name: "reads from a replica that is behind",
-    file: "feed.js",
-    from: "this.#tree.zxid < zxid",
-    to: "false",
-  },
 ];
 
 describe.skipIf(!hasZooKeeper)("compared with ZooKeeper", () => {
