@@ -16,7 +16,6 @@ import { hasZooKeeper, startZooKeeper } from "./server.ts";
 const chosenSeed = process.env["ZOOKEEPER_SEED"];
 const seeds = chosenSeed === undefined ? Array.from({ length: 200 }, (_, i) => i + 1) : [Number(chosenSeed)];
 const recordedSeeds = [1, 2, 3, 4];
-const concurrency = 8;
 
 /** Each replaces one string in a built module of the bridge. */
 const seededBugs = [
@@ -32,7 +31,7 @@ describe.skipIf(!hasZooKeeper)("compared with ZooKeeper", () => {
   let zooKeeper: string;
 
   beforeAll(async () => {
-    [cluster, zooKeeper] = await Promise.all([Cluster.start(), startZooKeeper(directory.path)]);
+    [cluster, zooKeeper] = await Promise.all([Cluster.start({ size: 1 }), startZooKeeper(directory.path)]);
   });
 
   afterAll(async () => {
@@ -49,7 +48,7 @@ describe.skipIf(!hasZooKeeper)("compared with ZooKeeper", () => {
   }
 
   /** Returns the messages of the first differences. No seed starts after one has been found. */
-  async function differencesOf(command?: readonly string[]): Promise<readonly string[]> {
+  async function differencesOf(concurrency: number, command?: readonly string[]): Promise<readonly string[]> {
     const bridges = await Promise.all([1, 2].map(() => startBridge(cluster.urls, command && { command })));
     const target = { addresses: bridges.map(({ address }) => address), isBridge: true };
     const differences: string[] = [];
@@ -69,7 +68,7 @@ describe.skipIf(!hasZooKeeper)("compared with ZooKeeper", () => {
   }
 
   it(`the bridge gives the same responses, stats and events for ${seeds.length} seeds`, async () => {
-    expect((await differencesOf()).join("\n\n")).toBe("");
+    expect((await differencesOf(20)).join("\n\n")).toBe("");
   });
 
   it("the recorded traces are current", async () => {
@@ -95,7 +94,7 @@ describe.skipIf(!hasZooKeeper)("compared with ZooKeeper", () => {
       const launcher = join(copy, "launch.mjs");
       writeFileSync(launcher, 'await (await import("./dist/cli/main.js")).main(process.argv.slice(2));');
 
-      expect((await differencesOf([launcher, "bridge", "zookeeper"])).join()).toMatch(/differs at line/);
+      expect((await differencesOf(4, [launcher, "bridge", "zookeeper"])).join()).toMatch(/differs at line/);
     },
   );
 });
