@@ -1,7 +1,8 @@
 /**
- * Runs writes in order. It applies the queued writes to a draft of the replica, and stores them as one commit.
- * If another bridge has committed first, it runs them again once the replica has caught up. A write's result,
- * including a rejection, is reported only after the cluster has confirmed the state that it was computed from.
+ * Runs writes in order. It applies the queued writes to a draft of the replica, and stores them as one
+ * commit. If another bridge has committed first, it runs them again once the replica has caught up. A write's
+ * result, including a rejection, is reported only after the cluster has confirmed the state that it was
+ * computed from.
  */
 import { randomUUID } from "node:crypto";
 import { InvariantError, unreachable } from "../../base/assert.ts";
@@ -19,7 +20,9 @@ interface QueuedWrite {
   readonly reject: (error: unknown) => void;
 }
 
-/** Long enough for a failover. After that, clients are disconnected and retry as they would with ZooKeeper. */
+/**
+ * Long enough for a failover. After that, clients are disconnected and retry as they would with ZooKeeper.
+ */
 const commitMsMax = 10_000;
 const retryMs = 50;
 /** Another bridge's turn can end without a change, if all its writes are rejected. */
@@ -38,7 +41,9 @@ export class Committer {
     this.#store = store;
   }
 
-  /** Rejects with a Rejection if the write had no effect, and with another error if its outcome is unknown. */
+  /**
+   * Rejects with a Rejection if the write had no effect, and with another error if its outcome is unknown.
+   */
   submit<Result>(write: (draft: Draft) => Result): Promise<Result> {
     return new Promise((resolve, reject) => {
       const run = (draft: Draft): (() => void) => {
@@ -66,7 +71,9 @@ export class Committer {
     this.#isRunning = false;
   }
 
-  /** Returns the size limit for the next batch. It shrinks until a write that the cluster rejects is alone. */
+  /**
+   * Returns the size limit for the next batch. It shrinks until a write that the cluster rejects is alone.
+   */
   async #commitBatch(batchMax: number): Promise<number> {
     const draft = new Draft(this.#tree);
     const reports = runWrites(draft, this.#queue.slice(0, batchMax));

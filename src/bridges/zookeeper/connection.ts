@@ -1,7 +1,7 @@
 /**
- * One client connection: the handshake, and then requests, whose responses keep their order. Consecutive writes
- * are submitted together, and a read waits for the writes before it. If the outcome of a request is unknown, the
- * connection is closed, which ZooKeeper clients report as a connection loss.
+ * One client connection: the handshake, and then requests, whose responses keep their order. Consecutive
+ * writes are submitted together, and a read waits for the writes before it. If the outcome of a request is
+ * unknown, the connection is closed, which ZooKeeper clients report as a connection loss.
  */
 import type { Socket } from "node:net";
 import { errorMessageOf } from "../../base/error-message.ts";
@@ -54,7 +54,9 @@ export class Connection implements Watcher {
     return this.#lease.sessionId;
   }
 
-  /** Records this connection in the cluster. Returns false, and tells the client, if its session has expired. */
+  /**
+   * Records this connection in the cluster. Returns false, and tells the client, if its session has expired.
+   */
   async open(): Promise<boolean> {
     const lease = this.#lease;
     const number = this.#handshake.sessionId === 0 ? await this.#openSession() : await this.#moveSession();
@@ -177,7 +179,9 @@ export class Connection implements Watcher {
     }
   }
 
-  /** Returns true if `path` is a lock for which this session has a contender, or a contender for such a lock. */
+  /**
+   * Returns true if `path` is a lock for which this session has a contender, or a contender for such a lock.
+   */
   #isContending(path: string): boolean {
     const lock = contenderAt(path)?.parent ?? path;
     for (const own of this.#bridge.tree.ephemeralsOf(this.sessionId))
@@ -185,7 +189,9 @@ export class Connection implements Watcher {
     return false;
   }
 
-  /** Waits until nothing is pending. Then computes and sends the result in one step, which no event can split. */
+  /**
+   * Waits until nothing is pending. Then computes and sends the result in one step, which no event can split.
+   */
   async #respond(
     xid: number,
     compute: () => ResponseBody | Rejection,

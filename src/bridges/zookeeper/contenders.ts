@@ -34,8 +34,9 @@ export function contenderAt(path: string): Contender | undefined {
 }
 
 /**
- * Returns the contenders that hold the lock according to their recipe: the first writer, or the readers before
- * it. Only they may claim the Holdfast lock. Any other would hold it while it waits for an earlier contender.
+ * Returns the contenders that hold the lock according to their recipe: the first writer, or the readers
+ * before it. Only they may claim the Holdfast lock. Any other would hold it while it waits for an earlier
+ * contender.
  */
 export function leadersOf(tree: Tree, parent: string): readonly Contender[] {
   const contenders = [...tree.childrenOf(parent)].flatMap((name) => contenderAt(`${parent}/${name}`) ?? []);

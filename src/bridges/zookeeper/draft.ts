@@ -1,6 +1,7 @@
 /**
  * The next commit: the tree, overlaid with the changes of the writes so far. Each write gets its own zxid.
- * Other bridges see only a commit's final values, so a commit creates, sets or deletes each node at most once.
+ * Other bridges see only a commit's final values, so a commit creates, sets or deletes each node at most
+ * once.
  */
 import { parentOf, sessionPathOf } from "./paths.ts";
 import { encodeNode, type Values, type ZNode } from "./records.ts";

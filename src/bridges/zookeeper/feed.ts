@@ -34,8 +34,8 @@ export class Feed {
   }
 
   /**
-   * The pages of a listing come from different moments. Replaying the changes from before the first page until
-   * after the last one makes them consistent.
+   * The pages of a listing come from different moments. Replaying the changes from before the first page
+   * until after the last one makes them consistent.
    */
   async load(): Promise<void> {
     while (this.#revision === undefined) this.#revision = await this.#tryLoad();
@@ -76,8 +76,8 @@ export class Feed {
   }
 
   /**
-   * Resolves once the tree has every commit that was stored before this call, which makes a read linearizable.
-   * Calls share a request if they arrive before it is sent.
+   * Resolves once the tree has every commit that was stored before this call, which makes a read
+   * linearizable. Calls share a request if they arrive before it is sent.
    */
   confirm(): Promise<void> {
     this.#nextConfirmation ??= this.#lastConfirmation.then(async () => {

@@ -83,7 +83,9 @@ export function frame(fields: readonly Buffer[]): Buffer {
 export class FrameSplitter {
   #chunks: Buffer[] = [];
   #length = 0;
-  /** The number of bytes needed for the next step. Chunks are joined only then, to avoid quadratic copying. */
+  /**
+   * The number of bytes needed for the next step. Chunks are joined only then, to avoid quadratic copying.
+   */
   #needed = 4;
 
   /** Returns the messages that `chunk` completes. Throws RangeError if one exceeds `bytesMax`. */

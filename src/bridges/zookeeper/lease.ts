@@ -1,6 +1,7 @@
 /**
  * The Holdfast session behind a ZooKeeper session. It is renewed only by the client's own requests, so it
- * expires when the client goes silent. Its ID contains the ZooKeeper password, so only the client can resume it.
+ * expires when the client goes silent. Its ID contains the ZooKeeper password, so only the client can resume
+ * it.
  *
  * A ZooKeeper client suspends its locks after two thirds of its timeout without a response. The TTL is 7/6 of
  * that timeout, and a response is sent only while the last keepalive is younger than 2/5 of it. So the client

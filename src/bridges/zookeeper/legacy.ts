@@ -1,6 +1,7 @@
 /**
- * Reads the nodes that release 0.2.0 stored, as sorted sets. The member that starts with `=` is the data, and the
- * scores of the other members are the stat. The next write to such a node replaces it with the current form.
+ * Reads the nodes that release 0.2.0 stored, as sorted sets. The member that starts with `=` is the data, and
+ * the scores of the other members are the stat. The next write to such a node replaces it with the current
+ * form.
  */
 import { keyOf } from "./paths.ts";
 import { encodeNode } from "./records.ts";

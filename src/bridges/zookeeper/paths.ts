@@ -1,7 +1,7 @@
 /**
  * ZooKeeper paths, and their reversible mapping to Redis keys: `/jobs/a` is the key `zk/jobs/a`, and the root
- * is `zk`. The cluster percent-encodes a key to get its lock name, so decoding the name restores the path. The
- * bridge's own records have paths below `/.`, which ZooKeeper does not allow for a node.
+ * is `zk`. The cluster percent-encodes a key to get its lock name, so decoding the name restores the path.
+ * The bridge's own records have paths below `/.`, which ZooKeeper does not allow for a node.
  */
 import { Rejection } from "./protocol.ts";
 

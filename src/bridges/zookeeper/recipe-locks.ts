@@ -41,7 +41,10 @@ interface ClaimsPage {
 
 const waitMs = 600_000;
 const pollMs = 10_000;
-/** How long a listing waits for another bridge to release a deleted contender's claim, before it shows a rival. */
+/**
+ * How long a listing waits for another bridge to release a deleted contender's claim, before it shows a
+ * rival.
+ */
 const handOffMs = 2_000;
 const claimIdPattern = /^zk\.(\d+)\.(\d+)$/;
 const shownDataBytesMax = 256;
@@ -135,7 +138,9 @@ export class RecipeLocks {
     return [...new Set(waiting.map(({ contender }) => nameOf(contender.rivalPath)))];
   }
 
-  /** Returns a node that only this client sees: a rival, or the `fence` below a contender that has the lock. */
+  /**
+   * Returns a node that only this client sees: a rival, or the `fence` below a contender that has the lock.
+   */
   virtualNode(path: string): ZNode | undefined {
     const held = nameOf(path) === "fence" ? this.#claims.get(parentOf(path))?.state : undefined;
     if (held?.kind === "held") return { ...emptyNode, data: Buffer.from(String(held.fence)) };

@@ -1,8 +1,8 @@
 /**
  * The stored form of nodes and of the head. Values have one character per byte.
  *
- * A node is a string: its stat in base64, one character that names the encoding of its data, and the data. The
- * stat has a fixed size, so a change to a node's children can never make its value too long.
+ * A node is a string: its stat in base64, one character that names the encoding of its data, and the data.
+ * The stat has a fixed size, so a change to a node's children can never make its value too long.
  */
 import { bool, int, long, Reader } from "./jute.ts";
 

@@ -1,6 +1,6 @@
 /**
- * Stores a commit with one Redis script: a compare-and-set on the head, which makes all commits of all bridges
- * one sequence. Sending a commit twice is harmless, because the second attempt finds another head.
+ * Stores a commit with one Redis script: a compare-and-set on the head, which makes all commits of all
+ * bridges one sequence. Sending a commit twice is harmless, because the second attempt finds another head.
  */
 import { randomUUID } from "node:crypto";
 import { headPath, keyOf, turnPath } from "./paths.ts";
@@ -31,10 +31,10 @@ const turnMs = 250;
 /**
  * A bridge learns of its own commits sooner than others do, so without turns a busy one would win every race.
  *
- * A script that fails is not rolled back, so everything that can fail comes first: each key is checked, and the
- * longest value is tried out on the turn key. ARGV[i + 1] is the value for KEYS[i], or empty to delete it.
- * Keys that must not exist are listed a second time, after the others. The change feed reports keys in the
- * order of their first use, which the first loop fixes.
+ * A script that fails is not rolled back, so everything that can fail comes first: each key is checked, and
+ * the longest value is tried out on the turn key. ARGV[i + 1] is the value for KEYS[i], or empty to delete
+ * it. Keys that must not exist are listed a second time, after the others. The change feed reports keys in
+ * the order of their first use, which the first loop fixes.
  */
 const commitScript = `
 local base, bridge, longest, last = ARGV[1], ARGV[2], ARGV[3], #ARGV - 1

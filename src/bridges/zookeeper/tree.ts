@@ -1,7 +1,7 @@
 /**
  * A bridge's replica of all nodes and sessions. It moves from one commit to the next in a single step, and
- * reports the events that ZooKeeper would fire. It derives them by comparing each node with its previous state,
- * so the same code serves a single commit and a reload after a gap in the change feed.
+ * reports the events that ZooKeeper would fire. It derives them by comparing each node with its previous
+ * state, so the same code serves a single commit and a reload after a gap in the change feed.
  */
 import { headPath, isValidPath, nameOf, parentOf, sessionOfPath, sessionPathOf } from "./paths.ts";
 import type { NodeEvent } from "./protocol.ts";
@@ -54,7 +54,9 @@ export class Tree {
     return this.#ephemerals.get(sessionId) ?? none;
   }
 
-  /** Calls `listener` after each change, before any request can see it. Returns a function that stops this. */
+  /**
+   * Calls `listener` after each change, before any request can see it. Returns a function that stops this.
+   */
   listen(listener: (change: TreeChange) => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);

@@ -1,7 +1,7 @@
 /**
- * The one-time watches of a bridge's connections. A read registers its watch in the same step in which it reads
- * the tree, and the tree reports a change in the step that applies it. So a watch fires only for a later change,
- * and before any response that shows this change.
+ * The one-time watches of a bridge's connections. A read registers its watch in the same step in which it
+ * reads the tree, and the tree reports a change in the step that applies it. So a watch fires only for a
+ * later change, and before any response that shows this change.
  */
 import { type NodeEvent, Rejection } from "./protocol.ts";
 import { addTo, removeFrom } from "./tree.ts";

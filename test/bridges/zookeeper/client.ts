@@ -1,6 +1,7 @@
 /**
  * A ZooKeeper client that hides nothing: it sends any path, never retries, and reconnects only when told to.
- * Like the Java client, it remembers its watches and its last zxid, and restores the watches when it reconnects.
+ * Like the Java client, it remembers its watches and its last zxid, and restores the watches when it
+ * reconnects.
  */
 import { connect, type Socket } from "node:net";
 import {

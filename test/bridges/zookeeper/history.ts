@@ -1,7 +1,7 @@
 /**
- * A seeded random history of ZooKeeper operations from several sessions. Its choices depend only on the seed and
- * on the replies, so two servers that behave alike produce the same trace. A trace replaces what may differ
- * (zxids, session IDs, times) by what must not: their order, and who they refer to.
+ * A seeded random history of ZooKeeper operations from several sessions. Its choices depend only on the seed
+ * and on the replies, so two servers that behave alike produce the same trace. A trace replaces what may
+ * differ (zxids, session IDs, times) by what must not: their order, and who they refer to.
  */
 import { createHash, randomUUID } from "node:crypto";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
@@ -11,7 +11,9 @@ import { type Call, calls, errors, flags, type Reply, type Stat, ZooKeeperClient
 export interface Target {
   /** Each new connection goes to a random one. */
   readonly addresses: readonly string[];
-  /** A bridge also gets the requests that the manual says it rejects. They must leave no mark in the trace. */
+  /**
+   * A bridge also gets the requests that the manual says it rejects. They must leave no mark in the trace.
+   */
   readonly isBridge: boolean;
 }
 
@@ -19,7 +21,9 @@ interface Session {
   readonly name: string;
   readonly client: ZooKeeperClient;
   isConnected: boolean;
-  /** True if a session has closed since this one's last reply. Its nodes are deleted in no particular order. */
+  /**
+   * True if a session has closed since this one's last reply. Its nodes are deleted in no particular order.
+   */
   hasUnorderedEvents: boolean;
   readonly contenders: string[];
 }
@@ -290,7 +294,9 @@ class History {
     return addresses[this.#random.between(0, 1) % addresses.length] ?? "";
   }
 
-  /** Sends the operations without waiting in between. Every earlier event must arrive before the last reply. */
+  /**
+   * Sends the operations without waiting in between. Every earlier event must arrive before the last reply.
+   */
   async #send(session: Session, operations: readonly Operation[]): Promise<readonly Reply[]> {
     const replies = await Promise.all(operations.map(([, call]) => session.client.call(call)));
     for (const [i, { stat, data, ...reply }] of replies.entries()) {

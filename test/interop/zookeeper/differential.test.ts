@@ -1,6 +1,6 @@
 /**
- * Sends the same random histories to two bridges and to real ZooKeeper, and compares the traces. Histories run
- * concurrently, so the bridges also compete for commits. `ZOOKEEPER_SEED=N` runs one seed, and `UPDATE=1`
+ * Sends the same random histories to two bridges and to real ZooKeeper, and compares the traces. Histories
+ * run concurrently, so the bridges also compete for commits. `ZOOKEEPER_SEED=N` runs one seed, and `UPDATE=1`
  * records the traces that test/bridges replays without Java.
  */
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -63,8 +63,8 @@ describe("fairness between callers", () => {
 });
 
 /**
- * A lock machine with one watcher per prefix. Each watcher re-registers right after a notification. It is eager
- * if its prefix starts with `eager`.
+ * A lock machine with one watcher per prefix. Each watcher re-registers right after a notification. It is
+ * eager if its prefix starts with `eager`.
  */
 class WatcherFixture {
   readonly bench = new Bench();
