@@ -21,7 +21,7 @@ beforeAll(async () => {
   mkdirSync(join(cluster.directory, "states"));
   [port = 0] = await freePorts(1);
   const args = ["bridge", "opentofu", join(cluster.directory, "states"), "--port", String(port)];
-  await start(args, { environment: environment() }).waitForOutput("stderr", /serving/);
+  await start(args, { environment: environment() }).waitForOutput("stdout", /serving/);
 });
 
 afterAll(async () => {

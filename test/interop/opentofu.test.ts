@@ -50,7 +50,7 @@ const stateFile = (): string => join(folder, "states", `${state}.tfstate`);
 async function startBridge(): Promise<void> {
   const args = [join(root, "docs/bridges/opentofu.mjs"), "states", String(port)];
   bridge = startFile(process.execPath, args, { cwd: folder, environment: access() });
-  await bridge.waitForOutput("stderr", /serving/);
+  await bridge.waitForOutput("stdout", /serving/);
 }
 
 for (const name of ["tofu", "terraform"] as const) {

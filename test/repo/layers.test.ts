@@ -196,6 +196,11 @@ const layers: Readonly<Record<string, Layer>> = {
     imports: ["api", "base", "clients/typescript"],
     packages: ["node:"],
   },
+  "bridges/zookeeper": {
+    pure: false,
+    imports: ["api", "base", "clients/typescript"],
+    packages: ["node:"],
+  },
   "cli/mcp": {
     pure: false,
     imports: ["api", "base", "clients/typescript"],
@@ -210,8 +215,9 @@ const layers: Readonly<Record<string, Layer>> = {
       "server/certs",
       "clients/typescript",
       "server/config",
-      "bridges/opentofu",
       "cli/mcp",
+      "bridges/opentofu/bridge.ts",
+      "bridges/zookeeper/bridge.ts",
       "server/server.ts",
       "server/storage",
       "cli/doctor",

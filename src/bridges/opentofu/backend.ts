@@ -5,18 +5,18 @@
  */
 import type { LockView, SessionView } from "../../api/types.ts";
 import type { ApiResponse } from "../../clients/typescript/attempt.ts";
+import { failureOf } from "../../clients/typescript/claims.ts";
 import { expectView, LockLostError, NotAcquiredError } from "../../clients/typescript/errors.ts";
-import type { Holdfast } from "../../clients/typescript/holdfast.ts";
+import { createHoldfast, type Holdfast } from "../../clients/typescript/holdfast.ts";
 import { namedSessionId } from "../../clients/typescript/named-session.ts";
+import type { Requests } from "../../clients/typescript/requests.ts";
 import { type LockInfo, lockNameOf, type Operation, Rejection } from "./operation.ts";
 import { digestOf, type StateFolder } from "./state-folder.ts";
 
 export interface BackendOptions {
   readonly folder: StateFolder;
-  /** Sends a GET request to the cluster. */
-  get(path: string): Promise<ApiResponse>;
-  /** Creates a client for a named holder. */
-  connect(options: { readonly as: string; readonly ttlMs: number }): Holdfast;
+  readonly requests: Requests;
+  readonly timeoutMs: number;
 }
 
 export interface BackendResponse {
@@ -51,7 +51,8 @@ export class Backend {
   async #execute(operation: Operation): Promise<BackendResponse> {
     if (operation.kind === "read") return this.#read(operation.name, operation.hasQuery);
     const as = holderPrefix + (operation.kind === "write" ? operation.runId : operation.info.ID);
-    const run = this.#options.connect({ as, ttlMs });
+    const { requests, timeoutMs } = this.#options;
+    const run = createHoldfast({ endpoints: requests.endpoints, timeoutMs, as, ttlMs });
     try {
       if (operation.kind === "write") await this.#write(run, as, operation.name, operation.state);
       else if (operation.kind === "lock") await this.#lock(run, operation.name, operation.info);
@@ -139,13 +140,19 @@ export class Backend {
     );
   }
 
+  #get(path: string): Promise<ApiResponse> {
+    return this.#options.requests
+      .request({ method: "GET", path })
+      .catch((error) => Promise.reject(failureOf(error)));
+  }
+
   async #lockView(name: string): Promise<LockView> {
-    return expectView<LockView>(await this.#options.get(`/v1/locks/${encodeURIComponent(lockNameOf(name))}`));
+    return expectView<LockView>(await this.#get(`/v1/locks/${encodeURIComponent(lockNameOf(name))}`));
   }
 
   /** Returns the named holder's live session, if it has one. */
   async #session(as: string): Promise<SessionView | undefined> {
-    const response = await this.#options.get(`/v1/sessions/${namedSessionId(as)}`);
+    const response = await this.#get(`/v1/sessions/${namedSessionId(as)}`);
     return response.status === 404 || response.status === 410 ? undefined : expectView<SessionView>(response);
   }
 }

@@ -15,7 +15,7 @@ export const bridgeCommands: CommandTable = {
       "--port <port>": ["port on 127.0.0.1", integerRange(1, 65535), (option) => option.default(6811)],
     },
     examples: { "holdfast bridge opentofu /var/lib/states": "serve the states at http://127.0.0.1:6811" },
-    load: async () => (await import("./bridge-opentofu.ts")).opentofu,
+    load: async () => (await import("./bridge.ts")).opentofu,
   },
   "bridge zookeeper [address]": {
     summary: "serve ZooKeeper clients, such as kazoo and Curator",

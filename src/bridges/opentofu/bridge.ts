@@ -1,18 +1,22 @@
 /**
- * The HTTP server of the OpenTofu bridge. It has no TLS or authentication, so it listens only on loopback and
- * rejects requests from web pages.
+ * The HTTP server of the OpenTofu bridge. It has no TLS or authentication, so it must listen only on loopback, and
+ * it rejects requests from web pages.
  */
-import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { errorMessageOf } from "../../base/error-message.ts";
 import { HoldfastError } from "../../clients/typescript/errors.ts";
-import type { Backend, BackendResponse } from "./backend.ts";
+import type { Requests } from "../../clients/typescript/requests.ts";
+import { Backend, type BackendResponse } from "./backend.ts";
 import { parseOperation, Rejection } from "./operation.ts";
+import { StateFolder } from "./state-folder.ts";
 
-export interface ServerOptions {
-  readonly backend: Backend;
-  readonly port: number;
+export interface OpenTofuBridgeOptions {
+  /** Holds the states. */
+  readonly directory: string;
+  readonly requests: Requests;
+  /** How long a request to the cluster is retried. */
+  readonly timeoutMs: number;
   /** Receives one line for each rejected or failed request. */
   log(line: string): void;
 }
@@ -21,7 +25,9 @@ const bodyBytesMax = 100_000_000;
 const inFlightBytesMax = 4 * bodyBytesMax;
 const connectionsMax = 256;
 
-export async function listen({ backend, port, log }: ServerOptions): Promise<Server> {
+/** Returns a server that is not listening yet. */
+export function createOpenTofuBridge({ directory, log, ...cluster }: OpenTofuBridgeOptions): Server {
+  const backend = new Backend({ folder: new StateFolder(directory), ...cluster });
   let inFlightBytes = 0;
   const handle = async (request: IncomingMessage): Promise<BackendResponse> => {
     const bytes = checkHeaders(request);
@@ -44,7 +50,6 @@ export async function listen({ backend, port, log }: ServerOptions): Promise<Ser
     response.writeHead(status).end(body);
   });
   server.maxConnections = connectionsMax;
-  await once(server.listen(port, "127.0.0.1"), "listening");
   return server;
 }
 
