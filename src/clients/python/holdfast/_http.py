@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import collections
 import errno
+import functools
 import math
 import os
 import selectors
@@ -25,7 +26,6 @@ T = TypeVar("T")
 Tick = Callable[[], None]
 
 _SLICE_SECONDS = 0.1
-_SEND_SECONDS = 5.0
 _ADDRESS_SECONDS = 2.0  # How long to try one of a host's addresses before the next.
 # A NAT or firewall may have silently dropped a connection that has been idle for longer.
 _IDLE_SECONDS_MAX = 60.0
@@ -130,9 +130,9 @@ class _Connection:
             f"content-length: {len(request.body)}",
             *(f"{name}: {value}" for name, value in request.headers.items()),
         ]
-        stream.settimeout(_SEND_SECONDS)
-        stream.sendall("\r\n".join(lines).encode() + b"\r\n\r\n" + request.body)
-        stream.settimeout(_SLICE_SECONDS)
+        unsent = "\r\n".join(lines).encode() + b"\r\n\r\n" + request.body
+        while unsent:
+            unsent = unsent[self._patiently(functools.partial(stream.send, unsent)) :]
         try:
             response = self._read_response()
             while response.status < 200:
@@ -207,7 +207,13 @@ class _Connection:
         return Response(int(status), headers, body)
 
     def _read_headers(self) -> dict[str, str]:
-        fields = (line.partition(":") for line in iter(self._read_line, ""))
+        # The headers have usually arrived in full, and splitting them at once is much faster.
+        end = self._buffer.find(b"\r\n\r\n")
+        if end < 0 or self._buffer.startswith(b"\r\n"):
+            lines = list(iter(self._read_line, ""))
+        else:
+            lines = self._read(end + 4).decode("latin-1").split("\r\n")[:-2]
+        fields = [line.partition(":") for line in lines]
         return {name.lower(): value.strip() for name, _, value in fields}
 
     def _read_chunks(self) -> bytes:
