@@ -3,6 +3,7 @@
  * The note of a state's lock holds the digest of its last write. A bridge whose folder has another version,
  * or none, rejects the run: after "no state", OpenTofu would create all resources again.
  */
+import { encodeLockName } from "../../api/names.ts";
 import type { LockView, SessionView } from "../../api/types.ts";
 import type { ApiResponse } from "../../clients/typescript/attempt.ts";
 import { failureOf } from "../../clients/typescript/claims.ts";
@@ -147,7 +148,7 @@ export class Backend {
   }
 
   async #lockView(name: string): Promise<LockView> {
-    return expectView<LockView>(await this.#get(`/v1/locks/${encodeURIComponent(lockNameOf(name))}`));
+    return expectView<LockView>(await this.#get(`/v1/locks/${encodeLockName(lockNameOf(name))}`));
   }
 
   /** Returns the named holder's live session, if it has one. */

@@ -70,8 +70,8 @@ export function string(text: string): Buffer {
   return buffer(Buffer.from(text));
 }
 
-export function strings(texts: readonly string[]): Buffer {
-  return Buffer.concat([int(texts.length), ...texts.map(string)]);
+export function strings(items: readonly string[]): Buffer {
+  return Buffer.concat([int(items.length), ...items.map(string)]);
 }
 
 /** Prefixes a message with its length. */

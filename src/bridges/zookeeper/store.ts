@@ -65,9 +65,9 @@ export class Store {
   /** Must not be called again before it has resolved. */
   async commit({ base, values, created }: Commit): Promise<StoreResult> {
     const keys = [headPath, turnPath, ...values.keys(), ...created].map(keyOf);
-    const texts = Array.from(values.values(), (value) => value ?? "");
-    const longest = texts.reduce((a, b) => (Buffer.byteLength(b) > Buffer.byteLength(a) ? b : a), "");
-    const args = [base, this.#bridgeId, longest, ...texts];
+    const newValues = Array.from(values.values(), (value) => value ?? "");
+    const longest = newValues.reduce((a, b) => (Buffer.byteLength(b) > Buffer.byteLength(a) ? b : a), "");
+    const args = [base, this.#bridgeId, longest, ...newValues];
     try {
       return resultOf(await this.#redis.call(["EVAL", commitScript, `${keys.length}`, ...keys, ...args]));
     } catch (error) {

@@ -125,7 +125,7 @@ describe.skipIf(skipReason !== undefined)("the Java client", () => {
   });
 
   it.concurrent("encodes names as the TypeScript client does", async () => {
-    const texts = [
+    const inputs = [
       "",
       "order-42",
       "_a/../b c",
@@ -138,10 +138,10 @@ describe.skipIf(skipReason !== undefined)("the Java client", () => {
     const { stdout } = await java([
       "Programs",
       "names",
-      ...texts.map((text) => Buffer.from(text).toString("base64")),
+      ...inputs.map((text) => Buffer.from(text).toString("base64")),
     ]).ended;
 
-    expect(stdout.trim().split("\n")).toEqual(texts.map(nameOf));
+    expect(stdout.trim().split("\n")).toEqual(inputs.map(nameOf));
   });
 
   it.concurrent("has Javadoc without warnings", async () => {
