@@ -96,8 +96,8 @@ function trimPattern(names: string): string {
 
 function covers(names: string, name: string): boolean {
   if (names === allNames || names === name) return true;
-  // A grant on a single lock also covers that lock's guard locks. A `--once` job under a named holder must
-  // acquire the guard locks.
+  // A grant on a single lock also covers its guard locks (`NAME#once`), because a `--once` job needs one to
+  // exclude other jobs of the same named holder.
   return names.endsWith("/") ? name.startsWith(names) : names === guardedNameOf(name);
 }
 

@@ -62,9 +62,9 @@ export function toNfc(name: string): string {
 }
 
 /**
- * Returns the name of the guard lock for `lock`. When several callers share one hold of `lock`, the guard
- * lock serializes their `--once` jobs. `depth` starts at 1 and increases for each nested job on the same
- * lock.
+ * Returns the name of the guard lock for `lock`: an auxiliary lock that serializes `--once` jobs when several
+ * callers share one hold on `lock`. `depth` is 1 for the outermost job and increases with each nested job on
+ * the same lock.
  */
 export function guardNameOf(lock: string, depth = 1): string {
   return `${lock}#once${depth === 1 ? "" : depth}`;

@@ -47,8 +47,8 @@ function listOf<const Item extends Schema>(items: Item) {
 }
 
 /**
- * Builds an object schema with `required` and `optional` fields. Older releases do not send the `newer`
- * fields, so clients must treat them as optional.
+ * Builds an object schema from `required` and `optional` fields. The fields in `newer` are also optional,
+ * because older releases do not send them.
  */
 function shape<
   const RequiredFields extends SchemaFields,

@@ -13,13 +13,14 @@ export interface RouteResponses {
   /** Route-specific error codes. `codesOf` adds the codes shared by all routes of this kind. */
   readonly codes: readonly ErrorCode[];
   /**
-   * How the request is served. `write` and `read`: by the leader, as a write or a linearizable read. `node`:
-   * by the node that received it. `process`: by that node's process alone.
+   * Where the request is served. `write` and `read` go to the leader, as a write or a linearizable read.
+   * `node` is served by the receiving node. `process` is also served locally, and never fails with
+   * `no-leader` or `overloaded`.
    */
   readonly by: "write" | "read" | "node" | "process";
   /**
-   * `needed`: the request must identify a session, in the Holdfast-Session header or in the body. `taken`:
-   * the header is accepted but optional.
+   * `needed` means that the request must identify a session, in the Holdfast-Session header or in the body.
+   * `taken` means that the header is optional.
    */
   readonly session?: "needed" | "taken";
 }

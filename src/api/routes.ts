@@ -64,8 +64,8 @@ export interface Route {
   /** The role that the caller needs. In a batch or on a WebSocket, the role is checked for each operation. */
   readonly needs: AccessRole;
   /**
-   * The caller needs the role on all names. Implied if the route needs `admin`. Also implied if it needs
-   * `operate` and has no name in its path.
+   * True if the caller needs the role on all names (`*`). This is implied for `admin` routes, and for
+   * `operate` routes without a name in the path.
    */
   readonly isOfAll?: true;
 }

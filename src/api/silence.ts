@@ -1,6 +1,6 @@
-/** The rule by which nodes and clients decide that a follower has gone silent. */
+/** The failure detection rule that nodes and clients use to decide that a follower is unresponsive. */
 
-/** Must exceed the two seconds between the pings that followers exchange. */
+/** Must exceed the 2 s interval at which followers ping each other. */
 const silentAfterMs = 2_500;
 
 export interface MemberContact {

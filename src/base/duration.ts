@@ -1,7 +1,7 @@
 /**
  * Parses and formats command-line durations: `250ms`, `10s`, `5m`, `1h30m`, `30d`. A bare number means
- * seconds, as in flock(1). The cluster file takes integer milliseconds instead. For a duration string in that
- * file, this parser only serves to suggest the equivalent number.
+ * seconds, as in flock(1). The cluster file accepts only integer milliseconds. If it contains a duration
+ * string, this parser is used to suggest the equivalent number.
  */
 
 /**

@@ -50,9 +50,9 @@ export class LinkedList<T> implements Iterable<T> {
   }
 
   /**
-   * Removes a node, which must be in this list. If `isIterating` is true, the node keeps its forward pointer.
-   * An iterator positioned on the node can then continue. In that case the caller must drop its reference to
-   * the node, or no later node can be garbage-collected.
+   * Removes a node, which must be in this list. If `isIterating` is true, the node keeps its forward pointer
+   * so that an iterator positioned on it can continue. The caller must then drop its reference to the node,
+   * or that pointer will keep all later nodes from being garbage-collected.
    */
   remove(node: ListNode<T>, isIterating = false): void {
     const { older, newer, isRemoved } = node;

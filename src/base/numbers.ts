@@ -1,8 +1,8 @@
 /** Helpers for numbers stored in typed-array columns. */
 
 /**
- * Reads a number, converting small integers to V8's Smi representation. Otherwise V8 would box the value on
- * the heap as a double. It would then box that field in every later record of the same shape.
+ * Reads a number, converting small integers to V8's Smi representation. Otherwise V8 would box the value as a
+ * heap double, and would do the same for that field in every later object of the same shape.
  */
 export function numberAt(numbers: Float64Array, index: number): number {
   const value = numbers[index] as number;

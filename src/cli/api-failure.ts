@@ -98,7 +98,8 @@ function missingRemedy({ missing, name }: ProblemBody): string | undefined {
 function formatNotAcquired(body: ProblemBody): string {
   const { code, reason } = body;
   const inTime = code === "wait-timeout" ? " in time" : "";
-  // After a successful run, the API reports the remaining `--at-least` time as a lock-delay.
+  // Omit the reason `lock-delay` if the lock is only waiting out its `--at-least` time, which the API reports
+  // as a lock-delay.
   const omitsReason =
     typeof reason !== "string" || (reason === "lock-delay" && formatAtLeast(body) !== undefined);
   return `not acquired${inTime}${omitsReason ? "" : ` (${reason})`}`;

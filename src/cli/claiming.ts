@@ -51,7 +51,8 @@ export function openSession(client: HttpClient, options: CliSessionOptions): Pro
 
 /**
  * Joins a named holder's session, opening it if necessary. Rejects in the same cases as `openSession`. Also
- * rejects with exit code 90 after an unacknowledged loss: the previous session ended while holding a lock.
+ * rejects with exit code 90 if the previous session ended while holding a lock and that loss has not been
+ * acknowledged.
  */
 export async function openNamed(
   client: HttpClient,
@@ -224,8 +225,8 @@ async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Pro
 }
 
 /**
- * Reports that the claim is blocked by a nested run of the same named holder. The server never reports such a
- * claim as waiting, because the client polls instead of queueing.
+ * Reports the claim as waiting if a nested run of the same named holder blocks it. The server does not report
+ * this case, because the client polls instead of joining the queue.
  */
 function reportNestedHolder(request: ClaimRequest, claim: ClaimView | undefined): void {
   if (claim?.state !== "held" || !isScopedClaim(claim.claimId) || request.waitMs === 0) return;
@@ -273,8 +274,8 @@ function failureOf(error: HoldfastError, last: ApiResponse): CliError {
     return new CliError({ exitCode: exitCodes.notAcquired, code, detail, body: last.text });
   }
   if (last.status !== 200) return apiFailure(last);
-  // The last response may report `held` even though the claim had ended by the time the library checked
-  // again.
+  // Prefer the reason in the library's error. The last response may be out of date and still report `held`
+  // for a claim that has since ended.
   const { reason = "reason unknown" } = parseProblem(
     error instanceof RefusedError ? error.problem : last.body,
   );

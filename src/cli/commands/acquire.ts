@@ -64,7 +64,8 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
       lockDelayMs: options.lockDelay,
       maxHoldMs: options.maxHold,
       latest: options.latest,
-      // Permits have no owner: they belong to the named holder as a whole, so all of its steps share them.
+      // Set no owner for permits, so that they belong to the named holder as a whole and are shared by all of
+      // its commands.
       owner: holder === undefined || isOnlyPermits(wanted) ? undefined : ownerOf(holder),
       signal,
       beforeRequest: (claimId) => file?.write({ ...ids, claimId, endpoints: client.endpoints }),

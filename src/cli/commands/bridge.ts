@@ -19,7 +19,8 @@ interface ListenAddress {
 export async function zookeeper({ operands, options, output }: Online): Promise<number> {
   const address = parseListenAddress(operands[0] ?? "2181");
   const client = connect(options);
-  // Reports a missing permission, or nodes that are too old, in the terms of the command line.
+  // Probe the cluster first, so that a missing permission or an outdated node is reported as a regular CLI
+  // error.
   mustSucceed(await client.request({ method: "GET", path: "/v1/changes?name=zk&values=true" }));
   const { createZooKeeperBridge } = await import("../../bridges/zookeeper/bridge.ts");
   const { signal } = watchForStop();

@@ -83,8 +83,9 @@ function formatNoteUsage({ notes, noteBytes, noteBytesMax }: ClusterView["counts
 const countsTimeoutMs = 1_000;
 
 /**
- * Returns false if the counts in the view are not valid. After a restart, they are invalid until a leader
- * sends the node the commit index. Until then, the node also rejects stale reads.
+ * Returns true if the counts in the cluster view are valid. A restarted node has no valid counts until it
+ * learns the commit index from a leader. Since it also rejects stale reads until then, a stale read serves as
+ * the probe.
  */
 export async function hasCounts({ leader, revision, node, members }: ClusterView): Promise<boolean> {
   if (leader !== undefined) return true;

@@ -195,10 +195,10 @@ class DevCluster {
 }
 
 /**
- * Returns two example requests that open a session and acquire a lock. The session's TTL leaves enough time
- * to type the second request. The lock stays held for the whole TTL, so the README's examples use a different
- * lock. The IDs are fixed, so the same commands can be run again. The commands avoid `--json`, which requires
- * curl 7.82.
+ * Returns two example requests that open a session and acquire a lock. The session's TTL is long enough for
+ * the user to type the second request. Because the lock stays held that long, its name differs from the one
+ * in the README's examples. The commands contain literal IDs, so rerunning them is idempotent. They avoid
+ * `--json`, which requires curl 7.82.
  */
 export function nextCommands(endpoints: readonly string[], tls?: string): readonly string[] {
   const [endpoint = ""] = endpoints;

@@ -84,8 +84,8 @@ function block(text: string): number {
 }
 
 /**
- * This hint makes the agent pass the same name that the hook uses. The MCP tools take the name from the
- * agent, whereas the hook derives it from the agent's session.
+ * Returns a hint that tells the agent which name to pass to the MCP tools. That name must match the one that
+ * the hook derives from the agent's session, or the agent's own locks would block its edits.
  */
 function formatNameHint(name: string): string {
   return `Call this tool again with \`agent\`: ${JSON.stringify(name)}, and use that name in every call. Under any other name, your own locks would block your edits.`;
@@ -256,9 +256,9 @@ function createRequester({ options }: HookInvocation, limitMs: number): Requeste
 }
 
 /**
- * Returns a view of the locks held by anyone other than `agents`. An empty `agents` means that the caller is
- * a human, who is not blocked by locks on files that agents changed in this clone. Locks held by an enclosing
- * `holdfast run` count as the caller's own.
+ * Returns a lookup for the locks that do not belong to the caller. The caller owns the locks of `agents` and
+ * of an enclosing `holdfast run`. If `agents` is empty, the caller is a human, and also owns the locks on
+ * files that agents edited in this clone.
  */
 async function othersFor(
   { send }: Requester,

@@ -122,8 +122,8 @@ class MembershipChange {
   readonly #requested: RequestedChange;
   readonly #before: ClusterView;
   /**
-   * The incarnation of the joining node, if that node is already waiting to join. The incarnation is the only
-   * way to distinguish the new node from an old one with the same ID.
+   * The incarnation of the joining node, if that node is already waiting to join. Needed to distinguish the
+   * new node from an old one with the same ID.
    */
   readonly #incarnation: string | undefined;
 
@@ -170,8 +170,8 @@ class MembershipChange {
     const { joiningId, leavingId } = this.#requested;
     const names = new Set(namesOf(this.#before).filter((name) => name !== leavingId));
     if (joiningId !== undefined) {
-      // If the new node reuses the old node's ID, the IDs alone do not show whether the old node was
-      // replaced.
+      // If the new node reuses the old node's ID, only the incarnation can show that the replacement
+      // happened.
       if (names.has(joiningId) || (joiningId === leavingId && this.#incarnation === undefined)) return false;
       names.add(joiningId);
     }

@@ -56,8 +56,8 @@ export async function release({ operands, options, output }: Online<ReleaseOptio
     response,
     properties({ lock: record?.lock, claim: claimId, state: `ended (${String(reason)})` }),
   );
-  // The cluster also responds with `cancelled` for an unknown claim ID. It treats that ID as cancelled so
-  // that a delayed acquire request is never granted.
+  // `cancelled` may also mean that the claim ID was unknown. The cluster records an unknown ID as cancelled,
+  // so that a delayed acquire request with that ID is never granted.
   if (reason === "cancelled") {
     const text = `not held, so nothing was released; \`holdfast show NAME\` lists the claim that holds a lock`;
     output.note("not-held", `${claimId}: ${text}`, { claimId });
@@ -69,7 +69,7 @@ const usualClaimId = /^[0-9a-f]+_[0-9]+$|^c_[0-9a-f]{32}$/;
 
 /**
  * Returns true if the operand is probably a lock name rather than a claim ID. Applications may use claim IDs
- * in any format. However, a custom ID always comes with a session, which distinguishes it from a lock name.
+ * in any format, so if a session is given, any valid claim ID is treated as one.
  */
 function isLockName(operand: string, session = process.env["HOLDFAST_SESSION"] ?? ""): boolean {
   const isClaim = usualClaimId.test(operand) || (session !== "" && isClaimId(operand));

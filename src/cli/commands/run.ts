@@ -103,7 +103,7 @@ const acknowledgeMsMax = 2_000;
  */
 const verifyIntervalMs = 5_000;
 
-/** How often a run that is covered by an outer hold checks whether that hold has been released. */
+/** Polling interval for detecting that an enclosing run has released the hold that this run relies on. */
 const coveredPollIntervalMs = 1_000;
 
 class Run {
@@ -162,8 +162,8 @@ class Run {
     const { held, session, isNested, lockDelayMs, guard } = acquired;
     const { hold, isCovered } = held;
     const { file, args, ignored, maxHoldMs = Infinity } = plan;
-    // Under an outer hold, this run's limit is tracked locally. The cluster enforces only the outer hold's
-    // limit.
+    // If this run relies on an enclosing run's hold, track its maximum hold time locally, because the cluster
+    // enforces only the enclosing run's limit.
     const maxHoldUntilMs = Math.min(session.clock.now() + maxHoldMs, isCovered ? Infinity : hold.untilMs);
     const isTerminal = isOnTerminal();
     const environment = childEnvironment(acquired, client);

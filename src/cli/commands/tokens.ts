@@ -39,7 +39,7 @@ export async function setToken({
   // Older nodes reject this field, and always invalidate the old secret immediately.
   if (rawResponse.status === 422 && oldSecretMs !== undefined)
     rawResponse = await put({ oldSecretMs: undefined });
-  // A freshly started cluster rejects requests to set a token. It must first learn that all of its members
+  // Retry, because a freshly started cluster rejects the request until it has confirmed that all members
   // support tokens.
   for (let i = 0; problemOf(rawResponse).reason === "version" && i < triesMax; i++) {
     await sleep(250);

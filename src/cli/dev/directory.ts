@@ -87,7 +87,7 @@ export async function prepareDevDirectory(options: DevDirectoryOptions) {
       tls: security.tls,
     };
   } catch (error) {
-    // This advice applies only to system errors.
+    // Suggest another directory only for system errors, and rethrow anything else.
     const { code, message } = error as NodeJS.ErrnoException;
     if (typeof code !== "string" || !/^E[A-Z]+$/.test(code)) throw error;
     const detail = `cannot use ${path}: ${message}\nChoose another directory with --data.`;
@@ -173,7 +173,7 @@ async function checkPorts(nodes: readonly DevNode[]): Promise<void> {
     const why = await probePort(port);
     if (why === undefined) continue;
     const other = (nodes[0]?.httpPort ?? defaultPort) + 100;
-    // npm consumes all options before `--`, so the suggested command must account for that.
+    // Under `npm start`, options must follow `--`, or npm would consume them.
     const command = process.env["npm_lifecycle_event"] === "start" ? "npm start --" : "holdfast dev";
     const detail = `port ${port} ${why}\nChoose other ports with --port: \`${command} --port ${other}\`.`;
     throw new CliError({ exitCode: exitCodes.cannotListen, code: "cannot-listen", detail });

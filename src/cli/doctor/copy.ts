@@ -105,9 +105,9 @@ export async function checkNotHeld(path: string, tempDir: TempDirectory): Promis
     await db.close();
   } catch (error) {
     if (isLocked(error)) throw failure("in-use", path, `${path} is in use by another process`, error);
-    // Two kinds of error mean that the lock was free. On a read-only file system, no process can hold the
-    // lock. A non-environmental error means that LevelDB took the lock and then failed on the empty probe
-    // directory.
+    // Ignore two kinds of error, because both mean that the lock was free. If the file system is read-only,
+    // no process can hold the lock. If the error did not come from the environment, LevelDB took the lock and
+    // then failed because the probe directory is empty.
     const text = formatStorageError(error).replaceAll(probe, join(path, storeDirectoryName));
     if (isEnvironmentError(error) && !text.includes("Read-only file system"))
       throw failure("unusable", path, `cannot use ${path}: ${text}`, error);

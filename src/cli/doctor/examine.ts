@@ -243,7 +243,7 @@ function restorePaths(path: string, { copy, store }: StoreTask): (text: string) 
 }
 
 /**
- * Builds the verdict for a process that LevelDB aborted. A real startup would abort in the same way. `stderr`
+ * Builds the verdict for a trial start that crashed inside LevelDB, as a real startup would. `stderr`
  * contains LevelDB's message.
  */
 function aborted(path: string, signal: string | null, stderr: string): TriedStart {

@@ -112,8 +112,8 @@ export interface SnapshotReport {
 interface RefusedFileReport {
   readonly text: string;
   /**
-   * The verdict if the REFUSED file is ignored. A `sound` verdict proves nothing here. The node may have
-   * erased the evidence when it first found the corruption.
+   * The verdict if the REFUSED file is ignored. Even `sound` does not prove that the data is intact, because
+   * the node may have discarded the corrupt data when it first detected it.
    */
   readonly without: DoctorVerdict;
 }

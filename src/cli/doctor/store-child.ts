@@ -34,8 +34,7 @@ export interface TriedStart {
 for await (const line of createInterface({ input: process.stdin })) {
   const task = JSON.parse(line) as StoreTask;
   writeLine(await tryStart(task));
-  // The survey reads the second copy of the store. A failed attempt to open the first copy may have removed
-  // data from that copy.
+  // Survey the second copy of the store, because a failed trial start may have removed data from the first.
   if (task.store !== undefined) writeLine(await surveyStore(task.store, task.indexes));
 }
 

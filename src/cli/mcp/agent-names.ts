@@ -8,8 +8,8 @@ import { createHash } from "node:crypto";
 const subagentSuffix = /\/sub-[0-9a-f]{8}$/;
 
 /**
- * Returns an agent's name. `subagentId` is empty for the main agent. A subagent's ID is shortened to a hash:
- * the model has to repeat the name in every call.
+ * Returns an agent's name. `subagentId` is empty for the main agent. A subagent's ID is shortened to a hash,
+ * because the model has to repeat the name in every call.
  */
 export function agentName(session: string, subagentId: string): string {
   if (subagentId === "") return session;

@@ -1,7 +1,7 @@
 /**
  * The agents of one MCP client. They share a session, but their locks conflict just like those of agents in
- * different clients. A call without an agent name is never attributed to an existing agent. The reason is
- * that a client may run several conversations concurrently, and requests do not identify their conversation.
+ * different clients. A call without an agent name is never attributed to an existing agent, because a client
+ * may run several conversations concurrently and requests do not identify their conversation.
  */
 import { randomBytes } from "node:crypto";
 import type { ClusterView } from "../../api/types.ts";

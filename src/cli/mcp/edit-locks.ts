@@ -119,8 +119,8 @@ export class EditLocks {
   }
 
   /**
-   * Handles a conflict: either reports the holder or retries. The retry omits the files that the agent has
-   * already locked through a tool.
+   * Handles a lock conflict. Reports the holder if there is one, and otherwise retries without the files that
+   * the agent has already locked through an MCP tool.
    */
   async #takeRest(
     files: readonly AgentResource[],
@@ -159,8 +159,8 @@ export class EditLocks {
       if (response.status === 200) return undefined;
       const { code, claim } = problemOf(response);
       if (code !== "already-held" || claim?.state !== "held") return response;
-      // A named holder may request only locks that it does not hold yet. Remove the locks covered by the
-      // claim in the response, and retry.
+      // The cluster rejects a request for locks that the named holder already holds. Retry without the locks
+      // covered by the existing claim, which the response includes.
       const { resources: had } = claim;
       const rest = resources.filter(
         ({ lock, mode }) =>
@@ -176,8 +176,8 @@ export class EditLocks {
   }
 
   /**
-   * Releases all locks, and returns the operator's reason for revoking one of them. A revoked lock stays
-   * unavailable until this call, because the agent might still be using the file.
+   * Releases all locks. If an operator revoked one of them, returns the operator's reason. A revoked lock
+   * stays unavailable until this call, because the agent might still be using the file.
    */
   async #releaseAll(): Promise<string> {
     const { send, name } = this.#options;

@@ -133,8 +133,8 @@ export class Holdings {
         // meantime.
         limitMs: known?.waits === true && !waits ? 0 : Math.max(0, untilMs - performance.now()),
       }).catch((error: unknown) => {
-        // Retry with a request that waits. This call had joined an in-flight request that was only a
-        // try-lock.
+        // This call wants to wait, but it joined an in-flight try-lock that failed. Retry with a waiting
+        // request.
         if (known?.waits === false && waits && error instanceof NotAcquiredError) return undefined;
         throw error;
       });
@@ -224,8 +224,8 @@ export class Holdings {
       {
         metadata: { why, ...(agent === "" ? {} : { agent }), ...(clone === undefined ? {} : { clone }) },
         signal,
-        // The agent must not queue behind a client that is waiting for a whole directory, or the two would
-        // deadlock. That client is blocked until this agent releases everything inside the directory.
+        // Skip the queue for directories in which the agent already holds a lock. A client that is waiting
+        // for such a directory is blocked by this agent, so queuing behind it would deadlock.
         beside: [...this.held, ...this.granted][0]?.lock,
         ...(waits ? {} : { waitMs: 0 }),
         ...(maxHoldMs === undefined ? {} : { maxHoldMs }),
@@ -254,8 +254,8 @@ export class Holdings {
 
   /** Detects lost locks and reports them. */
   detectLosses(): void {
-    // Skip resources that a nested call already reported. A lock that detects its loss calls its listeners
-    // synchronously, and they re-enter this method.
+    // Skip resources that a reentrant call has already reported. Checking a lock can invoke its loss
+    // listeners synchronously, and they call this method again.
     const lostHoldings = this.held.filter(isLost).filter((one) => this.#held.get(one.resource.lock) === one);
     const losses = lostHoldings.map((holding): LostHolding => {
       this.#held.delete(holding.resource.lock);

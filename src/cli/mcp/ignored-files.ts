@@ -8,9 +8,9 @@ import type { AgentResource } from "./lock-names.ts";
 import { cloneName, repositoryRootOf } from "./repository.ts";
 
 /**
- * Takes file locks keyed by absolute path, and scopes the locks of git-ignored files to their clone. A
- * clone-scoped lock is nested under the file's usual lock. An explicit lock on the file or a parent directory
- * therefore still blocks the edit. If git is unavailable, the locks are left unchanged.
+ * Scopes the locks of git-ignored files to their clone. `files` maps absolute paths to locks. A clone-scoped
+ * lock is nested under the file's usual lock, so an explicit lock on the file or a parent directory still
+ * blocks the edit. If git is unavailable, the locks are left unchanged.
  */
 export function narrowIgnored(files: ReadonlyMap<string, AgentResource>): readonly AgentResource[] {
   const topOfFile = new Map([...files.keys()].map((path) => [path, repositoryRootOf(dirname(path))]));

@@ -29,9 +29,9 @@ export function cloneName(root: string): string {
 }
 
 /**
- * Returns the lock names of the parent directories in `address`, starting with the host name. This applies
- * only to an address that consists of this machine's host name and a path. Returns an empty list for an
- * address derived from a remote URL.
+ * Returns the lock names of a local repository's parent directories, outermost first. `address` is the
+ * repository's name: this machine's host name followed by a path. Returns an empty list if the name was
+ * derived from a remote URL instead.
  */
 export function foldersAbove(address: string): readonly string[] {
   const parts = address.split("/");

@@ -183,8 +183,8 @@ export async function callTool(agent: Agent, name: string, call: Call): Promise<
     const text = `These locks are managed by cluster ${quoted(cluster.name)} at ${cluster.address}.`;
     return { ...result, text: `${result.text}\n${text}`, fields: { ...result.fields, cluster } };
   } catch (error) {
-    // Release the caller's locks now. The caller could never release them, because an error response omits
-    // the assigned name.
+    // The error response omits the name that was just assigned to the caller. Without that name the caller
+    // could never release its locks, so release them now.
     await agent.newcomer?.leave();
     throw error;
   }

@@ -42,7 +42,7 @@ export function enclosingHolder({ options: { as } }: RunParts): string {
   return as === undefined ? "the enclosing run" : printable(as);
 }
 
-/** The request fields shared by the main claim and the claim for its guard lock. */
+/** The request fields shared by the main claim and the claim for the `--once` guard lock. */
 type Waiting = Pick<ClaimRequest, "client" | "waitMs" | "waiting" | "metadata">;
 
 export class Acquisition {
@@ -51,7 +51,7 @@ export class Acquisition {
   /** When the first claim was sent. `--wait` is measured from this time. */
   #waitingSinceMs: number | undefined;
   #session: ClientSession | undefined;
-  /** When the lease of the latest replacement session started, on that session's clock. */
+  /** When the lease of the most recently reopened session started, on that session's clock. */
   #replacedAtMs: number | undefined;
   #held: HeldClaim | undefined;
   #guardSession: ClientSession | undefined;
@@ -151,8 +151,8 @@ export class Acquisition {
   }
 
   /**
-   * The guard lock uses its own session. The shared session outlives this process and would keep the guard
-   * lock held after a crash.
+   * Acquires the guard lock that serializes jobs under a shared hold. Uses a separate session, because the
+   * shared session outlives this process and would keep the guard lock held after a crash.
    */
   async #guard(
     acquired: Acquired,
@@ -210,7 +210,7 @@ export class Acquisition {
     return send({ client, waitMs, waiting, metadata: { ...about, ...metadata } })
       .catch((error: unknown) => {
         if (!isAboutMetadata(error)) throw error;
-        // The cluster's settings do not allow this much metadata, so retry without `about`.
+        // The metadata exceeds the cluster's limit, so retry without the command name and PID.
         return send({ client, waitMs, waiting, metadata });
       })
       .finally(stopReminders);

@@ -184,8 +184,9 @@ function kill(pid: number, signal: NodeJS.Signals | 0): SignalDelivery {
 }
 
 /**
- * How long to wait for the witness's exit event. A broadcast signal reaches all processes within a
- * millisecond. The exit event takes several milliseconds, and longer on a busy host.
+ * How long to wait for the exit event of the witness process (see `startWitness`). A broadcast signal reaches
+ * all processes within a millisecond, but the exit event takes several milliseconds, or longer on a busy
+ * host.
  */
 const exitEventMsMax = 50;
 
@@ -201,10 +202,10 @@ interface WitnessProcess {
 export type Witness = ReturnType<typeof startWitness>;
 
 /**
- * Starts the witness, an idle process that runs alongside the command and detects broadcast signals. For
- * example, systemd signals all processes when it stops a unit. The witness is never signaled individually, so
- * the command has also received any signal that reaches the witness. Such a signal must not be forwarded:
- * many programs abort on a second signal. Without `/proc` or `cat`, the witness always reports no signal.
+ * Starts the witness: an idle process that detects signals broadcast to all processes, as when systemd stops
+ * a unit. Nothing signals the witness individually, so any signal that reaches it has also reached the
+ * command. Such a signal must not be forwarded, because many programs abort on a second signal. Without
+ * `/proc` or `cat`, no broadcast is ever detected.
  */
 export function startWitness() {
   let witness = spawnWitness();
@@ -212,8 +213,8 @@ export function startWitness() {
   return {
     /** Returns true if the signal just received was broadcast to all processes, including `pids`. */
     async hasGot(pids: readonly number[]): Promise<boolean> {
-      // Start a new witness if the old one exited before this signal was sent. The old witness cannot show
-      // whether the signal was broadcast.
+      // Replace a witness process that exited before this signal was sent, because its exit says nothing
+      // about whether this signal was broadcast.
       if (performance.now() - (witness.endedAtMs ?? Infinity) > exitEventMsMax) witness = spawnWitness();
       const current = witness;
       // If this process was paused, the timer may fire before the witness's exit event. `setImmediate` lets

@@ -1,5 +1,5 @@
 /**
- * Watches a hold that covers the command but will be released by another process. Session renewals do not
+ * Watches a hold that the command relies on but that another process will release. Session renewals do not
  * report releases, so the run polls the claim.
  */
 

@@ -55,8 +55,8 @@ export async function claimNested(
   const covered = coverOf(request, { ...enclosing, holds });
   if (covered !== undefined) return { ...covered, owner: request.owner };
   if (session.isOfName) return { ...(await claim(request)), owner: request.owner };
-  // Use the owner of an enclosing hold on the same lock, so that upgrading a shared hold is rejected as a
-  // deadlock.
+  // If an enclosing run holds the same lock, use that hold's owner, so that the cluster rejects an upgrade
+  // from shared to exclusive as a deadlock.
   const names = namesIn(wanted);
   const { owner = request.owner } =
     holds.find((hold) => lockNamesOf(hold).some((name) => names.includes(name))) ?? {};
@@ -88,8 +88,8 @@ function coverOf({ session, wanted }: ClaimRequest, { holds, sentAtMs }: Enclosi
 }
 
 /**
- * Returns true if a sibling run is the only cause of the rejection. The cluster treats this run and its
- * siblings as the same thread of control.
+ * Returns true if the claim was rejected only because of a sibling run's hold. Sibling runs share an owner,
+ * so the cluster treats them as one thread that would wait for itself.
  */
 function isCausedBySibling(error: unknown, enclosing: readonly HeldClaimView[]): boolean {
   if (!(error instanceof CliError)) return false;

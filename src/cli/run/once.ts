@@ -34,8 +34,8 @@ export async function isDue(check: {
   readonly hold: JobHold;
   readonly job: Job;
   /**
-   * True if other steps share the hold. In that case, another step may already have completed the job. That
-   * is expected under cron, but may be surprising in a pipeline.
+   * True if other pipeline steps share the hold. One of them may already have completed the job, and skipping
+   * a job is more surprising in a pipeline than under cron.
    */
   readonly isShared: boolean;
 }): Promise<boolean> {

@@ -191,8 +191,8 @@ export function killAtMs(
       return knownUntilMs + clipGrace(graceMs, lockDelayMs);
     case "claim-ended":
     case "session-ended":
-      // The hand-back period ends at the earlier lease deadline: the one in effect before the client learned
-      // of the hold's end (Guarantees §4).
+      // The cluster blocks other clients only until the lease deadline that applied before this client
+      // learned that the hold had ended (hand-back, Guarantees §4).
       return Math.min(nowMs + graceMs, knownUntilMs);
     default:
       return unreachable(over);

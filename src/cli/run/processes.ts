@@ -104,9 +104,10 @@ export function membersOf(
 }
 
 /**
- * Returns true if no process in the group is alive. `delivery` is the result of sending signal 0, which also
- * succeeds for zombies. In many containers no process reaps orphans, so zombies stay in the group forever. An
- * existing group with no members in the table may be alive: `/proc` is hiding processes (`hidepid`).
+ * Returns true if no process in the group is alive. `delivery` is the result of sending signal 0. That alone
+ * is not enough, because it also succeeds for zombies, and many containers never reap them. If the group
+ * exists but the process table lists no members, it counts as alive, because `/proc` may be hiding them
+ * (`hidepid`).
  */
 export function isGroupGone(
   delivery: SignalDelivery,
@@ -119,8 +120,8 @@ export function isGroupGone(
 }
 
 /**
- * Returns true if a zombie's parent is missing from the table. Such a parent is alive and may be a hidden
- * member of the same group. PID 1 is excluded, because it adopts all orphans.
+ * Returns true if a zombie's parent is missing from the process table. Such a parent is alive but hidden, and
+ * may belong to the same group. PID 1 is excluded, because it adopts all orphans.
  */
 function hasHiddenParent({ ppid }: ProcessRow, rows: readonly ProcessRow[]): boolean {
   return ppid > 1 && !rows.some(({ pid }) => pid === ppid);

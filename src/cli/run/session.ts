@@ -79,9 +79,9 @@ export async function openRunSession(request: {
 }
 
 /**
- * Returns a run's owner. A nested run inherits the enclosing run's owner. Under a named holder, a run that
- * acquires only permits gets a new owner. Each such run therefore has its own permits. `name` is the named
- * holder, if any.
+ * Returns a run's owner. A nested run inherits the enclosing run's owner. The exception is a run that
+ * acquires only permits under a named holder: it gets a new owner, so that its permits are not shared with
+ * other runs. `name` is the named holder, if any.
  */
 function ownerIn({ id, isOfName }: ClientSession, wanted: RequestedResources, name?: string): string {
   const { HOLDFAST_SESSION, HOLDFAST_OWNER } = process.env;
@@ -124,13 +124,10 @@ async function borrow(from: {
 }
 
 /**
- * Returns true if the enclosing run has ended: its session is closed, or the cluster has no record of the
- * session.
- *
- * A run closes its session when its command's last process exits. Only a process that left the group, such as
- * a daemon, can see the closed session. Such a process is not part of the run.
- *
- * Session records are kept for an hour. A run that lost its lock terminates its command long before then.
+ * Returns true if the enclosing run has ended, meaning that its session is closed or unknown to the cluster.
+ * A run closes its session only after its whole process group has exited, so the caller must be a process
+ * that left the group, such as a daemon, and is no longer part of the run. The cluster remembers an ended
+ * session for an hour by default, and a run that lost its lock terminates its command long before then.
  */
 export function isOfEndedRun({ code, body }: CliFailure): boolean {
   if (code === "not-found") return true;

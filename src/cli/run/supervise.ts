@@ -3,10 +3,10 @@
  * Terminates the group if the claim is lost or is about to reach its maximum hold time. Never releases the
  * claim.
  *
- * The deadline is checked first whenever this process wakes, whether from a response, a signal or a suspend.
- * This holds because `#check` makes all decisions and reads the clock first. A wall clock jump alone may push
- * the time past the deadline. In that case the group is paused until the cluster confirms whether the session
- * is still live.
+ * All decisions are made in `#check`, which reads the clock first. The deadline is therefore checked before
+ * anything else whenever this process wakes from a response, a signal or a suspend. If the deadline has
+ * passed only because the wall clock jumped, the group is paused until the cluster confirms whether the
+ * session is still live.
  */
 
 import { printable } from "../../base/printable.ts";
@@ -360,10 +360,9 @@ class Supervision {
 }
 
 /**
- * Measures wall clock jumps. A forward jump looks like a suspend, and only the cluster knows whether the
- * session is still live. The reason is that a lease's age is the larger of the elapsed monotonic and wall
- * clock times (`typescript/elapsed.ts`). The monotonic clock alone is not enough: it stops while the host is
- * suspended.
+ * Measures wall clock jumps. The monotonic clock stops while the host is suspended, so a lease's age is the
+ * larger of the elapsed monotonic and wall clock times (`typescript/elapsed.ts`). A forward jump therefore
+ * looks like a suspend, and only the cluster knows whether the session is still live.
  */
 export function watchJumps(clock: ClientSession["clock"]) {
   const monotonicMs = (): number => clock.host.readClocks().monotonicMs;
@@ -376,7 +375,7 @@ export function watchJumps(clock: ClientSession["clock"]) {
     goodMs = clock.now() - beforeMs;
   };
   sawGood();
-  /** Returns how far the lease clock has run ahead of the monotonic clock since the last `sawGood`. */
+  /** Returns how far the lease clock has run ahead of the monotonic clock since `sawGood` was last called. */
   const jumpedMs = (): number => clock.now() - monotonicMs() - goodMs;
   return { sawGood, jumpedMs };
 }

@@ -20,18 +20,18 @@ export interface AcquireRequest {
   readonly metadata: Readonly<Record<string, string>> | undefined;
   readonly owner: string | undefined;
   /**
-   * True if other processes may use the same owner. In that case, the acquire succeeds if the owner already
-   * holds the lock.
+   * True if other processes may use the same owner. If so, the acquire succeeds when that owner already holds
+   * the lock.
    */
   readonly isOneOfMany?: boolean;
   /**
-   * True if one process of a named holder is acquiring permits for its own work. That process frees the
-   * permits by releasing them. They are not kept until the named holder's session ends.
+   * True if the permits belong to this process rather than to its named holder. They are then freed when the
+   * process releases them, instead of when the named holder's session ends.
    */
   readonly isForWork?: boolean;
   /**
-   * True if the claim is in a borrowed session and the caller releases the claim when its work ends (see
-   * `isScopedClaim`).
+   * True if the claim uses a session that was opened elsewhere, and is released as soon as the caller's work
+   * ends (see `isScopedClaim`).
    */
   readonly isScoped?: boolean | undefined;
   /** Lets a caller that retries `acquire` preserve the time at which it first started waiting. */
@@ -42,8 +42,8 @@ export interface AcquireRequest {
 }
 
 /**
- * The revision at which a call's first claim started waiting. Later claims from the same call send this
- * revision, so that `latest` does not treat those claims as newer.
+ * The revision at which an `acquire` call first started waiting. Retries send this revision, so that they do
+ * not count as newer requests when waiters are coalesced by `latest`.
  */
 export interface WaitOrigin {
   since: number | undefined;

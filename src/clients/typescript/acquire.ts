@@ -133,8 +133,8 @@ async function afterAlreadyHeld(
     return isOneOfMany === true
       ? (holdOfOwner(session, wanted, claim, sentAtMs) ?? retryAfter(call, ownerBusyPauseMs))
       : "fail";
-  // The cluster does not queue a claim behind a hold of the same named holder, so poll instead. Other callers
-  // get the error immediately, and can retry under a different owner.
+  // The cluster does not queue a claim behind a hold of the same named holder, so a named holder polls
+  // instead. Any other caller fails immediately, and can retry under a different owner.
   if (!session.isOfName) return "fail";
   if (leftMsOf(call) > 0) return retryAfter(call, ownerBusyPauseMs);
   throw new NotAcquiredError(wantedName(wanted), {

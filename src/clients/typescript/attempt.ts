@@ -30,7 +30,7 @@ export interface ApiRequest {
    */
   readonly attemptMs?: number | "half";
   readonly signal?: AbortSignal | undefined;
-  /** True if the request is for the node that it is sent to, not for the leader. */
+  /** True if the request must be served by the addressed node rather than by the leader. */
   readonly isDirect?: boolean;
   /**
    * Returns false if another node may have a better response. In that case, this response is used only after
@@ -85,9 +85,12 @@ export interface AttemptFailure {
  */
 export const transientStatuses: ReadonlySet<number> = new Set([408, 502, 503, 504]);
 
-/** After this long, an attempt may be waiting for a dead node. */
+/** An attempt that takes longer than this counts as slow, and the client starts checking for a failover. */
 const slowMs = 250;
-/** The leader delays keepalives by up to 250 ms, and idle holders must not all start to watch. */
+/**
+ * Keepalives have a higher threshold for counting as slow, because the leader delays them by up to 250 ms.
+ * Otherwise every idle holder would start polling for a failover.
+ */
 const slowKeepAliveMs = 1_000;
 
 export interface AttemptLimits {
@@ -97,8 +100,8 @@ export interface AttemptLimits {
   /** Called if a node queued the request but the attempt ended before the claim was granted or denied. */
   readonly held: () => void;
   /**
-   * Called when the attempt has become slow, with a function that ends it. Returns a function to call when the
-   * attempt has ended.
+   * Called when the attempt becomes slow. `giveUp` aborts the attempt. Returns a cleanup function, which is
+   * called when the attempt ends.
    */
   readonly slow?: (giveUp: () => void) => () => void;
 }
@@ -121,7 +124,7 @@ export async function attempt(
     isLate = true;
     abort();
   };
-  // One timer at a time, because most attempts end before the first.
+  // Start the timeout timer only after the attempt has become slow, because most attempts finish sooner.
   const slowAfterMs = Math.min(timeoutMs, request.attemptMs === "half" ? slowKeepAliveMs : slowMs);
   let isSlow = false;
   let stopWatching: (() => void) | undefined;

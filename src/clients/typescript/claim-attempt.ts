@@ -20,8 +20,9 @@ export type AttemptResult =
   | { readonly kind: "session-over" };
 
 /**
- * If the grant takes longer than this to arrive, the claim is fetched again. Without a fresh response, the
- * client would give up the hold too early: it measures `maxHoldLeftMs` from the request's send time.
+ * If a grant takes longer than this to arrive, the claim is fetched again. The client measures
+ * `maxHoldLeftMs` from when the request was sent, so a slow response would make it give up the hold too
+ * early.
  */
 const freshMs = 100;
 /** Extra time allowed after a wait times out, for looking up the blocking claims. */
@@ -76,8 +77,8 @@ export class ClaimAttempt {
       waitMs,
       ...wanted,
       ...omitUndefined({ maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside, metadata, owner }),
-      // Cancel the claim on disconnect. Killing this process would not expire a named holder's session,
-      // because other clients keep renewing it.
+      // Have the cluster cancel a named holder's claim on disconnect. Other clients keep renewing the
+      // session, so the claim would otherwise stay queued after this process is killed.
       ...(this.#session.isOfName && { onDisconnect: "cancel" }),
       ...(since !== undefined && { latestSince: since }),
     };
@@ -185,8 +186,8 @@ export class ClaimAttempt {
   }
 
   async #giveUp(): Promise<void> {
-    // Another client using the same named holder may already be working under this claim. If not, the cluster
-    // cancels the undelivered grant.
+    // Do not release a named holder's claim, because another client with the same name may already be working
+    // under it. If no client received the grant, the cluster cancels it.
     const { isForWork, isScoped } = this.#request;
     if (this.#session.isOfName && isForWork !== true && isScoped !== true) return;
     const released = this.#session.releaseInTheEnd(this.#claimId);

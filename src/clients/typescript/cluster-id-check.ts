@@ -24,7 +24,7 @@ export function findOtherCluster(
   endpoints: readonly string[],
 ): Promise<AttemptFailure | undefined> {
   if (endpoints.length < 2) return Promise.resolve(undefined);
-  // Not over a WebSocket, which a follower would redirect.
+  // Use plain HTTP, because a follower would redirect a WebSocket to the leader.
   const request = { method: "GET", path: "/v1/cluster", isDirect: true } as const;
   let first: EndpointCluster | undefined;
   return new Promise((resolve) => {

@@ -92,7 +92,10 @@ class Connections {
     return ![...this.#httpOnly.values()].some((untilMs) => untilMs > performance.now());
   }
 
-  /** Returns the connection to a node. If there is none, `request` decides whether it asks to be proxied. */
+  /**
+   * Returns the connection to a node, opening one if necessary. A new connection asks the node to proxy to
+   * the leader if `request` does.
+   */
   #to(origin: string, request: ClientHttpRequest): Connection {
     const known = this.#byOrigin.get(origin);
     if (known !== undefined) return known;
@@ -143,7 +146,7 @@ class Connection {
   readonly #trust: Pick<ClientHost, "ca" | "token">;
   readonly #parts: ConnectionParts;
   readonly #pending = new Map<number, PendingRequest>();
-  /** Request numbers and frames that have not been sent yet. */
+  /** Frames that have not been sent yet, each with its request number. */
   #unsent: (readonly [number, string])[] = [];
   #isFlushDue = false;
   #count = 0;
@@ -388,8 +391,8 @@ class FrameResponse implements ClientHttpResponse {
 
   constructor(status: number, location: string | undefined, body: Readonly<Record<string, unknown>>) {
     this.status = status;
-    // `attempt.ts` expects this header in every node response. Only nodes speak this protocol, so it is safe
-    // to add.
+    // `attempt.ts` identifies a node's response by the `holdfast-node` header. Adding it here is safe,
+    // because only nodes speak this WebSocket protocol.
     this.headers = { location, "holdfast-node": "" };
     this.body = body;
   }

@@ -81,12 +81,12 @@ export function errorOf({ wanted, waitMs }: AcquireRequest, response: Denied, ow
     });
   if (code !== "locked" && denialOf(response).kind !== "wait-over") return new RefusedError(body);
   return new NotAcquiredError(name, {
-    // If opening the session used up `waitMs`, the claim was sent as a try-lock and rejected as `locked`.
-    // From the caller's point of view, this is still a timeout.
+    // Choose the code by the caller's `waitMs`. If opening the session used up that time, the claim was sent
+    // as a try-lock and rejected as `locked`, but the caller should still see a timeout.
     code: waitMs === 0 ? "locked" : "wait-timeout",
     ownRef,
-    // Omit the `reason` of an ended claim, which describes why the claim ended. Here `reason` must describe
-    // what blocked the claim, as it does in a rejection.
+    // Take `reason` only from a rejection, where it says what blocked the claim. On an ended claim, the same
+    // field says why the claim ended.
     ...omitUndefined({ reason: problem.reason, blockedBy, availableInMs, delayedBy }),
   });
 }

@@ -12,9 +12,8 @@ export interface ElapsedClock {
   /** Returns the milliseconds since the clock was created. Never decreases. */
   now(): number;
   /**
-   * Calls `wake` shortly after a time jump, such as a suspend. A jump means that more time has passed than
-   * the process's timers observed. A deadline may then have passed even though no timer is due. Returns an
-   * unsubscribe function.
+   * Calls `wake` shortly after a time jump, such as a suspend. Timers do not count the skipped time, so a
+   * deadline may have passed even though no timer is due. Returns an unsubscribe function.
    */
   watch(wake: () => void): () => void;
   /** Stops sampling. Idempotent. */

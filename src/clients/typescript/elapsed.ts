@@ -34,10 +34,10 @@ export function beginElapsed(sample: ClockSample): Elapsed {
 }
 
 /**
- * Adds a sample. Samples are at most a second apart. Within a step, each sample is measured from the start of
- * the step, minus the possible rounding error. Otherwise a clock read 10,000 times per second would
- * accumulate 10,000 rounding errors per second. Nothing is subtracted from the last sample of a step, so that
- * no suspend is missed. The total error is then at most 1%.
+ * Adds a clock sample. Samples must be at most a second apart, and are grouped into steps. Each sample is
+ * measured from the start of its step, minus the possible rounding error, so that rounding errors do not
+ * accumulate when the clock is read 10,000 times per second. The last sample of a step is counted in full, so
+ * that no suspend is missed. The total error is at most 1%.
  */
 export function advanceElapsed(before: Elapsed, sample: ClockSample): Elapsed {
   const { base, baseElapsedMs } = before;

@@ -1,8 +1,8 @@
 /**
- * Notices a dead node for all of a client's requests at once. A dead machine refuses nothing, so its requests
- * would otherwise wait for their timeouts. While any attempt is slow or queued, the client keeps one long poll
- * at another node. That node responds when it knows the leader of a later term, or when the follower that the
- * client uses has gone silent.
+ * Detects a dead node on behalf of all of a client's requests. A dead machine does not reset its connections,
+ * so requests to it would otherwise hang until they time out. While any attempt is slow or queued, the client
+ * keeps one long poll open to another node. That node responds when it learns of a leader with a higher term,
+ * or when the follower that the client is using becomes unresponsive.
  */
 import { nodeUrl } from "../../api/endpoints.ts";
 import { isSilentFollower } from "../../api/silence.ts";
@@ -14,27 +14,30 @@ import { viewOf } from "./responses.ts";
 
 export interface SlowAttempt {
   readonly origin: string;
-  /** The term that the client knew when it sent the attempt. NaN if it knew none. */
+  /** The highest Raft term known to the client when it sent the attempt, or NaN if none was known. */
   sentInTerm: number;
-  /** Ends the attempt, so that its request is retried. */
+  /** Aborts the attempt, so that the request is retried. */
   readonly giveUp: () => void;
 }
 
-/** Receives the endpoint to use from now on, before the attempts at a dead node are ended. */
+/** Called with the endpoint to fail over to, before the attempts pending on the dead node are aborted. */
 export type FailoverListener = (origin: string, isNewLeader: boolean) => void;
 
 const pollMs = 25_000;
 const responseMsMax = 2_000;
-/** The delay after a poll that returned without news. Doubled for each consecutive poll that failed. */
+/** Delay after a poll that returned no new information. Doubles with each consecutive failure. */
 const retryMs = 250;
 const retryMsMax = 8_000;
-/** The delay after a node rejected the poll. Long, because thousands of waiters may be rejected. */
+/** Delay after a node rejects the poll. It is long because thousands of waiting clients may be retrying. */
 const rejectedMs = 60_000;
 
 export class FailoverWatch {
-  /** The latest term that a node has reported. NaN until the first report, so that no term is later. */
+  /**
+   * The latest Raft term reported by any node. Initially NaN, so that the first reported term does not look
+   * like a leader change.
+   */
   term = Number.NaN;
-  /** The members that a node last reported. */
+  /** The most recently reported cluster members. */
   members: readonly MemberView[] = [];
   readonly #host: ClientHost;
   readonly #endpoints: () => readonly string[];
@@ -49,12 +52,12 @@ export class FailoverWatch {
     this.#onFailover = onFailover;
   }
 
-  /** Watches on behalf of an attempt, until the returned function is called. */
+  /** Monitors a slow attempt for a failover until the returned function is called. */
   add(slow: SlowAttempt): () => void {
     this.#slow.add(slow);
     if (this.#polling === undefined) {
       this.#polling = new AbortController();
-      // The loop ends only by being aborted.
+      // Ignore the rejection, which only means that polling was aborted.
       this.#pollUntil(this.#polling.signal).catch(() => undefined);
     }
     return () => {
@@ -84,7 +87,7 @@ export class FailoverWatch {
     const afterTerm = slow.reduce((least, { sentInTerm }) => Math.min(least, sentInTerm), Infinity);
     const used = this.members.find((member) => slow.some((one) => one.origin === originOf(member)));
     const query = `?afterTerm=${afterTerm}${used === undefined ? "" : `&member=${used.id}`}&pollMs=${pollMs}`;
-    // A client that knows neither the term nor the members has to fetch them first.
+    // A long poll needs the term and the member list. If either is unknown, fetch them first.
     const isHeld = !Number.isNaN(afterTerm) && this.members.length > 0;
     const request = {
       method: "GET",
@@ -97,8 +100,8 @@ export class FailoverWatch {
   }
 
   /**
-   * Ends the attempts at a replaced leader or a silent follower. Returns true if the view changed what the next
-   * poll asks for.
+   * Aborts the attempts that are pending on a deposed leader or an unresponsive follower. Returns true if the
+   * cluster view changes the parameters of the next poll.
    */
   #handleView(polled: string, { term, leader, members = [] }: Partial<ClusterView>): boolean {
     if (typeof term !== "number" || leader === undefined) return false;
@@ -113,7 +116,8 @@ export class FailoverWatch {
     const stranded = [...this.#slow].filter(({ origin }) => silent.includes(origin));
     if (replaced.length > 0 && leaderOrigin !== undefined && this.#endpoints().includes(leaderOrigin))
       this.#onFailover(leaderOrigin, true);
-    // The client may have used a follower because it cannot reach the leader, but it does reach `polled`.
+    // Fail over to the polled node, which is known to be reachable. The leader may not be, which could be why
+    // the client was using a follower.
     else if (stranded.length > 0) this.#onFailover(polled, false);
     for (const { giveUp } of new Set([...replaced, ...stranded])) giveUp();
     return outdated.length > 0 || hasLearnedMembers;
@@ -124,7 +128,10 @@ function originOf(member: MemberView | undefined): string | undefined {
   return nodeUrl(member?.http ?? "")?.origin;
 }
 
-/** Returns true if the node has no capacity for the poll, or is older than 0.3.0 and rejects its parameters. */
+/**
+ * Returns true if the node rejected the poll, either because it is overloaded or because it predates 0.3.0
+ * and does not support the parameters.
+ */
 function isRejection(result: Attempt | undefined): boolean {
   if (result?.kind === "response") return result.response.status === 422;
   return result?.kind === "failure" && result.failure.code === "overloaded";

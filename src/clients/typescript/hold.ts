@@ -173,7 +173,7 @@ export class Hold implements Lock, Dependent {
 
   #lossNow(): LockLostError | undefined {
     const { session } = this.#options;
-    // Reading `signal` has the side effect of checking the guard lock's deadline.
+    // Reading the guard lock's `signal` also makes that lock check its deadline.
     const guard = this.#guard?.signal;
     if (guard?.aborted === true) return guard.reason as LockLostError;
     const status = session.statusOf(this.claimId);
@@ -327,8 +327,8 @@ export class Hold implements Lock, Dependent {
   }
 
   async #write(lock: string, send: (hold: JobHold) => Promise<ApiResponse>): Promise<void> {
-    // Also check for a loss directly. `checkLoss` no longer detects one while a release is waiting for this
-    // write.
+    // Fall back to `#lossNow`, because `checkLoss` stops checking once `release` has been called, and a
+    // release may be waiting for this write.
     const loss = this.checkLoss() ?? this.#lossNow();
     if (loss !== undefined) throw loss;
     const response = await send(this.#noteHold(lock));
@@ -347,7 +347,7 @@ export class Hold implements Lock, Dependent {
   release(): Promise<void> {
     if (this.#releasing !== undefined) return this.#releasing;
     const loss = this.checkLoss();
-    // A listener of the loss may have called `release` already.
+    // `checkLoss` may have run an abort listener that already called `release`.
     this.#releasing ??= this.#release(loss);
     const { ended } = this.#options;
     if (ended === undefined || loss !== undefined) return this.#releasing;

@@ -266,7 +266,8 @@ class Client implements Holdfast {
   async #live(): Promise<ClientSession> {
     for (;;) {
       if (this.#closing !== undefined) throw new ClosedError("the client is closed");
-      // The check can finish after the session has opened, if an endpoint was slow to respond.
+      // Recheck for a cluster ID mismatch, which a slow endpoint may reveal only after the session has
+      // opened.
       if (this.#requests.mismatch !== undefined) throw failureOf(this.#requests.mismatch);
       const opening = this.#session ?? this.#open();
       this.#session = opening;
@@ -334,8 +335,8 @@ class Client implements Holdfast {
     if (as !== undefined) {
       const ofWork = isForWork && isOnlyPermits(wanted);
       if (owner !== undefined) owner.hasPermits ||= ofWork;
-      // Claims made inside this callback use the same owner. The cluster then knows that the waiting caller
-      // holds these permits.
+      // Once a callback holds permits, its nested claims use the same owner, so that the cluster knows that
+      // the permits stay held while those claims wait.
       const around = owner?.hasPermits === true ? owner.id : ownerOf(as);
       const named = { ...request, isOneOfMany: true, isForWork: ofWork, undoing: () => undefined };
       return acquire(this.#context(), {

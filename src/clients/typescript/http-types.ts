@@ -8,7 +8,9 @@ export interface ClientHttpRequest {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** True if the request is for this very node, so it must not use the connection to the leader. */
+  /**
+   * True if the addressed node must serve the request itself, so the connection to the leader is not used.
+   */
   readonly isDirect?: boolean;
   /** The transport sets `ending.end` to a function that aborts the request. */
   readonly ending?: Ending;

@@ -53,9 +53,9 @@ interface ClaimEnd {
    */
   readonly revision: number;
   /**
-   * The lease deadline just before the client learned of the claim's end. The hand-back period blocks other
-   * clients until this deadline (Guarantees §4). The response that reports the ended claim also renews the
-   * session, but does not extend this deadline.
+   * The lease deadline just before the client learned that the claim had ended. The cluster blocks other
+   * clients until this deadline (hand-back, Guarantees §4). The response that reports the ended claim renews
+   * the session, but does not extend this deadline.
    */
   readonly knownUntilMs: number;
   /** The operator's reason, if any. */

@@ -11,7 +11,10 @@ export type LockEventListener = (event: LockEvent | ReleaseEvent) => void;
 
 const lockChannel = channel("holdfast:lock");
 
-/** Returns undefined if there is no listener, which saves the request that looks up a waiter's blockers. */
+/**
+ * Creates the event listener for one acquisition. Returns undefined if there is no hook or subscriber, so
+ * that the caller can skip the request that looks up the blocking claims.
+ */
 export function createEventListener({ onLock, onRelease }: HoldfastOptions): LockEventListener | undefined {
   if (onLock === undefined && onRelease === undefined && !lockChannel.hasSubscribers) return undefined;
   return AsyncResource.bind((event: LockEvent | ReleaseEvent): void => {

@@ -78,8 +78,8 @@ function nameIn(field: unknown): string {
 }
 
 /**
- * Copies the blocking claims, if any, from `rejection` into `before`. `before` is the response that reported
- * the claim's end. `rejection` is the response to a retry of the same request.
+ * Adds the blocking claims, if any, to `before`, the response that reported that the claim had ended. They
+ * are copied from `rejection`, the response to a retry of the same request.
  */
 function withBlockers(before: ApiResponse, rejection: ApiResponse): ApiResponse {
   if (rejection.status !== 423 && problemOf(rejection).code !== "superseded") return before;

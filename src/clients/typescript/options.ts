@@ -115,8 +115,9 @@ export interface LockOptions {
   readonly latestNumber?: number | undefined;
   /**
    * A lock that this client already holds. If set, the call bypasses the queue for any lock that the client
-   * already holds in shared mode. Use this option when holding one item in a hierarchy and acquiring another.
-   * Queueing could deadlock there: clients that want the whole parent are already waiting for this client.
+   * already holds in shared mode. Use this option to lock a second item in a hierarchy while holding the
+   * first. Without it, the call could deadlock by queuing behind a client that wants the whole parent and is
+   * therefore waiting for this client.
    */
   readonly beside?: Pick<Lock, "claimId"> | undefined;
   /** Key-value pairs shown to clients that wait for this lock. */

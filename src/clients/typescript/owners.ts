@@ -16,7 +16,7 @@ export interface ClientOwner {
   tail: Promise<unknown>;
   /** All holds granted to this owner, some of which may have ended. */
   readonly holds: Set<Pick<Hold, "names" | "state">>;
-  /** True if this owner has acquired its own permits, even though the client is a named holder (`as`). */
+  /** True if this owner has acquired permits for itself rather than for the client's named holder (`as`). */
   hasPermits: boolean;
   /**
    * True once the owner's callback has finished. Async work that the callback left running no longer belongs
@@ -63,9 +63,9 @@ export class Owners {
 }
 
 /**
- * Returns the first of these names that the owner holds in any mode. The mode is ignored to prevent a
- * self-deadlock. The cluster would let an owner with a shared hold wait for an exclusive hold on the same
- * lock.
+ * Returns the first of `names` that the owner already holds, in any mode. The mode is ignored because the
+ * cluster would let an owner with a shared hold wait for an exclusive hold on the same lock, which would
+ * deadlock.
  */
 export function heldAlready({ holds }: ClientOwner, names: readonly string[]): string | undefined {
   for (const hold of holds) {

@@ -60,8 +60,9 @@ function renew(task: RenewalTask): void {
   });
 
   /**
-   * Reads the clocks before the lease, so that the main thread never overestimates how long a lease is valid.
-   * The main thread extrapolates from this clock reading, so its time never lags behind the worker's time.
+   * Reports the lease to the main thread, which extrapolates the time from the clock reading in the report.
+   * The clocks are read before the lease, so that the extrapolated time never lags behind the worker's and
+   * the main thread never overestimates how long the lease is valid.
    */
   const report = (): void => {
     const at = readHostClocks();

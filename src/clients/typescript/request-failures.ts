@@ -74,8 +74,8 @@ export class RequestFailures {
     this.count++;
     this.#isInDoubt ||= mayHaveHappened(failure);
     if (failure.via !== undefined) last.unreachedLeader = failure;
-    // A response from a node that is waiting to join must not replace a member's response. Such a node knows
-    // nothing about the cluster.
+    // Keep a member's response in preference to one from a node that is still waiting to join, because that
+    // node knows nothing about the cluster.
     if (kind === "responded" && (last.response?.isOutside !== false || failure.isOutside !== true))
       last.response = failure;
     // An attempt that was cut short by the request deadline is less informative than the previous attempt.

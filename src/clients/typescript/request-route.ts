@@ -35,7 +35,8 @@ export class RequestRoute {
     const via = this.#redirectedBy.at(-1);
     const isRedirect = result.kind === "redirect";
     const isDowngrade = isRedirect && isLessSecure(result.origin, origin);
-    // The follower may still reach the leader that this client cannot. If it redirects again, it cannot proxy.
+    // This client cannot reach the leader, but the follower may be able to, so ask it to proxy the request. A
+    // second redirect means that the follower cannot proxy.
     if (isRedirect && !this.passOn && this.#unreachable.has(result.origin)) {
       this.passOn = true;
       return undefined;

@@ -100,11 +100,11 @@ class RotatingRequests implements Requests {
   #hasResponded = false;
   #check: Promise<void> | undefined;
   readonly #watch: FailoverWatch;
-  /** How often the watch has moved this client to another node. */
+  /** How many times `FailoverWatch` has switched this client to another node. */
   #failovers = 0;
   /** The node that sent the last response, which is usually the leader. */
   #origin: string;
-  /** True if that node was asked to proxy, because the leader was unreachable. */
+  /** True if the node that sent the last response was asked to proxy, because the leader was unreachable. */
   #passOn = false;
 
   constructor(options: RequestsOptions) {
@@ -151,8 +151,8 @@ class RotatingRequests implements Requests {
       const failovers = this.#failovers;
       const limits = this.#limitsOf(route, limitMs);
       const result = await attempt(this.#host, origin, request, limits);
-      // Time beyond the attempt's timeout does not count against the request's time budget. An attempt
-      // overruns only when this process was busy.
+      // Charge the request's time budget at most the attempt's timeout. An attempt takes longer than that
+      // only if this process was too busy to run its timer.
       time.spend(Math.min(this.#nowMs() - sentMs, limitMs));
       if (limits.wasHeld) {
         failures.wasHeld = true;

@@ -77,8 +77,8 @@ export function namesIn(wanted: RequestedResources): readonly string[] {
 }
 
 /**
- * Returns the requested lock names, excluding semaphores. Only locks are included because an owner that
- * requests the same lock twice would wait for itself.
+ * Returns the names of the requested locks, for the self-deadlock check. Semaphores are excluded, because an
+ * owner may acquire permits from the same semaphore more than once.
  */
 export function locksIn(wanted: RequestedResources): readonly string[] {
   return resourcesIn(wanted).flatMap((resource) => ("lock" in resource ? [resource.lock] : []));

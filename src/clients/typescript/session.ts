@@ -269,8 +269,9 @@ export class ClientSession {
   }
 
   /**
-   * Returns the revision to send as `seen`. The revision excludes ended holds whose work is still running.
-   * The hand-back period then keeps other clients out until that work has stopped (Guarantees §4).
+   * Returns the revision to acknowledge as `seen`. It stops short of any ended hold whose work is still
+   * running, so that the cluster keeps blocking other clients until that work has stopped (hand-back,
+   * Guarantees §4).
    */
   #acknowledged(): number | undefined {
     if (!this.isOwn) return undefined;
@@ -419,9 +420,9 @@ export class ClientSession {
   }
 
   /**
-   * Returns all of this named holder's lost holds, but only if one of them was on a `wanted` name. Other
-   * clients may have acquired those locks since. This call also acknowledges the losses, so each is returned
-   * only once. The named holder can then acquire those locks again. Rejects with any error from `Requests`.
+   * If the named holder has lost a hold on any name in `wanted`, returns all of its lost holds. Other clients
+   * may have acquired those locks in the meantime. Also acknowledges the losses, so that each is returned
+   * only once and the named holder can acquire the locks again. Rejects with any error from `Requests`.
    */
   async takeLost(wanted: readonly string[]): Promise<readonly EndedHold[]> {
     const renew = (body: Readonly<Record<string, unknown>>) =>

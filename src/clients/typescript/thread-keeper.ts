@@ -28,8 +28,7 @@ export interface RenewalTask {
 }
 
 /**
- * The lease state as reported by the worker. `lease.nowMs` is the time at which `at` was read, or slightly
- * later.
+ * The lease state as reported by the worker. `at` is a clock reading taken at or just before `lease.nowMs`.
  */
 export interface LeaseReport {
   readonly at: ClockSample;

@@ -49,8 +49,8 @@ export interface WebLocks {
 
 export interface WebLocksOptions {
   /**
-   * Must treat each call as a separate owner. In the specification, a request made inside a callback queues
-   * like any other, even for the lock that the callback holds.
+   * The implementation must treat each call as a separate owner. The Web Locks specification queues a request
+   * made inside a callback like any other, even if the callback holds the requested lock.
    */
   readonly withLock: <T>(name: string, options: LockOptions, work: Work<T>) => Promise<T>;
   /** Sends a GET request. Rejects like the client's other calls. */

@@ -50,9 +50,7 @@ const resources: Shape<readonly ResourceRequest[]> = {
 };
 
 const keyChangeKinds = ["same", "freed", "changed", "new"] as const satisfies readonly KeyChange["fate"][];
-/**
- * The encoded value for a `leaseMs` of `kept`. It cannot collide with a real lease, which is at least 1 ms.
- */
+/** Sentinel that encodes `leaseMs: "kept"`. It cannot collide with a real lease, which is at least 1 ms. */
 const leaseKept = 0;
 
 /** A lease and a value are encoded only for a `changed` or `new` key. */

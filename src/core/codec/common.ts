@@ -12,7 +12,7 @@ const idMax = 64;
 const ownerMax = 256;
 const latestMax = 128;
 const noteMax = 1_024;
-/** A realm consists of a token name, a space and a timestamp. */
+/** Maximum length of a realm, which identifies a token by its name, a space and its creation time. */
 const realmMax = 96;
 
 export const count = integer();
@@ -57,7 +57,7 @@ function readPairs(fields: Fields): Metadata {
   });
 }
 
-/** A claim's terms, in encoding order. */
+/** A claim's terms (its options other than the resources), in encoding order. */
 export const terms = {
   lockDelayMs: maybe(count),
   maxHoldMs: maybe(atLeastOne),

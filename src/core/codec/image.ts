@@ -119,8 +119,8 @@ const firstTerms = record(
   Object.fromEntries(Object.keys(laterTerms).map((key) => [key, undefined])),
 );
 /**
- * Listed explicitly rather than taken from `laterTerms`. These fields are in the middle of a claim record,
- * where new fields cannot be added.
+ * The subset of `laterTerms` that is encoded in the middle of a claim record. The fields are listed
+ * explicitly, because adding one at this position would break the format.
  */
 const middleTerms = record<Pick<ClaimTerms, "minHoldMs" | "beside" | "latest" | "latestSince">>({
   minHoldMs: laterTerms.minHoldMs,
@@ -175,7 +175,10 @@ const marksOrNone: typeof marks = {
 };
 
 const ids = list(id);
-/** Placeholder for a claim field that is encoded after the later terms (`lastFields`). */
+/**
+ * Placeholder that encodes nothing, for a claim field that is encoded at the end of the record
+ * (`lastFields`).
+ */
 const deferred: Shape<undefined> = { write: () => undefined, read: () => undefined };
 const slots = added(list(list(count)));
 

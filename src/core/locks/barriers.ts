@@ -1,8 +1,8 @@
 /**
- * Barriers: a hold that ends uncleanly is followed by a lock-delay (Chubby §2.4), and in some cases also by a
- * hand-back period. The hold's resources are not granted again until both have elapsed. The old holder may
- * still be acting on those resources (I8). A barrier left by a shared hold blocks only exclusive claims. See
- * Guarantees §4 and §5.
+ * Barriers keep a resource unavailable after a hold ends uncleanly, because the old holder may still be using
+ * it (I8). A barrier lasts for the lock-delay (Chubby §2.4), and in some cases also for a hand-back period,
+ * which gives the holder time to learn of the loss. A barrier left by a shared hold blocks only exclusive
+ * claims. See Guarantees §4 and §5.
  */
 import { assert, present } from "../../base/assert.ts";
 import { extraResourcesLength } from "./memory-usage.ts";
@@ -32,10 +32,10 @@ export function barrierEnd({ delayUntil, handBackUntil }: Barrier): number {
 export const noBarriers: Barriers = new Set();
 
 /**
- * Raises a barrier after a hold ends uncleanly or before its minimum hold time. Returns false if the barrier
- * would already have expired. `delayUntil` is the cluster time at which both the lock-delay and the minimum
- * hold time have elapsed. Until `handBackUntil`, the client may still consider the hold valid. That value is
- * 0 if there is no hand-back period.
+ * Creates a barrier for a hold that ended uncleanly or before its minimum hold time. Returns false if the
+ * barrier would already have expired. `delayUntil` is the cluster time at which both the lock-delay and the
+ * minimum hold time have elapsed. `handBackUntil` is the time until which the client may still consider the
+ * hold valid, or 0 if there is no hand-back period.
  */
 export function raiseBarrier(
   state: LockState,
@@ -120,8 +120,8 @@ export function acknowledgeEnd(state: LockState, { grant }: Claim, touched: Touc
 }
 
 /**
- * Returns the mode of the ended holds that left barriers on this lock, or undefined if there are none. All
- * such holds have the same mode. An exclusive claim is granted only when there is no barrier, and an
+ * Returns the mode of the ended holds that left barriers on this lock, or undefined if there are none. These
+ * holds all have the same mode, because an exclusive claim is granted only when there is no barrier, and an
  * exclusive hold's barrier blocks all grants.
  */
 export function barrierMode(lock: Lock): Lock["mode"] {
@@ -133,8 +133,8 @@ export function barrierMode(lock: Lock): Lock["mode"] {
 }
 
 /**
- * Returns why barriers block a claim, and until when. `availableAt` is the cluster time at which expiring
- * barriers free the lock. For a semaphore, it is the time at which they free `permits` permits.
+ * Returns why a resource's barriers block a claim, and until when. `availableAt` is the cluster time at which
+ * enough barriers will have expired to free the lock or, for a semaphore, `permits` permits.
  */
 export function barrierBlock(
   resource: Resource,
@@ -171,8 +171,8 @@ export function lastHoldOf({ claims, remembered }: ReadableState, { barriers }: 
     // A later claim may have reused the ID.
     return claim?.grant?.fence === fence ? claim : undefined;
   }
-  // An ended claim stays in the busy set, rather than the remembered set, until its session acknowledges that
-  // the claim has ended.
+  // Search the unpacked claims first, because an ended claim moves to `remembered` only after its session has
+  // acknowledged the end.
   for (const claim of claims.busy()) if (claim.grant?.fence === fence) return claim;
   return remembered.withFence(fence);
 }

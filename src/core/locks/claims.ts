@@ -60,17 +60,18 @@ export function acquire(state: LockState, command: AcquireCommand, touched: Touc
 }
 
 /**
- * Returns an unacknowledged lost hold on any of the requested resources. The next process to request the
- * resource must learn of the loss and acknowledge it. This applies even if a different process of the same
- * named holder lost the hold (Guarantees §9).
+ * Returns a lost hold on any of the requested resources, if the loss has not been acknowledged yet. The next
+ * process of the named holder to request the resource must acknowledge the loss, even if a different process
+ * lost the hold (Guarantees §9).
  */
 function unacknowledgedLoss({ unseenEnds }: Session, wanted: readonly ResourceRequest[]): Claim | undefined {
   return unseenEnds.find(({ asked }) => asked.some(({ name }) => wanted.some((one) => one.name === name)));
 }
 
 /**
- * Checks an unknown claim ID of the form `<ref>_<n>`. With the session's own ref, any n up to the highest
- * forgotten n is rejected as already used. With another session's ref, the ID is rejected as reserved.
+ * Returns a conflict if an unknown claim ID of the form `<ref>_<n>` cannot be used. That is the case if `ref`
+ * belongs to another session, or if it is this session's ref and `n` does not exceed the highest `n` among
+ * the session's forgotten claims.
  */
 function claimIdConflict(state: LockState, session: Session, claimId: string): Outcome | undefined {
   const ordinal = ordinalOf(session.ref, claimId);
@@ -110,8 +111,8 @@ function wasRejected({ end }: Claim): boolean {
 }
 
 /**
- * A claim cancelled before its acquire command arrived matches any acquire command. Such a claim has no
- * recorded request.
+ * Returns true if the command is a retry of the request that created the claim. A claim that was cancelled
+ * before its acquire command arrived has no recorded request, so it matches any command.
  */
 function isSameRequest(claim: Claim, command: AcquireCommand): boolean {
   if (claim.asked.length === 0) return true;
@@ -124,8 +125,8 @@ function isSameRequest(claim: Claim, command: AcquireCommand): boolean {
 
 /**
  * Compares two resource requests. Ignores the capacity, which describes the semaphore rather than the claim's
- * share of it. Also ignores whitespace around a name, because the lock with the untrimmed name may no longer
- * exist.
+ * share of it. Also ignores whitespace around a name, because a retry may resolve to the trimmed name once
+ * the lock with the untrimmed name no longer exists.
  */
 function isSameResource(first: ResourceRequest, second: ResourceRequest | undefined): boolean {
   if (second === undefined || trimName(first.name) !== trimName(second.name)) return false;
@@ -154,8 +155,8 @@ function acquireNew(state: LockState, session: Session, command: AcquireCommand,
     const claimed = resolveRequest(state, request);
     if ("kind" in claimed) return deny(state, session, command, claimed);
     resources.push(claimed);
-    // The claim may have created this resource record. Touching the record drops it if the claim is neither
-    // granted nor queued.
+    // This request may have just created the resource. Add it to `touched` so that it is deleted again if the
+    // claim is neither granted nor queued.
     touched.add(claimed.resource);
   }
   const terms = termsOf(isBesideHold(state, session, command) ? command : { ...command, beside: undefined });
@@ -227,8 +228,8 @@ function isSamePart(claimed: ClaimedResource, other: ClaimedResource | undefined
 }
 
 /**
- * Ends the older claim and gives its queue position to the newer one. Returns the claim immediately behind
- * that position in each of the newer claim's queues.
+ * Ends the older claim and gives its queue position to the newer one. Returns the older claim's successor in
+ * each queue, so that the newer claim can be inserted before it.
  */
 function supersede(
   state: LockState,
@@ -284,8 +285,8 @@ function lostOutcome(claim: Claim): Outcome {
 
 /**
  * Ends the caller's own claim, whether held or waiting. The command identifies a claim rather than a lock, so
- * a delayed retry cannot release a newer hold (etcd #22082). An unknown ID is remembered as cancelled. An
- * in-flight acquire request with that ID then cannot be granted.
+ * a delayed retry cannot release a newer hold (etcd #22082). An unknown ID is recorded as cancelled, so that
+ * an in-flight acquire request with that ID cannot be granted later.
  */
 export function release(state: LockState, command: ReleaseCommand, touched: Touched): Outcome {
   const session = findSession(state, command.sessionId);

@@ -121,8 +121,8 @@ export interface CloseSessionCommand {
   readonly kind: "close-session";
   readonly sessionId: string;
   /**
-   * The session's creation time. It prevents a delayed duplicate of the command from closing a later session.
-   * This is needed because a named holder's session ID can be reused.
+   * The session's creation time. A named holder's session ID can be reused, so without this field a delayed
+   * duplicate of the command could close a later session.
    */
   readonly createdWallMs?: number | undefined;
 }
@@ -177,8 +177,8 @@ export interface ClaimTerms {
    */
   readonly latest?: string | undefined;
   /**
-   * The revision of the original claim, which determines this claim's age. Set when a claim is resubmitted
-   * after losing its queue position.
+   * For a claim that is resubmitted after losing its queue position, the revision of the original claim. Used
+   * to decide which of two claims with the same `latest` key is newer.
    */
   readonly latestSince?: number | undefined;
   /**
@@ -251,8 +251,8 @@ export interface WriteNoteCommand {
   /** An empty string removes the note. */
   readonly text: string;
   /**
-   * Rejects the write if the claim changed after this revision, so that a delayed duplicate cannot overwrite
-   * a newer note.
+   * The write is rejected if the claim changed after this revision, so that a delayed duplicate cannot
+   * overwrite a newer note.
    */
   readonly seen: number | undefined;
   /**
@@ -369,7 +369,7 @@ export interface KeyChange {
    * different value or lease.
    */
   readonly fate: "same" | "freed" | "changed" | "new";
-  /** Empty when `fate` is `same` or `freed`. */
+  /** The key's new value. Empty if the key is unchanged (`same`) or deleted (`freed`). */
   readonly value: Metadata;
   /**
    * Lease duration, measured from the entry's time, or undefined for no lease. `kept` leaves the lease of a

@@ -1,9 +1,9 @@
 /**
- * A binary heap of deadline marks. Marks are ordered by time, kind and ID, so deadlines fire in the same
- * order on every replica (Guarantees rule 4). A mark is only a hint. The actual deadline is stored in the
- * record and may have moved since the mark was added. Renewing a session therefore does not touch the heap.
- * Marks are never part of the state hash. Invariant: every deadline has a mark at or before it. No deadline
- * can therefore be due unless the first mark is due.
+ * A binary heap of deadline marks, which work like timers. Marks are ordered by time, kind and ID, so
+ * deadlines fire in the same order on every replica (Guarantees rule 4). A mark is only a hint and is not
+ * part of the state hash. The actual deadline is stored in its record, so renewing a session can move the
+ * deadline without touching the heap. Invariant: every deadline has a mark at or before it, so no deadline is
+ * due unless the first mark is.
  */
 import { compareStrings } from "../../base/order.ts";
 import { Heap } from "./heap.ts";

@@ -4,8 +4,8 @@
  * checked, and no hold is ever revoked. See `owner` in Guarantees §3.
  *
  * The search visits only waiting claims, plus the holders and queues of the resources that those claims wait
- * for. It skips the owners' other holds, because visiting them could make members diverge. Those holds may be
- * stored in packed form on one member but not on another.
+ * for. It skips the owners' other holds, because they may be stored in packed form on some members only, and
+ * visiting them could make the members diverge.
  */
 import { isWaitOf, ownerOf, servedBy, serves } from "./owners.ts";
 import {
@@ -23,8 +23,8 @@ import { blockerOf, claimedPartOf, isExclusive, isJoined } from "./resources.ts"
 /** The search gives up after visiting this many claims. The claim then waits until its deadline as usual. */
 const visitsMax = 20_000;
 /**
- * A lower limit applies to a named holder. Its processes may be waiting for thousands of resources, which
- * makes each visit slower.
+ * The search limit for a named holder. It is lower because the holder's processes may be waiting for
+ * thousands of resources, which makes each visit slower.
  */
 const namedHolderVisitsMax = 5_000;
 /** A rejection lists at most this many claims of a wait-for cycle. */
@@ -55,8 +55,8 @@ export function deadlockOf(state: LockState, claim: Claim, rival?: Claim): Claim
  * Otherwise there can be no cycle.
  */
 function isOwnerWaitedFor(claim: Claim): boolean {
-  // The named holder may be granted another resource that it is waiting for. It would then keep that resource
-  // for as long as this claim waits.
+  // For a named holder, waiting claims count as well as holds. One of them may be granted first, and would
+  // then stay held for as long as this claim waits.
   if (claim.session.isOneHolder) return claim.session.owners.size > 0;
   for (const hold of ownerOf(claim)?.holds ?? [])
     for (const { resource } of hold.resources)
@@ -66,7 +66,9 @@ function isOwnerWaitedFor(claim: Claim): boolean {
 
 const noClaims: readonly Claim[] = [];
 
-/** The part of a resource that is held by stuck owners. */
+/**
+ * The holds on a resource whose owners are stuck, that is, waiting for a claim not yet shown to be grantable.
+ */
 interface StuckHolds {
   readonly holds: readonly Claim[];
   readonly isExclusive: boolean;
@@ -93,7 +95,7 @@ class DeadlockSearch {
   readonly #grantedToNamed = new Map<Resource, Claim[]>();
   /** The waiting claims of each owner visited so far. */
   readonly #waits = new Map<Owner, readonly Claim[]>();
-  /** For each owner's list of waiting claims: how many leading claims are known not to be stuck. */
+  /** For each owner's list of waiting claims, the length of the prefix that is known to be grantable. */
   readonly #free = new Map<readonly Claim[], number>();
   /** If false, the search assumes that the new claim's owner releases all its holds. */
   #isOwnKept = true;
@@ -112,7 +114,10 @@ class DeadlockSearch {
    */
   reach(): ReadonlySet<Resource> | undefined {
     const reached = new Set(this.#claim.resources.map(({ resource }) => resource));
-    /** Waiters whose resources are already in `reached`. A multi-resource claim waits in several queues. */
+    /**
+     * Waiters whose resources have already been added to `reached`. Needed because a multi-resource claim
+     * appears in several queues.
+     */
     const known = new Set<Claim>();
     const addAllOf = (waiting: Claim | undefined): void => {
       if (waiting === undefined || known.has(waiting)) return;
@@ -123,7 +128,7 @@ class DeadlockSearch {
     const follow = (holder: Claim): void => {
       const waits = this.#waitsOf(holder);
       if (followed.size === followed.add(waits).size) return;
-      // One visit was already counted for the holder.
+      // Count one visit per waiting claim, minus the one already counted for the holder.
       this.#visitsLeft -= Math.max(0, waits.length - 1);
       if (this.#visitsLeft >= 0) for (const waiting of waits) addAllOf(waiting);
     };
@@ -137,8 +142,8 @@ class DeadlockSearch {
       for (const waiting of resource.queue) {
         if (--this.#visitsLeft < 0) return undefined;
         addAllOf(waiting);
-        // If this claim is granted, its named holder keeps the resources for as long as any of the holder's
-        // other claims is waiting.
+        // Follow a named holder's other waiting claims too. Once this claim is granted, it stays held for as
+        // long as any of them is waiting.
         if (waiting.session.isOneHolder) follow(waiting);
       }
     }
@@ -221,8 +226,8 @@ class DeadlockSearch {
   }
 
   /**
-   * Treats the claim as held by its named holder, which also unblocks that holder's other claims for the same
-   * resources.
+   * Simulates granting the claim to its named holder. This also unblocks that holder's other claims for the
+   * same resources.
    */
   #grantToNamedHolder(claim: Claim): void {
     for (const { resource } of claim.resources) {
@@ -310,7 +315,7 @@ class DeadlockSearch {
 }
 
 /**
- * Returns true if a waiting claim's share of a resource could be granted once everything except `kept` has
+ * Returns true if the requested lock or permits could be granted once all holds except those in `kept` have
  * been released.
  */
 function fits(claimed: ClaimedResource, kept: StuckHolds): boolean {

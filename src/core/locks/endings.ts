@@ -31,9 +31,9 @@ import { namesVersion } from "./versions.ts";
 const noResources: readonly ClaimedResource[] = [];
 
 /**
- * Each time a claim is remembered, at most this many old claims are forgotten per resource in that claim.
- * This limit applies separately to the session and the cluster. After a retention limit is lowered, the
- * number of remembered claims therefore shrinks gradually.
+ * Maximum number of old ended claims to evict for each resource of a newly ended claim. Applies separately to
+ * the session's history and the cluster's. The history therefore shrinks gradually after its retention limit
+ * is lowered.
  */
 const forgetBatchMax = 8;
 
@@ -103,10 +103,11 @@ export function endDueClaimsOf(state: LockState, session: Session, until: number
 
 /**
  * Expires a session whose deadline has passed, unless the failover grace period extends the deadline. The
- * grace period starts with the leader's term, so an election does not expire the session. A per-session
- * budget limits the grace period, so repeated elections do not keep the session alive forever (Guarantees
- * rules 4 and 6). The expiry is recorded at the deadline, no matter how late this function runs. Claims that
- * are due before the session are ended first. Their hand-back period then covers only the old lease.
+ * grace period starts with the leader's term, so that an election does not expire the session. It is capped
+ * by a per-session budget, so that repeated elections cannot keep the session alive forever (Guarantees rules
+ * 4 and 6). Claims that were due before the session are ended before the extension, so that their hand-back
+ * period covers only the old lease. The expiry is recorded at the deadline, no matter how late this function
+ * runs.
  */
 export function endSessionIfDue(state: LockState, session: Session, touched: Touched): void {
   if (session.expiresAt > state.now) return;
@@ -149,7 +150,7 @@ export function endSession(
   const { reason, at, note } = details;
   session.end = { reason, at, wallMs: state.wallMs, revision: state.revision, note };
   let isLost = session.unseenEnds.length > 0;
-  // Once a session has ended, it is no longer notified about claims that ended earlier.
+  // An ended session receives no more notifications, so stop waiting for it to acknowledge its ended claims.
   for (const claim of session.unseenEnds) rememberEnded(state, claim);
   session.unseenEnds = [];
   state.sessions.delete(session.id);
@@ -190,7 +191,7 @@ export function endClaim(
     readonly at: number;
     /** Why the claim was not granted. */
     readonly refusal?: ClaimRejection | undefined;
-    /** Refers to the existing hold that the waiter should use instead. */
+    /** Identifies the existing hold that already satisfies this claim, for the client to use instead. */
     readonly denial?: Denial | undefined;
     /**
      * True if the grant was never reported to the client. The session is still notified that the claim ended,
@@ -247,8 +248,8 @@ export function endClaim(
   if (!hasBarrier) for (const claimed of resources) freeSlots(claimed);
   // A Redis request has no claim ID and cannot be retried, so the claim need not be remembered.
   if (isKey(claim)) return state.table.drop(claim);
-  // A live session is notified about the ended claim until the session acknowledges the end. An ended session
-  // is notified only of its own end.
+  // Keep reporting the ended claim to a live session until the session acknowledges it. An ended session is
+  // told only that the session itself has ended.
   const mustNotify = isHandedBack || isHolderGone || details.isUnheard === true;
   if (mustNotify && session.end === undefined) session.unseenEnds.push(claim);
   else rememberEnded(state, claim);
@@ -263,14 +264,16 @@ export function rememberEnded(state: LockState, claim: Claim): void {
   claim.revocation = undefined;
   state.table.remember(claim);
   const count = forgetBatchMax * Math.max(1, claim.asked.length);
-  // An ended session keeps the claims that it had when it ended. Only the cluster-wide limit applies to them.
+  // The per-session retention limit does not apply to an ended session. Only the cluster-wide limit evicts
+  // its claims.
   if (session.end === undefined) forgetBeyond(state, rememberedClaimsPerSession, count, session);
   forgetBeyond(state, rememberedClaims, count);
 }
 
 /**
- * Forgets up to `count` of the oldest ended claims, stopping once only `max` remain. Applies either to one
- * session or to all sessions. For IDs of the form `<ref>_<n>`, records the highest n so that no ID is reused.
+ * Evicts up to `count` of the oldest ended claims, stopping once only `max` remain. Applies to `onlySession`
+ * if given, and otherwise to all sessions. For IDs of the form `<ref>_<n>`, records the highest evicted n so
+ * that the ID cannot be reused.
  */
 export function forgetBeyond(state: LockState, max: number, count: number, onlySession?: Session): void {
   for (let i = 0; i < count; i++) {

@@ -40,8 +40,7 @@ function endMarked(state: LockState, { kind, id }: DeadlineMark, touched: Touche
 
 /** Handles all expired deadlines, ignoring the work budget. */
 export function sweepAll(state: LockState): void {
-  // The budget is stored in snapshots, so every member must set it. That includes members with no expired
-  // deadline marks.
+  // Set the budget even if nothing is due. It is stored in snapshots, so it must be the same on all members.
   state.budgetLeft = Number.MAX_SAFE_INTEGER;
   sweep(state);
 }
@@ -114,8 +113,8 @@ export function endDueAround(state: LockState, sessionId: string | undefined, to
 export function endDueIn(state: LockState, resource: Resource | undefined): void {
   if (resource === undefined || !state.deadlines.isBehind(state.now)) return;
   const touched = new Set([resource]);
-  // Also visit the other resources of waiting multi-resource claims. Processing the deadlines on those
-  // resources could remove such a claim from this queue.
+  // Also visit the other resources of any multi-resource claim in the queue, because handling their deadlines
+  // could remove that claim from this queue.
   const related = new Set([resource]);
   const { settled } = state;
   for (const current of related) {
@@ -153,8 +152,8 @@ function deadlineOf(state: LockState, { kind, id }: DeadlineMark): number | unde
 }
 
 /**
- * Returns true if the first mark still matches its deadline. Otherwise moves a session's mark to the new
- * deadline, or removes any other mark.
+ * Returns true if the first mark in the heap still matches its record's deadline. Otherwise removes the stale
+ * mark and, for a session, adds a new one at the current deadline.
  */
 function validateFirstMark(state: LockState, first: DeadlineMark): boolean {
   const at = deadlineOf(state, first);

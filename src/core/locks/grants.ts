@@ -33,7 +33,7 @@ export function enqueue(state: LockState, claim: Claim, before: readonly (Claim 
     joinQueue(claim, claimed, before[at++]);
     claimed.resource.revision = state.revision;
   }
-  // Make sure that the claim gets checked. It may have been inserted among the skipped waiters.
+  // The claim may have been inserted among the waiters that queue scans skip, so mark it to be checked.
   if (before.length > 0) wake(state, claim);
   state.changes.push({ claim, state: "waiting" });
 }
@@ -119,9 +119,9 @@ export function grantAvailable(state: LockState, touched: Touched): void {
 }
 
 /**
- * Grants claims until no more are grantable. Returns false if the caller must run another round, which
- * happens in two cases. Either the next claim (a multi-resource claim or one behind it) is due, or a grant
- * has ended a named holder's other waiting claims.
+ * Grants claims until no more are grantable. Returns false if it stopped early and the caller must run
+ * another round. That happens if the next claim (a multi-resource claim or one behind it) has expired, or if
+ * a grant has ended a named holder's other waiting claims.
  */
 function grantUntilDue(state: LockState, touched: Touched): boolean {
   const isBehind = state.deadlines.isBehind(state.now);
@@ -138,8 +138,8 @@ function grantUntilDue(state: LockState, touched: Touched): boolean {
     next.add(claim);
     if (!isBehind || Math.min(claim.session.expiresAt, ownDeadline(claim)) > state.now) return;
     isAnyDue = true;
-    // In earlier versions, grantable claims in the other queues kept waiting until another command touched
-    // the same resource.
+    // Preserve the behavior of earlier versions, which left grantable claims in the other queues waiting
+    // until another command touched their resource.
     if (state.version < allQueuesVersion) touched.add(resource);
   };
   touched.forEach(addNextOf);

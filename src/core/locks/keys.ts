@@ -32,9 +32,9 @@ import { sharesVersion, trimmedNamesVersion } from "./versions.ts";
 const neverMs = 2 ** 52;
 
 /**
- * TTL of the session that holds all keys. A leader change extends key leases by at most a quarter of this
- * TTL. That is how often the leader logs the cluster time while keys exist. The TTL itself never causes a key
- * to expire.
+ * TTL of the session that holds all Redis keys. It never causes a key to expire, but while keys exist, the
+ * leader logs the cluster time every quarter of this TTL. A leader change therefore extends key leases by at
+ * most that interval.
  */
 const keysTtlMs = 15_000;
 
@@ -63,8 +63,8 @@ function quotaFor(state: LockState, added: number): Outcome | undefined {
   const settings = present(state.settings, "settings");
   const { claims } = settings;
   const keys = state.sessions.get(keysSessionId)?.claims.size ?? 0;
-  // The lock machine does not know which token created a key. If access tokens exist, all keys together are
-  // therefore limited to as many claims as one token may have.
+  // The lock machine does not know which access token created a key. So if any tokens exist, the default
+  // per-token claim limit applies to all keys combined.
   const isShared = state.version >= sharesVersion && state.tokens.size > 0;
   const keysMax = isShared ? limitsOf(settings).claims : claims;
   if (keys + added > keysMax) return { kind: "quota", limit: "claims", max: keysMax };
@@ -80,8 +80,8 @@ function isApplicable(state: LockState, { name, seen, fate }: KeyChange): boolea
   if ((resource?.revision ?? 0) !== seen) return false;
   const holder = resource?.holders.first();
   if (fate === "same") return true;
-  // The leader may have chosen an untrimmed name just before the lock machine version was raised. If so, the
-  // change is rejected and the leader retries with the escaped name.
+  // Reject a new key with an untrimmed name, which the leader may have chosen just before the lock machine
+  // version was raised. The leader then retries with the escaped name.
   if (resource === undefined && fate === "new")
     return state.version < trimmedNamesVersion || trimName(name) === name;
   const isUncontended = resource?.kind === "lock" && resource.queue.size + resource.barriers.size === 0;

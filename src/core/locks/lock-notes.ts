@@ -27,7 +27,8 @@ export function writeNote(state: LockState, command: WriteNoteCommand): Outcome 
   }
   const next = noteAfterWrite(state, target, command);
   if (isSameText && next.keys === known.keys && command.isKey !== true) {
-    // Advance the revision, so that an in-flight write with the same `seen` cannot be applied after this one.
+    // Advance the revision even though the note is unchanged, so that an in-flight write with the same `seen`
+    // cannot be applied after this one.
     if (seen !== undefined && claim.revision <= seen) claim.revision = state.revision;
     return { kind: "noted", claim };
   }
@@ -72,8 +73,8 @@ export function reserveNote(state: LockState, command: ReserveNoteCommand): Outc
   const { text, isKey } = command;
   if (text === known.text || (isKey && hasKey(known.keys, text)))
     return { kind: "note-reserved", claim, isDone: true };
-  // Add the old key to the recorded keys, because this job is about to overwrite the note. A 0.2.0 client
-  // records its key as a plain note.
+  // A 0.2.0 client stores its job key as a plain note. This job is about to overwrite the note, so add the
+  // old one to the recorded keys first.
   const isPlainKey = isKey && known.text !== "" && known.isProgress !== true;
   const next = {
     ...known,

@@ -101,9 +101,10 @@ export function apply(state: LockState, entry: AppliedEntry, known = newestVersi
 
 function applyCommand(state: LockState, command: Command | undefined): Outcome {
   if (command === undefined) {
-    // This no-op entry starts a term, and failover grace is measured from it. The entry repeats the previous
-    // timestamp, so no time passes. The work budget may have left expired deadlines unhandled. Those belong
-    // to the previous term, so they are handled first and get no grace period.
+    // This is the no-op entry that starts a term, and the failover grace period is measured from it. No time
+    // passes, because the entry repeats the previous timestamp. Any expired deadlines that are still
+    // unhandled because of the work budget belong to the previous term, so handle them first, without a grace
+    // period.
     if (state.settings !== undefined) sweepAll(state);
     state.termStart = state.now;
     return { kind: "done" };
@@ -221,8 +222,7 @@ function setSettings(state: LockState, { changes }: SetSettingsCommand): Outcome
 }
 
 /**
- * Returns the maximum interval between logged timestamps. The limit applies while any deadline depends on
- * cluster time (Guarantees rule 5).
+ * Returns how often the leader must log the cluster time while any deadline is pending (Guarantees rule 5).
  */
 export function timeLogIntervalMs(state: LockState): number {
   let shortest = Infinity;

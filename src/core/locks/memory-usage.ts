@@ -25,7 +25,7 @@ export function claimTextLength(
 
 type Named = Pick<Resource, "name">;
 
-/** Approximate memory for a lock's record, in UTF-16 code units. */
+/** Approximate memory used by a lock's record, expressed as a string length in UTF-16 code units. */
 const recordLength = 256;
 
 /**

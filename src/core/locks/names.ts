@@ -8,10 +8,10 @@ import { oneHolderVersion, trimmedNamesVersion } from "./versions.ts";
 
 /**
  * Returns the trimmed name, unless a resource with the untrimmed name exists. Earlier versions treated
- * `nightly ` as a separate lock. The name resolves to that lock while the lock has a holder or waiter. This
- * stops a caller from acquiring the trimmed lock while the untrimmed one is held. A Redis key with the
- * untrimmed name is ignored. Otherwise two requests for the same name could get different locks: `nightly `
- * and `nightly`.
+ * `nightly ` and `nightly` as separate locks. While such an untrimmed lock has a holder or waiter, its name
+ * still resolves to it, so that a caller cannot bypass the holder by acquiring the trimmed lock. A Redis key
+ * with the untrimmed name is ignored, because otherwise two requests for the same name could get different
+ * locks.
  */
 export function resolveResourceName({ version, resources }: ReadableState, name: string): string {
   const trimmed = trimName(name);

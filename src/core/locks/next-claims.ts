@@ -1,8 +1,7 @@
 /**
  * Finds the waiting claims that can be granted next. Thousands of multi-resource claims may wait in one
- * lock's queue, each able to share that lock but blocked on another resource. To avoid rescanning them for
- * every entry, each is skipped once and is not checked again until a resource that blocked it becomes
- * available.
+ * lock's queue, each able to share that lock but blocked on another resource. To avoid rescanning such a
+ * claim for every entry, the scan skips it until a resource that blocked it becomes available.
  *
  *     queue of a lock = skipped waiters │ firstUnpassed …
  *
@@ -86,14 +85,16 @@ function maybeSkip(claim: Claim, resource: Resource): boolean {
 
 // ---- skipped waiters --------------------------------------------------------------------------------------
 
-/** Marks a skipped waiter so that it is checked again in the queues of all its locks. */
+/** Wakes a waiter that queue scans have been skipping, so that it is checked again in all of its queues. */
 export function wake({ awake }: LockState, claim: Claim): void {
   const turn = turnOf(claim);
   const index = indexAfter(awake, turn);
   if (awake[index - 1]?.claim !== claim) awake.splice(index, 0, { turn, claim });
 }
 
-/** Wakes the multi-resource claims that the resources in `state.eased` have unblocked. */
+/**
+ * Wakes the multi-resource claims that are grantable now that the resources in `state.eased` are available.
+ */
 function wakeEased(state: LockState): void {
   for (const resource of state.eased) {
     if (resource.severalWaiters === 0) continue;
@@ -116,8 +117,8 @@ function* unblockedWaiters(resource: Resource): Generator<Claim, void, undefined
 }
 
 /**
- * Returns this lock's next skipped waiter that has been woken. Considers only waiters with a queue ordering
- * key greater than `after`.
+ * Returns the next of this lock's skipped waiters that is marked to be checked again, starting after the
+ * queue ordering key `after`.
  */
 function nextAwake(state: LockState, { queue, firstUnpassed }: Lock, after: number): AwakeWaiter | undefined {
   wakeEased(state);
@@ -144,8 +145,8 @@ function indexAfter(awake: readonly AwakeWaiter[], turn: number): number {
 }
 
 /**
- * Removes the claims that are no longer grantable from the awake list. Call after a round of grants. The
- * remaining claims may still be granted while the current entry is applied.
+ * Removes the claims that are no longer grantable from `state.awake`, the list of waiters to check again.
+ * Call after a round of grants. The remaining claims may still be granted during the current entry.
  */
 export function pruneAwake(state: LockState): void {
   wakeEased(state);

@@ -22,7 +22,7 @@ export type Outcome =
   | { readonly kind: "claim"; readonly claim: Claim }
   /** The ID belongs to a different claim, or to a claim so old that it has been forgotten. */
   | { readonly kind: "claim-conflict"; readonly forgotten: boolean }
-  /** The claim ended without losing a hold, for example by release or cancellation. */
+  /** The claim ended normally, for example by release or cancellation, so no hold was lost. */
   | { readonly kind: "claim-ended"; readonly claim: Claim }
   /** The claim was held, and the hold ended without the client releasing it. */
   | { readonly kind: "claim-lost"; readonly claim: Claim; readonly reason: ClaimEndReason }
@@ -32,7 +32,10 @@ export type Outcome =
   | { readonly kind: "claim-unknown" }
   /** The owner already holds this lock in a mode that covers the requested one. */
   | { readonly kind: "already-held"; readonly claim: Claim }
-  /** The owner already has a waiting claim, and a thread can wait for only one at a time. */
+  /**
+   * The owner is already waiting for another claim. An owner is a thread, so it can wait for only one at a
+   * time.
+   */
   | { readonly kind: "already-waiting"; readonly claim: Claim }
   /**
    * An operator has revoked the claim. A waiting claim ends immediately; a hold ends immediately or after a
@@ -52,7 +55,7 @@ export type Outcome =
   | { readonly kind: "note-conflict"; readonly claim: Claim }
   /** The current note does not match `replaces`. Nothing was written. */
   | { readonly kind: "note-changed"; readonly claim: Claim }
-  /** If `isDone`, the work was already recorded and nothing was reserved. */
+  /** If `isDone` is true, the job has already been recorded as done and no space was reserved. */
   | { readonly kind: "note-reserved"; readonly claim: Claim; readonly isDone: boolean }
   | { readonly kind: "notes-removed"; readonly count: number }
   /**
@@ -66,8 +69,8 @@ export type Outcome =
   /** The semaphore has holders or waiters. */
   | { readonly kind: "in-use"; readonly semaphore: Semaphore }
   /**
-   * The session was killed, by this command or an earlier one. `vouched` is set if an operator asserted that
-   * the client has stopped, and holds the operator's reason.
+   * The session was killed, by this command or an earlier one. If the operator asserted that the client has
+   * stopped, `vouched` contains the operator's reason.
    */
   | { readonly kind: "session-killed"; readonly session: Session; readonly vouched?: string }
   | { readonly kind: "token"; readonly token: Token; readonly created: boolean }

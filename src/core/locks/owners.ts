@@ -24,7 +24,8 @@ import { holdsIn } from "./resources.ts";
 const namedHolderKey = "";
 
 /**
- * Returns the owner that holds the claim or would hold it. Returns undefined if the claim is its own owner.
+ * Returns the owner of a held or waiting claim. Returns undefined if the claim has no owner and therefore
+ * counts as its own thread.
  */
 export function ownerOf({ session, terms, asked }: Claim): Owner | undefined {
   return session.owners.get(keyOf(session, terms.owner, asked) ?? namedHolderKey);
@@ -46,7 +47,8 @@ function keysOfWait({ session, terms: { owner } }: Claim): readonly string[] {
 }
 
 /**
- * Returns true if the hold's owner will not release the hold for as long as the `waiting` claim is queued.
+ * Returns true if `waiting` blocks the owner of the given hold, so that the hold cannot be released while
+ * `waiting` is queued.
  */
 export function isWaitOf(waiting: Claim, { session, terms, asked }: Claim): boolean {
   const key = keyOf(session, terms.owner, asked);
@@ -144,8 +146,8 @@ export function namedHolderConflict(
     for (const hold of holdsIn(resource, session)) {
       if (!isSharedByNamedHolder(hold) || !hasPart(hold, request)) continue;
       if (covers(hold, asked)) return { kind: "already-held", claimId: hold.id };
-      // This hold covers only part of the request. Skip the hold if it lists every requested name. The client
-      // would mistake such a hold for one that covers the whole request.
+      // This hold covers only part of the request. Do not report it if it lists every requested name, because
+      // the client would then assume that it covers the whole request.
       if (asked.some(({ name }) => hold.asked.every((had) => had.name !== name))) partial ??= hold;
     }
   }

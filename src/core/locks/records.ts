@@ -95,8 +95,8 @@ export interface SessionEnd {
   /** The operator's reason if the session was killed, and otherwise empty. */
   readonly note: string;
   /**
-   * Set if a named holder lost holds when its session ended. Becomes `told` once one of its clients has
-   * acknowledged the loss.
+   * Set to `untold` if a named holder still held locks when its session ended uncleanly. Becomes `told` once
+   * one of the holder's clients has acknowledged the loss.
    */
   readonly lost?: "untold" | "told" | undefined;
 }
@@ -122,8 +122,8 @@ export interface Claim {
    */
   terms: ClaimTerms;
   /**
-   * Queue position inherited from a superseded claim. The value is the revision of the first claim that had
-   * the position. Set only while the claim is waiting.
+   * Queue position inherited from a superseded claim, given as the revision of the claim that first occupied
+   * it. Set only while the claim is waiting.
    */
   turn: number | undefined;
   /** Revision and cluster time of the acquire command. */
@@ -156,8 +156,8 @@ export interface Revocation {
 }
 
 /**
- * Orders a session's live claims, oldest first. An entry creates either one claim or several Redis keys. The
- * keys are granted immediately, so their increasing fencing tokens break the tie.
+ * Orders a session's live claims, oldest first. Only Redis keys can be created by the same entry, and they
+ * are granted immediately, so their fencing tokens break the tie.
  */
 export function compareAge(a: Claim, b: Claim): number {
   return a.enqueuedRevision - b.enqueuedRevision || (a.grant?.fence ?? 0) - (b.grant?.fence ?? 0);
@@ -379,8 +379,8 @@ export interface Barrier {
   /** Cluster time at which the lock-delay ends (Chubby §2.4). */
   readonly delayUntil: number;
   /**
-   * The session's lease expiry, in cluster time, as it stood when the hold ended. 0 if there is no hand-back,
-   * or once the session has acknowledged the end of the hold.
+   * End of the hand-back period, in cluster time: the lease expiry that the session had when the hold ended.
+   * 0 if there is no hand-back, or once the session has acknowledged that the hold ended.
    */
   handBackUntil: number;
   /** Realm of the session that held the resources. */
@@ -392,8 +392,8 @@ export interface Barrier {
   readonly claimId?: string;
   readonly session?: Session;
   /**
-   * True for a named holder's hand-back. Determined when the barrier is created, so that all members write
-   * the same state image.
+   * True if snapshots record the barrier's claim and session, which they do for a named holder's hand-back.
+   * Fixed when the barrier is created, so that all members write the same state image.
    */
   readonly isClaimStored?: boolean;
 }
@@ -414,7 +414,7 @@ export interface ClaimChange {
   readonly leftMs?: number;
   /** Present if the holder wrote this lock's note. */
   readonly noted?: { readonly name: string; readonly text: string };
-  /** True if a Redis key was set to another string, and kept its hold. */
+  /** True if a Redis key's string value was overwritten without starting a new hold. */
   readonly isOverwrite?: boolean;
 }
 
@@ -563,13 +563,13 @@ export interface LockNote {
   /** Keys of the completed `--once` jobs (`once-keys.ts`), or undefined if there are none. */
   readonly keys?: string | undefined;
   /**
-   * Reserved note length. Until the current hold ends, quotas cannot stop the holder from writing a note of
-   * this length and recording it as a key.
+   * Number of code units reserved for the note. Until the current hold ends, the holder can write a note of
+   * this length and record it as a job key, regardless of quotas.
    */
   readonly reserved?: number | undefined;
   /**
-   * True if the note was written under a reservation and not as a key. Such a note reports progress and is
-   * never recorded as a key.
+   * True for a progress note, which a running job wrote after reserving space. Such a note is never recorded
+   * as a job key.
    */
   readonly isProgress?: boolean | undefined;
 }

@@ -86,8 +86,8 @@ export function isUncontendedHold({ resources, state }: Claim): boolean {
 }
 
 /**
- * Returns true for a lock whose holder satisfies `isUncontendedHold`. Hashes and snapshots embed such a lock
- * in its holder's record.
+ * Returns true for an uncontended lock (`isUncontendedHold`), which hashes and snapshots embed in its
+ * holder's record.
  */
 export function isEmbeddedInHolder(resource: Resource): boolean {
   const holder = resource.holders.first();
@@ -227,9 +227,10 @@ function firstExclusive(lock: Lock): Claim {
 }
 
 /**
- * Returns true if the claim has `beside` set and its session's shared hold on this lock predates the claim.
- * Queuing such a claim would deadlock, because its own session blocks the waiters ahead. While the claim
- * waits, the result can change to false but never to true.
+ * Returns true if the claim may bypass this lock's queue: it has `beside` set, and its session held the lock
+ * in shared mode before the claim was made. Queuing such a claim would deadlock, because its own session
+ * blocks the waiters ahead of it. While the claim waits, the result can change from true to false but never
+ * back.
  */
 export function isJoined(lock: Lock, { session, terms, enqueuedRevision }: Claim): boolean {
   if (terms.beside === undefined || lock.mode !== "shared") return false;

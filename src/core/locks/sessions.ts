@@ -102,8 +102,9 @@ export function openSession(state: LockState, command: OpenSessionCommand, touch
 }
 
 /**
- * Reopens an ended session. The session still remembers its claims, so a delayed duplicate of a request
- * grants nothing. Another client may rely on the previous lease, so the expiry never moves earlier.
+ * Reopens an ended session. The session keeps its history of ended claims, so a delayed duplicate of an old
+ * request is not granted. The expiry never moves earlier, because another client may still rely on the
+ * previous lease.
  */
 function reopen(
   state: LockState,
@@ -213,8 +214,9 @@ export function keepAlive(state: LockState, item: KeepAliveItem, touched: Touche
     session.seen = item.seen;
     for (const claim of session.unseenEnds) {
       if (claim.revision > item.seen) continue;
-      // Other processes of a named holder may still be working under a revoked hold. Every process knows the
-      // max-hold deadline in advance, but some may not have learned of a revocation.
+      // One process cannot acknowledge a revocation for a whole named holder, because the others may not have
+      // learned of it and may still be working. A max-hold deadline is different, since every process knows
+      // it in advance.
       const isKnownToAll = claim.end?.reason !== "revoked" || !isNamedHolderSession(state, session.id);
       if (isKnownToAll) acknowledgeEnd(state, claim, touched);
       rememberEnded(state, claim);
@@ -252,7 +254,8 @@ export function closeSession(state: LockState, command: CloseSessionCommand, tou
   if (isNamedHolder) acknowledgeAll(state, ended, [], touched);
   if (end?.reason === "closed" || (isNamedHolder && end?.lost === undefined))
     return { kind: "session-closed", session: ended };
-  // The close response reports the loss to the caller, so the named holder can be used again.
+  // The close response reports the lost holds to the caller, which counts as acknowledging them. The named
+  // holder can then be used again.
   if (end?.lost === "untold") ended.end = { ...end, lost: "told" };
   return session;
 }
@@ -300,7 +303,8 @@ export function killSession(state: LockState, command: KillCommand, touched: Tou
   if (found.kind !== "session-ended" || end?.reason !== "killed") return found;
   const { session } = found;
   if (command.kind === "kill-gone-session") {
-    // The barriers of a forgotten hold can no longer be found.
+    // If any of the session's ended holds has been evicted, its barriers can no longer be found, so report
+    // the session as unknown.
     if (session.forgottenRevision >= end.revision) return { kind: "session-unknown" };
     endHandBacks(state, session, touched);
   }

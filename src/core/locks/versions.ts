@@ -36,7 +36,9 @@ export const slotsVersion = 5;
 /** First version with deadlock detection. */
 export const deadlocksVersion = 5;
 
-/** First version that continues granting in all queues when the next claim in one queue has expired. */
+/**
+ * First version in which an expired claim at the head of one queue does not hold up grants in other queues.
+ */
 export const allQueuesVersion = 6;
 
 /**

@@ -1,8 +1,8 @@
 /**
  * Stores claims as rows. A row has two strings, a few numbers, and a shared record. Claims share a record if
- * they have the same session, request shape and terms. An unpacked claim takes a dozen objects, and a million
- * unpacked claims make snapshot loading and garbage collection slow. The subclasses are `HeldClaims` and
- * `EndedClaims`.
+ * they have the same session, request shape and terms. This packed form exists because a regular claim record
+ * takes a dozen objects, and a million of those would slow down snapshot loading and garbage collection. The
+ * subclasses are `HeldClaims` and `EndedClaims`.
  */
 import { assert } from "../../../base/assert.ts";
 import { numberAt } from "../../../base/numbers.ts";
@@ -23,8 +23,8 @@ export const grantedAt = 4;
 const grantedWallMs = 5;
 export const grantedRevision = 6;
 /**
- * For a held claim: the lock's revision, and the highest fencing token granted in the other lock mode. The
- * claim's own mode needs no column: its highest token is the claim's token.
+ * Columns for a held claim: the lock's revision, and the highest fencing token granted in the other lock
+ * mode. The highest token in the claim's own mode needs no column, because it is the claim's own token.
  */
 export const lockRevision = 7;
 export const otherMark = 8;
@@ -62,8 +62,8 @@ function isAlike({ asked: a, terms: one }: RequestShape, { asked: b, terms: othe
 }
 
 /**
- * A table of packed claims. Some tables also accept claims that do not fit in a row. Such a claim is stored
- * whole, in place of the shared record, and `R` then includes `Claim`.
+ * A table of packed claims. If `R` includes `Claim`, the table also accepts claims that do not fit in a row,
+ * and stores each of them whole in place of the row's shared record.
  */
 export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
   readonly rows: Rows<R>;
@@ -85,8 +85,8 @@ export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
   }
 
   /**
-   * Returns the shared record of the session's newest claim if that record equals `wanted`. Otherwise returns
-   * `wanted`.
+   * Interns a shared record: returns the record of the session's newest row if it equals `wanted`, and
+   * otherwise `wanted` itself.
    */
   shared(wanted: SharedRecord): SharedRecord {
     const { newest } = this.listOf(wanted.session);
@@ -198,8 +198,7 @@ export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
 }
 
 /**
- * Returns the claim's memory cost, measured in single-resource claims: one per requested resource, and at
- * least 1.
+ * Returns how much the claim counts toward the retention limits: 1 per requested resource, and at least 1.
  */
 export function weightOf(record: SharedRecord | Claim): number {
   return isClaim(record) ? Math.max(1, record.asked.length) : 1;

@@ -219,8 +219,8 @@ function checkLive(state: LockState, claim: Claim): void {
       details,
     );
   }
-  // A grantable waiter should already have been granted, unless it has expired. Earlier versions failed to
-  // grant some of these waiters.
+  // No grantable claim may be left waiting, unless it has expired. Earlier versions are exempt, because they
+  // missed some grants.
   const isDue = Math.min(session.expiresAt, ownDeadline(claim)) <= state.now;
   const isMissed =
     state.version >= allQueuesVersion && !isHeld && state.budgetLeft > 0 && !isDue && isGrantable(claim);

@@ -25,7 +25,7 @@ export class PackedSessionClaims implements SessionClaims {
   }
 
   busy(): readonly Claim[] {
-    // The map is not in age order: a claim that was packed and then unpacked comes after newer claims.
+    // Sort by age, because a claim that was packed and later unpacked comes after newer claims in the map.
     return [...this.unpacked.values()].sort(compareAge);
   }
 

@@ -26,8 +26,8 @@ export interface TableOptions {
 }
 
 /**
- * Number of unpacked claims checked before each entry. The scan eventually reaches every claim, because most
- * entries add fewer claims than the scan checks.
+ * Number of unpacked claims to consider for packing before each entry. The scan eventually reaches every
+ * claim, because most entries add fewer claims than this.
  */
 const scanBatch = 4;
 

@@ -81,7 +81,7 @@ class ResourceSum {
 
 /** Hashes all state except the resources. Adds the locks of uncontended holds to `sum`. */
 function hashSessions(hasher: Hasher, state: LockState, sum?: ResourceSum): void {
-  // The version number is not hashed for version 1, because that version's hashes predate version numbers.
+  // Omit the version number in version 1, whose hashes were defined before versioning was introduced.
   if (state.version > 1) hasher.text("version").uint(state.version);
   hasher.text(state.clusterId).uint(state.fence).uint(state.now).uint(state.termStart);
   hasher.uint(state.wallMs).uint(state.revision);

@@ -148,8 +148,8 @@ export class ImageReader {
     next: { readonly revision: number; readonly fence: number },
     owner: string | undefined,
   ): string | undefined {
-    // Claims must be in age order (`compareAge`), because an ending session ends its claims oldest first.
-    // Only Redis keys may share a revision.
+    // Claims must be in age order (`compareAge`), because a session's claims are ended oldest first when the
+    // session ends. Only Redis keys may share a revision.
     const { revision, fence } = this.#youngest;
     const isSameEntry = id === keysSessionId && next.revision === revision && next.fence > fence;
     if (next.revision <= revision && !isSameEntry) return "is not newer than the previous claim";
@@ -198,8 +198,8 @@ export class ImageReader {
   }
 
   /**
-   * Resolves a claim's or barrier's reference to a resource and the covered part of that resource. `subject`
-   * identifies the claim or barrier in error messages.
+   * Resolves a resource entry of a claim or barrier to the resource's record, together with the mode or
+   * permits held. `subject` identifies the claim or barrier in error messages.
    */
   #resolveResource(
     subject: string,

@@ -107,8 +107,8 @@ export interface BarrierImage extends Omit<Barrier, "resources" | "claimId" | "s
   readonly resources: readonly ClaimedImage[];
   readonly slots?: SlotsImage | undefined;
   /**
-   * Set for a named holder's hand-back. All of the holder's clients must learn about the hand-back, even
-   * after the claim is forgotten.
+   * Set for a barrier in a named holder's hand-back period, because all of the holder's clients must learn
+   * that the hold ended, even after the claim has been evicted.
    */
   readonly claimId?: string | undefined;
   readonly sessionId?: string | undefined;

@@ -10,17 +10,18 @@ import { apply } from "../machine.ts";
 import type { LockState } from "../records.ts";
 
 /**
- * This gap skips any fencing tokens that the old cluster issued after the backup. It allows for a million
- * tokens per second for an hour. The new cluster's first leader raises the counter further, to 2^20 times the
- * bootstrap's Unix time in seconds. As a result, two restores of one backup never issue the same tokens.
+ * How far a restore advances the fencing token counter, to skip any tokens that the old cluster issued after
+ * the backup. This allows for a million tokens per second for an hour. The new cluster's first leader raises
+ * the counter further, to 2^20 times the Unix time in seconds at bootstrap, so that two restores of one
+ * backup never issue the same tokens.
  */
 export const fenceLeap = 2 ** 32;
 
 /**
- * Modifies `state`, which must have settings. A separate entry ends each session, like an operator's kill.
- * The session's locks become available once the lease and lock-delay have elapsed. The state keeps the old
- * cluster ID until the first leader's `found` command replaces it. That leader proposes no other command
- * before then (`hasBootstrapped`).
+ * Prepares `state` in place. It must come from a bootstrapped cluster. Each session is killed by its own
+ * entry, as if by an operator, so its locks become available once the lease and lock-delay have elapsed. The
+ * state keeps the old cluster ID until the first leader replaces it with its `found` command, which precedes
+ * all other commands (`hasBootstrapped`).
  */
 export function prepareRestore(state: LockState): void {
   assert(state.settings !== undefined, "only a backup of a bootstrapped cluster can be restored");
