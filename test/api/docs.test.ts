@@ -44,7 +44,7 @@ describe("docs/reference/http-api.md", () => {
   });
 });
 
-it("every request schema compiles in strict mode, which the server's lazy compilation does not check", () => {
+it("every request schema compiles in Ajv's strict mode", () => {
   const schemas = routeIds.flatMap((id) => [routeOf(id).query, routeOf(id).body ?? []]).flat();
   expect(schemas.length).toBeGreaterThan(routeIds.length);
   for (const schema of [...schemas, ...Object.values(batchOperations)])

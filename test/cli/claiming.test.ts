@@ -12,7 +12,7 @@ const rest = { waitMs: 60_000, lockDelayMs: undefined, maxHoldMs: undefined, own
 /** Load balancers and proxies may close a connection that has been idle for 8 s or more. */
 const maxPollMs = 6_000;
 
-it("a waiting command renews its long poll before a proxy would close the idle connection", async () => {
+it("a command waiting for a lock keeps each long poll shorter than a proxy's idle timeout", async () => {
   const holder = await setup.client().lock("deploy");
   const client = createHttpClient({ endpoints: [setup.server.url], timeoutMs: 10_000 });
   const session = await openSession(client, { ttlMs: 60_000, label: undefined, signal });

@@ -179,7 +179,7 @@ describe("`holdfast dev` with one node", () => {
     expect((await run(["session", "ls"], options)).stdout).toBe("");
   });
 
-  test("makes acquire report the holder and exit with 75 if -n or -w gives up", async () => {
+  test("makes `acquire -n` and `acquire -w` exit with 75 and report the holder if the lock is held", async () => {
     const before = await sessionCount();
     await hold("x");
 
@@ -241,7 +241,7 @@ describe("`holdfast dev` with one node", () => {
     expect((await run(["try", "other"], options)).code).toBe(0);
   });
 
-  test("makes release remove the claim file and exit with 90 for a lost claim, or 0 for a closed session", async () => {
+  test("makes `release` delete the claim file, exiting with 90 if the lock was lost and 0 if the session was closed", async () => {
     const lost = join(temporary.path, "lost");
     const closed = join(temporary.path, "closed");
     await Promise.all([
@@ -312,7 +312,7 @@ describe("`holdfast dev` with one node", () => {
     expect(json((await run(["show", "q", "-o", "json"], options)).stdout)).toMatchObject({ queueLength: 0 });
   });
 
-  test("prints example commands that work with any curl version and avoid the README's lock", async () => {
+  test("prints example commands that work with any curl version and do not take the lock used in the README", async () => {
     const lines = nextCommands(ready.endpoints).filter((line) => line.startsWith(" "));
     const twice = [...lines, ...lines].join("\n");
     const { status, stdout, stderr } = spawnSync("sh", ["-ec", twice], { encoding: "utf8" });

@@ -454,7 +454,7 @@ describe("doctor", () => {
     expect(verdict.text).toContain("the store belongs to another node");
   });
 
-  test("tolerates a torn log tail if the anchor had not recorded the torn step", async () => {
+  test("tolerates a torn final log write that the anchor file has not recorded yet", async () => {
     await bootstrapWith(data, []);
     const anchor = readFileSync(join(data, "anchor"));
     await appendStep(data);
@@ -629,7 +629,7 @@ function advance(wallMs: number): Uint8Array {
   return encodeCommand({ kind: "advance-time", wallMs });
 }
 
-describe("for a sample of corrupted directories, doctor", () => {
+describe("given a sample of corrupted directories, doctor", () => {
   interface Damage {
     readonly name: string;
     readonly apply: () => void;
@@ -733,7 +733,7 @@ describe("a data directory from a newer lock machine version", () => {
     expect(served.stderr).toContain("Start the node with the version that wrote it");
   });
 
-  test("is rejected if a log entry raises the version, and is left unmodified", async () => {
+  test("is rejected and left unmodified if its log contains an upgrade to that version", async () => {
     copyBase();
     const opened = await openDataDirectory({ path: data, expect: expected });
     if (opened.kind !== "founded") throw new Error(opened.kind);
@@ -755,7 +755,7 @@ describe("a data directory from a newer lock machine version", () => {
     expect(progressOf(after)).toEqual(progressOf(before));
   });
 
-  test("fails `recover` instead of being skipped, and `cluster restore` rejects its snapshot", async () => {
+  test("makes both `recover` and `cluster restore` exit with 78 and ask for a newer release", async () => {
     copyBase();
     await upgradeSnapshot();
     const file = join(temporary.path, "one.backup");

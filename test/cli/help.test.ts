@@ -312,20 +312,17 @@ test.each([
   ["20.18.3", false],
   ["20.19.0", true],
   ["22.0.0", true],
-])(
-  "the launcher names the required Node version unless it accepts the current one (Node %s, accepted: %s)",
-  (node, isSupported) => {
-    const temporary = temporaryDirectory();
-    const preload = join(temporary.path, "version.cjs");
-    const versions = `{ value: { ...process.versions, node: "${node}" } }`;
-    writeFileSync(preload, `Object.defineProperty(process, "versions", ${versions});`);
+])("the launcher enforces the minimum Node version (Node %s, accepted: %s)", (node, isSupported) => {
+  const temporary = temporaryDirectory();
+  const preload = join(temporary.path, "version.cjs");
+  const versions = `{ value: { ...process.versions, node: "${node}" } }`;
+  writeFileSync(preload, `Object.defineProperty(process, "versions", ${versions});`);
 
-    const result = spawnSync(process.execPath, ["--require", preload, command, "--version"], {
-      encoding: "utf8",
-    });
-    temporary.remove();
+  const result = spawnSync(process.execPath, ["--require", preload, command, "--version"], {
+    encoding: "utf8",
+  });
+  temporary.remove();
 
-    const rejection = `holdfast: Node.js 20.19 or newer is required, but this is ${node} (${process.execPath})\n`;
-    expect([result.status, result.stderr]).toEqual(isSupported ? [0, ""] : [78, rejection]);
-  },
-);
+  const rejection = `holdfast: Node.js 20.19 or newer is required, but this is ${node} (${process.execPath})\n`;
+  expect([result.status, result.stderr]).toEqual(isSupported ? [0, ""] : [78, rejection]);
+});

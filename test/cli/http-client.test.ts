@@ -160,7 +160,7 @@ describe("the CLI's HTTP client", () => {
   });
 
   test.each(["silence", "hang-up"] as const)(
-    "still reports a node's earlier error after a later %s",
+    "reports a node's no-leader error even if the retries end in %s",
     async (end) => {
       const node = await stub((_request, count) => (count === 1 ? noLeader : end));
 
@@ -362,11 +362,14 @@ describe("API errors in the CLI", () => {
       "Words.\nA lock's note also counts as a claim. List notes with `holdfast notes ls`, and remove one with `holdfast run NAME -- holdfast note ''`.",
     ],
     ["sessionsMax", "Words."],
-  ])("a quota error mentions notes only if they count toward the exceeded limit: %s", (limit, detail) => {
-    const body = { code: "quota", detail: "Words.", limit, max: 3 };
+  ])(
+    "a quota error mentions lock notes only if notes count toward the exceeded limit (%s)",
+    (limit, detail) => {
+      const body = { code: "quota", detail: "Words.", limit, max: 3 };
 
-    expect(apiFailure({ status: 429, text: "", body }).failure.detail).toBe(detail);
-  });
+      expect(apiFailure({ status: 429, text: "", body }).failure.detail).toBe(detail);
+    },
+  );
 
   test("a `locked` error identifies the holder and sanitizes the holder's label for the terminal", () => {
     const blockedBy = [
@@ -394,7 +397,7 @@ test("a lock-delay error reports the previous holder and when the lock becomes a
 });
 
 test.each(["released", "session-closed"])(
-  "every command attributes the delay to --at-least if the lock was released cleanly (%s)",
+  "CLI commands blame --at-least, not a lost holder, for a lock that is unavailable after a clean release (%s)",
   async (reason) => {
     const delayedBy = { claimId: "c", sessionRef: "3f9a", label: "ann\u001b[2J", reason };
     const closed = { availableInMs: 57_400, delayedBy };

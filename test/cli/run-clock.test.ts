@@ -4,7 +4,7 @@ import { createElapsedClock } from "../../src/clients/typescript/elapsed-clock.t
 import { machineHost } from "../../src/clients/typescript/host.ts";
 import type { ClaimStatus } from "../../src/clients/typescript/lease.ts";
 
-test("a clock jump is the wall clock's gain over the monotonic clock since the lease was last valid", () => {
+test("a clock jump is measured as how far the wall clock has run ahead of the monotonic clock since the lease was last valid", () => {
   const clocks = { monotonicMs: 5000, wallMs: 1_000_000 };
   const clock = createElapsedClock({ ...machineHost, readClocks: () => ({ ...clocks }) });
   const pass = (ranMs: number, setByMs = 0) => {
@@ -42,12 +42,15 @@ test.each([
   ["no if the deadline would have passed anyway", "lapsed", 75_000, 60_000, false],
   ["no if the clocks differ only by rounding", "lapsed", 10_003, 5, false],
   ["no if the cluster reports that the session ended", "session-ended", 65_000, 60_000, false],
-] as const)("lease expiry is attributed to a clock jump: %s", (_, kind, nowMs, jumpedMs, isByJump) => {
-  const over = kind === "lapsed" ? { kind } : { kind, detail: "" };
-  const status = { kind: "over", over, knownUntilMs: 10_000 } satisfies ClaimStatus;
+] as const)(
+  "whether a lease expiry is attributed to a clock jump: %s",
+  (_, kind, nowMs, jumpedMs, isByJump) => {
+    const over = kind === "lapsed" ? { kind } : { kind, detail: "" };
+    const status = { kind: "over", over, knownUntilMs: 10_000 } satisfies ClaimStatus;
 
-  expect(isOverByJump(status, { nowMs, jumpedMs })).toBe(isByJump);
-});
+    expect(isOverByJump(status, { nowMs, jumpedMs })).toBe(isByJump);
+  },
+);
 
 test("a clock jump is reported rounded to whole seconds", () => {
   expect(formatClockJump(119_999.7)).toBe("the system clock jumped by 2m");

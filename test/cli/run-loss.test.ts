@@ -142,7 +142,7 @@ describe("a skipped `holdfast run`", () => {
       { reason: "lock-delay", ...closed },
       /^holdfast: skipped: .*unavailable for another 57s.*\n$/,
     ],
-  ])("with %j prints one line on a terminal and nothing under cron", async (flags, why, line) => {
+  ])("with %j prints one line if stderr is a terminal, and nothing otherwise", async (flags, why, line) => {
     await serve({ acquire: () => ({ status: 423, body: { code: "locked", ...why } }) });
     const skip = ["run", "--endpoint", stub?.origin ?? "", "a", ...flags, "--", "true"];
 
@@ -183,7 +183,7 @@ test("work completed under the lock is not reported as lost, even if no node res
   ]);
 });
 
-test("a note that exceeds the cluster's size limit is not retried", async () => {
+test("`run --once` does not retry a note write that exceeds the cluster's size limit", async () => {
   const detail = "/note must be at most 5 bytes";
   const { requests } = await serve({
     release: ({ url, body }) =>
@@ -199,7 +199,7 @@ test("a note that exceeds the cluster's size limit is not retried", async () => 
   expect(requests.filter(({ url }) => url.endsWith(":note"))).toHaveLength(1);
 });
 
-test("a signal immediately stops `run` while it is checking its --once key", async () => {
+test("a signal stops `run` immediately during the check of its --once key", async () => {
   const { requests } = await serve({ reserve: () => "silence" });
   const running = start(runArgs("--once", "monday", "--", "true"));
   await until(() => requests.some((one) => kindOf(one) === "reserve"));
@@ -249,7 +249,7 @@ test.each([
   },
 );
 
-describe("a keepalive notice reporting that the hold has ended", () => {
+describe("a keepalive response reporting that the hold has ended", () => {
   test("stops the command before the notice is acknowledged and the session is closed", async () => {
     const script = `trap 'echo cleaned; exit 0' TERM; ${forever}`;
 
@@ -265,7 +265,7 @@ describe("a keepalive notice reporting that the hold has ended", () => {
     expect(requests.filter(({ body }) => body.includes("seen"))).toHaveLength(1);
   });
 
-  test("ends the grace period by the previously known deadline, regardless of --grace", async () => {
+  test("limits the time until SIGKILL to the remaining lease, even with a longer --grace", async () => {
     const flags = ["--grace", "1h", "--lock-delay", "1h"];
     const script = `trap '' TERM; ${forever}`;
 
@@ -284,7 +284,7 @@ describe("a keepalive notice reporting that the hold has ended", () => {
     expect((await runUntilNotice({ notice: endOf("max-hold"), script: forever })).ran.code).toBe(91);
   });
 
-  test("prevents the command from starting if it arrives before the launch", async () => {
+  test("prevents the command from starting if the command has not started yet", async () => {
     await serve({
       open: () => ({
         status: 201,
@@ -508,7 +508,7 @@ describe("without -v, a stalled run", () => {
     expect(result).toMatchObject({ code: 0, stdout: "", stderr: "" });
   });
 
-  test("eventually reports which leftover process is blocking the release", async () => {
+  test("eventually reports which leftover child process is delaying the lock's release", async () => {
     await serve({});
     const script = "exec 3<&0; (read line <&3) & exit 3";
     const running = start([...quiet(), "-c", script], { environment });
@@ -618,7 +618,7 @@ test.each([[], ["-n"]])(
   },
 );
 
-test("a claim in a borrowed session is released after an internal server error", async () => {
+test("a nested run releases its claim if the acquire fails with an internal server error", async () => {
   const { requests } = await serve({
     keep: () => ({ status: 200, body: session }),
     acquire: () => ({ status: 500, body: { code: "internal", detail: "Oh." } }),
@@ -633,7 +633,7 @@ test("a claim in a borrowed session is released after an internal server error",
   expect(released.map(({ url }) => url)).toEqual([`/v1/claims/${claimId}`]);
 });
 
-test("an acquire is retried while its owner is already waiting for another lock, except with -n", async () => {
+test("`run` retries an acquire that fails with already-waiting, unless -n is given", async () => {
   let count = 0;
   await serve({
     acquire: () => {

@@ -153,7 +153,7 @@ describe("exit codes of `holdfast run`", () => {
     [126, "command-not-executable", 126],
     [127, "command-not-found", 127],
   ])(
-    "a failure before the command starts (exit code %i, %s) maps to exit code %i",
+    "a failure before the command starts, with CLI exit code %i and error %s, maps to %i",
     (exitCode, code, expected) => {
       expect(exitCodeBeforeStart({ exitCode, code, detail: "" }, { held: 8, other: 9 })).toBe(expected);
     },
@@ -183,7 +183,7 @@ describe("the SIGKILL deadline for the command's process group", () => {
     expect(killAtMs(lapsed, { nowMs: 1000, graceMs: 5000, lockDelayMs: 200 })).toBe(1200);
   });
 
-  test("is one grace period after a loss notice, but no later than the previously known deadline", () => {
+  test("is one grace period after a loss is reported, but no later than the lease deadline", () => {
     expect(killAtMs(forced, { nowMs: 400, graceMs: 300, lockDelayMs: 0 })).toBe(700);
     expect(killAtMs(forced, { nowMs: 900, graceMs: 300, lockDelayMs: 0 })).toBe(1000);
   });
@@ -240,7 +240,7 @@ describe("a command's processes", () => {
     expect(membersOf(rows, of)).toEqual([21]);
   });
 
-  test("are an empty list once all of them have exited", () => {
+  test("are reported as an empty list once all of them have exited", () => {
     expect(membersOf(job.slice(0, 3), of)).toEqual([]);
   });
 

@@ -19,7 +19,7 @@ test("a stalled run prints a reminder after 10 seconds, then every 4 minutes unt
   expect(reminders).toHaveLength(3);
 });
 
-test("agedBy advances the durations in a waiting claim by the elapsed time", () => {
+test("agedBy updates the durations in a waiting claim's status to account for elapsed time", () => {
   const waiting = { sessionRef: "2", label: "b" };
   const body = {
     position: 2,

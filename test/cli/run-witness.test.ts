@@ -9,7 +9,7 @@ import { startWitness } from "../../src/cli/run/child-group.ts";
 import { programOf, readProcesses } from "../../src/cli/run/processes.ts";
 import { temporaryDirectory, until } from "./process.ts";
 
-it("the signal witness reports no signal if its process cannot be spawned", async () => {
+it("the signal witness (a helper process) reports no signal if it cannot be spawned", async () => {
   const temporary = temporaryDirectory();
   symlinkSync("cat", join(temporary.path, "cat"));
   vi.stubEnv("PATH", temporary.path);
@@ -23,7 +23,7 @@ it("the signal witness reports no signal if its process cannot be spawned", asyn
 });
 
 it.runIf(process.platform === "linux")(
-  "the signal witness reports a pending signal that has not yet terminated the witness process",
+  "the signal witness (a helper process) reports a signal that is still pending while it is stopped",
   async () => {
     const witnessPid = () =>
       (readProcesses() ?? []).find(({ ppid, pid }) => ppid === process.pid && programOf(pid) === "cat")

@@ -89,14 +89,14 @@ describe("a CLI command's session", () => {
     expect(stub?.requests.length).toBe(requestCount);
   });
 
-  test("measures its lease from the request, so a late response may carry an expired lease", async () => {
+  test("is treated as expired if the open response leaves no lease time", async () => {
     const own = await open([{ status: 201, body: { ...granted, leaseMs: 0 } }]);
 
     expect(own.leftMs()).toBe(0);
     expect(own.isOver).toBe(true);
   });
 
-  test("is renewed but never closed if borrowed, and does not acknowledge ended claims", async () => {
+  test("that is inherited from an outer run is renewed, but is never closed and acknowledges no ended claims", async () => {
     const ended = [{ claimId: "c_1", reason: "revoked", revision: 1 }];
     stub = await createStub(() => ({
       status: 200,

@@ -37,7 +37,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-it("token set writes a new secret with mode 0600, and leaves the file unchanged if there is no new secret", async () => {
+it("token set writes a new secret to the file with mode 0600, and leaves the file unchanged if none was issued", async () => {
   const file = join(folder, "ci.token");
   writeFileSync(file, "old\n", { mode: 0o644 });
   const set = () => run(["token", "set", "ci", "read:*", "--to", file, "--endpoint", node.origin]);

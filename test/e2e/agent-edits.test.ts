@@ -263,7 +263,7 @@ describe("an agent that uses both the hook and the MCP tools", () => {
     await tools.close();
   });
 
-  it("isolates its subagents from each other, but shares its own files with each subagent", async () => {
+  it("lets its subagents edit its own locked files, but not each other's", async () => {
     const tools = await startAgent({ name: "claude", folder: shop, endpoints: cluster.urls });
     const nameOf = async (id: string) => {
       const event = { ...editOf("ann", shop, ""), agent_id: id, tool_name: "mcp__holdfast__take_lock" };
@@ -429,7 +429,7 @@ describe("the edit hook, when rejecting edits", () => {
     expect(stderr).toMatch(/^src\/a\.ts could not be locked.*\n.*The directory becomes available in \d/);
   });
 
-  it("blocks a folder containing another agent's locked file, but not if the editing agent holds all the locks", async () => {
+  it("blocks an edit of a folder that contains another agent's locked file, but allows it if all locks are the agent's own", async () => {
     await Promise.all([
       edit("ann", shop, "own/a.ts"),
       edit("ann", shop, "both/a.ts"),
@@ -461,7 +461,7 @@ describe("the edit hook, when rejecting edits", () => {
     return { endpoints: [stub.origin], words: ["--timeout", "1s"] };
   }
 
-  it("blocks an edit after a rejected claim, even if the cluster then becomes unreachable", async () => {
+  it("blocks an edit once the cluster has rejected its lock request, even if the cluster then becomes unreachable", async () => {
     const rejections = { forbidden: 403, quota: 429, overloaded: 503, locked: 423 };
 
     const edits = Object.entries(rejections).map(async ([code, status]) =>
@@ -485,7 +485,7 @@ describe("with the cluster unreachable", () => {
   });
 });
 
-it("the hook does not wait for stdin to close", async () => {
+it("the edit hook responds without waiting for stdin to close", async () => {
   const running = start(["mcp", "--hook"], {
     cwd: shop,
     environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() },

@@ -28,7 +28,7 @@ function valueOf(text: string, sample: string): number {
   return Number(line.slice(sample.length + 1));
 }
 
-it("every node publishes the metric catalog, with counted requests and exactly one serving node", async () => {
+it("every node publishes all cataloged metrics, requests are counted, and exactly one node reports that it is serving", async () => {
   const leader = await cluster.leader();
   const sessionId = "metrics-are-no-secret";
   const post = (path: string, body: object): Promise<Response> =>

@@ -50,7 +50,7 @@ test("three jobs share one lock as a named holder, and no other client can acqui
   expect(await lock(lockName)).toMatchObject({ state: "free" });
 });
 
-test("jobs share their named holder's slot if there is one, and otherwise get separate slots", async () => {
+test("jobs of a named holder share its semaphore slot if it holds one, and otherwise get separate slots", async () => {
   const [phones, holder] = [name(), name()];
   const job = (line: string) =>
     run([phones, "--slots", "1", "--capacity", "2", "--as", holder, "-c", line]).ended;
@@ -193,7 +193,7 @@ describe("library clients with the same named holder", () => {
     expect(await lock(busy)).toMatchObject({ state: "free" });
   });
 
-  test("each get their own slot in withPermits, unless the named holder has acquired one", async () => {
+  test("get separate slots from withPermits, unless the named holder already holds a slot", async () => {
     const [phones, as] = [name(), name()];
     const slots = { capacity: 3, slots: true, waitMs: 0 } as const;
     const [one, two] = [namedClient(as), namedClient(as)].map((client) => client.semaphore(phones, slots));
@@ -245,7 +245,7 @@ describe("library clients with the same named holder", () => {
     await expect(next.lock(lockName)).resolves.toBeDefined();
   });
 
-  test("differ from other clients by supporting releaseAll but not elect", async () => {
+  test("support releaseAll but not elect, and a client without a named holder rejects releaseAll", async () => {
     const without = createHoldfast({ endpoints: cluster.urls });
     clients.push(without);
 

@@ -100,7 +100,7 @@ describe("with quorum lost, the CLI", () => {
 function testAll(rows: readonly Mistake[]): void {
   const slow = new Set(shareOf(rows.filter(({ needsProcess }) => needsProcess)));
   it.each(rows.map((row) => [row.mistake, row] as const))(
-    "explains the error for %s",
+    "the CLI explains this operator mistake: %s",
     async (_mistake, row) => {
       const args = row.args.map(expand);
       const text = execute(args, row);

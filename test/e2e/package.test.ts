@@ -207,7 +207,7 @@ it.each([
     "succeeds without building if no compiler is installed",
     { hasCompiler: false, command: "install", isBuilt: false },
   ],
-])("a clone's prepare script %s", (_what, { hasCompiler, command, isBuilt }) => {
+])("the prepare script in a git clone %s", (_what, { hasCompiler, command, isBuilt }) => {
   const clone = mkdtempSync(join(directory, "clone-"));
   for (const name of ["package.json", "prepare.mjs", "build.mjs", "tsconfig.json", "tsconfig.build.json"])
     copyFileSync(join(root, name), join(clone, name));

@@ -323,7 +323,7 @@ describe.each(systems)("$System.name", ({ System, locks }) => {
   const untilBegun = (who: string, step: string): Promise<unknown> =>
     Promise.all(locks.map((name) => untilLogged(`begin ${who} ${step} ${name}`)));
 
-  test("keeps a pipeline's locks between steps, regardless of how a second pipeline ends", async () => {
+  test("holds a pipeline's locks across steps, and releases them when the pipeline succeeds, fails or is cancelled", async () => {
     const [first, second] = [new System("1"), new System("2")];
     mark("hold-1");
     mark("hold-2");

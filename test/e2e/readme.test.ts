@@ -120,7 +120,7 @@ it.each([
     prints: ["backup", "read", "migrate", "moved", "built", "held", "mine"].flatMap((word) => [word, word]),
   },
 ])(
-  "every holdfast command in $page works when pasted twice, even in a shell without comments",
+  "every holdfast command in $page can be run twice, even in a shell that does not treat # as a comment",
   async ({ page, commands, prints }) => {
     const text = readFileSync(new URL(`../../${page}`, import.meta.url), "utf8");
     const blocks = [...text.matchAll(/```sh\n([\s\S]*?)```/g)].flatMap(([, block = ""]) => block.split("\n"));

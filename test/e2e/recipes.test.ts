@@ -91,7 +91,7 @@ function maxConcurrency(lines: readonly string[]): number {
   return most;
 }
 
-test("every recipe file has a name and is run either here or by `npm run clients`", () => {
+test("the docs contain exactly the expected recipe files", () => {
   expect([...files().keys()].sort()).toEqual([
     "audit.sh",
     "back.sh",

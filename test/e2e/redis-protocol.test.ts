@@ -123,7 +123,7 @@ describe("a Redis key and an HTTP lock of the same name", () => {
     expect(await client.send("DEL", held)).toMatch(/^-LOCKED/);
   });
 
-  test("make `holdfast run` report a Redis client as the holder, without a session", async () => {
+  test("conflict, and `holdfast run` reports the holder as a Redis client", async () => {
     const client = new Client();
     const key = name();
     await client.send("SET", key, "worker-7", "PX", "60000");
@@ -152,7 +152,7 @@ describe("a Redis key and an HTTP lock of the same name", () => {
     expect(shown).toEqual([text, text, other, other]);
   });
 
-  test("share one fencing token, which FENCE returns even when pipelined after the SET", async () => {
+  test("have the same fencing token, which FENCE returns even when pipelined right after SET", async () => {
     const client = new Client();
     const key = name();
     const [, fence, other] = await client.sendAll([

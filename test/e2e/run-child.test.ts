@@ -194,7 +194,7 @@ describe("`holdfast run`", () => {
     expect(result.code).toBe(2);
   });
 
-  test("still forwards a signal after an earlier signal reached only the witness process", async () => {
+  test("still forwards a signal after an earlier one was sent only to its signal-witness helper process", async () => {
     const running = run([name(), "-c", `trap 'echo got; exit 3' TERM; echo "pids $$"; ${forever}`]);
     await pidsAfter(running, "pids");
     await waitForRunEvent(running, "started");

@@ -74,7 +74,7 @@ describe("`holdfast run` on a lock held by another client", () => {
     expect(ran.stderr).toMatch(/^holdfast: released t\S+$/m);
   });
 
-  test("succeeds immediately after the previous run exits, without lock-delay", async () => {
+  test("acquires the lock as soon as the previous run has exited, without lock-delay", async () => {
     const lockName = name();
     await runInProcess([lockName, "--", "true"]);
 
@@ -249,7 +249,7 @@ describe("a nested run", () => {
     expect(eventNames(ran).at(-1)).toBe("released");
   });
 
-  test("is covered by the outer run's hold on the same lock, and releases nothing", async () => {
+  test("reuses the outer run's hold on the same lock, and releases nothing", async () => {
     nested ??= runNested();
     const { ran, during, lines } = await nested;
 
@@ -300,7 +300,7 @@ describe("a nested run", () => {
     expect(await lock(lockName)).toMatchObject({ state: "free" });
   });
 
-  test("in a killed session fails, rather than running the command or silently skipping it", async () => {
+  test("fails if the inherited session was killed, instead of running or skipping the command", async () => {
     const environment = { HOLDFAST_SESSION: await tools.session(60_000), HOLDFAST_OWNER: "run-0" };
     const { sessionRef } = (await request("GET", `/v1/sessions/${environment.HOLDFAST_SESSION}`)).body;
     await request("POST", `/v1/sessions/${sessionRef}:kill`, { reason: "a test" });
@@ -312,7 +312,7 @@ describe("a nested run", () => {
     expect(eventOf(ran, "failed")).toMatchObject({ code: "session-expired" });
   });
 
-  test("opens its own session if the inherited session's run has finished, as for a daemon", async () => {
+  test("opens its own session if the outer run has already finished, as when started by a daemon", async () => {
     const sessionId = await tools.session(60_000);
     // Close the session, as a run does when it finishes.
     expect((await request("DELETE", `/v1/sessions/${sessionId}`)).status).toBe(200);
@@ -438,7 +438,7 @@ describe("a run with several resources (--also)", () => {
     expect((await waiting.ended).stdout).toBe("ran\n");
   });
 
-  test("is covered if the outer run holds all the resources, and rejected if only some", async () => {
+  test("proceeds when nested in a run that holds all the resources, and is rejected if that run holds only some", async () => {
     const [one, two, three] = [name(), name(), name()];
     const inner = (...args: readonly string[]): string =>
       `${commandLine(["run", ...args, "--", "echo", "ran"])} 2>&1`;

@@ -49,7 +49,7 @@ test("--newer skips versions that are not newer, and reports an older one as sup
   expect(eventOf(ran[2] as CliResult, "failed")).toMatchObject({ code: "superseded" });
 });
 
-test("a skipped run prints the reason even without a terminal, except for the most recent --once key", async () => {
+test("a skipped run prints the reason even without a terminal, unless its --once key is the most recently recorded one", async () => {
   const [day, build] = [name(), name()];
   const stderrOf = async (...args: readonly string[]) =>
     (await holdfast(["run", ...args, "--", "true"], cluster.urls)).stderr;
@@ -77,7 +77,7 @@ test.each([
   ["--once", "v7", "v7", 0],
   ["--newer", "42", "41", 75],
 ])(
-  "parallel steps of a named holder check, run and record a job one at a time with %s",
+  "parallel runs of one named holder with %s are serialized, so only the first runs the job",
   async (flag, one, two, code) => {
     const [migrate, as] = [name(), name()];
     const first = tools.run([migrate, "--as", as, flag, one, "-c", "read line"]);
@@ -93,7 +93,7 @@ test.each([
   },
 );
 
-test("a step whose --once guard is revoked exits with 90, and the named holder's next step runs the job", async () => {
+test("a named holder's run exits with 90 if its --once guard lock is revoked, and the next run retries the job", async () => {
   const [migrate, as] = [name(), name()];
   const first = tools.run([migrate, "--as", as, "--once", "v7", "--lock-delay", "0s", "--", "sleep", "1000"]);
   await waitForRunEvent(first, "started");

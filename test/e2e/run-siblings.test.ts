@@ -41,7 +41,7 @@ describe.each([
   ["a session", () => []],
   ["a named holder", () => ["--as", name()]],
 ])("inside a run with %s", (_, holder) => {
-  test("a nested run waits for a sibling's lock, but is covered by the locks of enclosing runs", async () => {
+  test("a nested run waits for a lock held by a sibling run, but reuses the locks of enclosing runs", async () => {
     const [release, db] = [name(), name()];
     const outer = await (await enter([release, ...holder()])).inside();
     const first = await enter([db], outer.environment);
@@ -68,7 +68,7 @@ describe.each([
   });
 });
 
-test("another step of a named holder is not covered by a lock that a nested run will release", async () => {
+test("a separate run of the same named holder cannot reuse a lock held by a nested run", async () => {
   const [as, db] = [name(), name()];
   const outer = await (await enter([name(), "--as", as])).inside();
   await (await enter([db], outer.environment)).inside();
@@ -78,7 +78,7 @@ test("another step of a named holder is not covered by a lock that a nested run 
   expect([step.code, eventNames(step).includes("started")]).toEqual([75, false]);
 });
 
-test("a waiting step reports a killed nested run's claim, and proceeds once that claim is released", async () => {
+test("a run blocked by a killed nested run reports the leftover claim, and proceeds once that claim is released", async () => {
   const [as, db] = [name(), name()];
   const outer = await (await enter([name(), "--as", as])).inside();
   const killed = await enter([db], outer.environment);
@@ -109,7 +109,7 @@ test("sibling runs with --shared get separate holds, and an exclusive sibling qu
   await waitForRunEvent(writer.running, "acquired");
 });
 
-test("an enclosing run's shared hold does not cover an exclusive request, alone or with --also", async () => {
+test("a nested run cannot reuse the outer run's shared lock for an exclusive request, with or without --also", async () => {
   const [a, b] = [name(), name()];
   const outer = await (await enter([a, "--also-shared", b])).inside();
 
@@ -124,7 +124,7 @@ test("an enclosing run's shared hold does not cover an exclusive request, alone 
   ]);
 });
 
-test("a covered command is terminated when the covering hold is released", async () => {
+test("a nested run that reuses the outer run's lock is terminated when that lock is released", async () => {
   const db = name();
   const outer = await (await enter([db])).inside();
   const covered = await enter([db], outer.environment);

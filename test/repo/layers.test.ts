@@ -525,14 +525,14 @@ describe("the src tree", () => {
     const layer = layers[own];
     if (layer === undefined) continue;
 
-    it(`${relative(root, file)} imports only what its layer allows`, () => {
+    it(`has only the imports allowed for its layer in ${relative(root, file)}`, () => {
       const targets = importsOf(readFileSync(file, "utf8"));
 
       expect(targets.filter((target) => !isAllowed(layer, own, file, target))).toEqual([]);
     });
 
     if (!isPure(layer, file)) continue;
-    it(`${relative(root, file)} is pure`, () => {
+    it(`has no impure code or imports in ${relative(root, file)}`, () => {
       const code = codeOf(file);
 
       expect(impure.exec(code)?.[0]).toBeUndefined();

@@ -90,7 +90,7 @@ describe("two agents", () => {
     expect(await cy.take(".")).toMatchObject(isRejected);
   });
 
-  it("can lock different files in the same folder, and hold no extra locks after a rejected request", async () => {
+  it("can lock different files in the same folder, and a rejected request leaves nothing locked", async () => {
     expect(await ann.take("src/api/routes.ts")).toMatchObject(isYours);
     expect(await ben.take("src/api/routes.ts")).toMatchObject(isRejected);
     expect(await ben.take("src/api/types.ts")).toMatchObject(isYours);
@@ -224,7 +224,7 @@ describe("two conversations that share an MCP server and pass no agent name", ()
 });
 
 describe("a single agent", () => {
-  it("implicitly holds the files in its locked folder, and must unlock the folder before locking a parent", async () => {
+  it("that locks a folder also holds the files in it, but cannot lock the parent folder", async () => {
     await ann.take("src/api");
 
     const inside = await ann.take("src/api/routes.ts");
@@ -320,7 +320,7 @@ describe("wait_for_lock", () => {
     expect(await cy.call("take_lock", routes)).toMatchObject(isWaiting);
   });
 
-  it("keeps a lock granted between two calls, and the other tools report the grant", async () => {
+  it("keeps a lock that is granted between two calls, and who_has_lock and list_locks report the grant", async () => {
     await ann.call("take_lock", routes);
     await ben.call("wait_for_lock", { ...routes, seconds: 1 });
     await ann.call("release_lock", routes);

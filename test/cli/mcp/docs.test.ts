@@ -100,7 +100,7 @@ describe.each([
       expect(handled(before, tool, input), tool).toMatchObject({ kind: "edit", paths: ["a"] });
   });
 
-  it("checks the agent name in calls to the locking tools", () => {
+  it("runs the hook before every call to a locking tool", () => {
     for (const tool of ["take_lock", "wait_for_lock", "release_lock"])
       expect(handled(before, prefix + tool), tool).toMatchObject({ kind: "lock" });
   });

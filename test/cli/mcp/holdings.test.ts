@@ -74,7 +74,7 @@ function conflicts(agents: readonly Agent[]): readonly string[] {
   );
 }
 
-it("a lost lock is reported once, even if the agent's own check detects the loss", async () => {
+it("a lost lock is reported exactly once when detectLosses() notices the expired lease before any timer fires", async () => {
   const cluster = await createTestCluster({ members: 1 });
   const holdfast = cluster.connect();
   const reported: string[] = [];

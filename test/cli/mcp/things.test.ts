@@ -166,7 +166,7 @@ describe("a file's lock name", () => {
     expect(from(main).atPath(".worktrees/one").lock).toBe("example.com/team/main");
   });
 
-  it("cannot be resolved by a server that was started for a different repository", () => {
+  it("cannot be resolved if the file is outside the MCP server's repository", () => {
     const nested = makeClone(join(root, "vendor/lib"), "git@example.com:team/lib.git");
 
     expect(() => from(directory.path).atPath(join(root, "src/new.ts"))).toThrow(

@@ -83,7 +83,7 @@ async function clientOfSilentLeader() {
   return requests;
 }
 
-it("slow and queued requests share one poll, and move straight to the leader that it reports", async () => {
+it("pending requests share one poll for a new leader, and are resent to that leader as soon as it is elected", async () => {
   const requests = await clientOfSilentLeader();
   const queued = { method: "POST", path: "/v1/claims", heldMs: 0 } as const;
   const pending = [requests.request(listLocks), requests.request(queued)];
@@ -103,7 +103,7 @@ it("slow and queued requests share one poll, and move straight to the leader tha
   expect([openPolls.size, vi.getTimerCount()]).toEqual([0, 0]);
 });
 
-it("a queued request polls at most once a minute if the nodes reject the poll", async () => {
+it("a waiting request polls for a new leader at most once a minute if the nodes do not support long polling", async () => {
   const requests = await clientOfSilentLeader();
   cluster.holdsPolls = false;
 
@@ -113,7 +113,7 @@ it("a queued request polls at most once a minute if the nodes reject the poll", 
   expect(sent.filter((line) => line.includes("/v1/cluster"))).toHaveLength(2);
 });
 
-it("a request that a silent follower was proxying moves to the node that reports the silence", async () => {
+it("a request proxied by an unresponsive follower is resent to the node that reports the follower as down", async () => {
   const requests = await clientOfSilentLeader();
   const first = requests.request(listLocks);
   await vi.advanceTimersByTimeAsync(5_001);
@@ -134,7 +134,7 @@ it("a request that a silent follower was proxying moves to the node that reports
   expect((await pending).status).toBe(200);
 });
 
-it("a new client leaves its first endpoint as soon as another node reports that member as down", async () => {
+it("a new client abandons an unresponsive first endpoint as soon as another node reports it as down", async () => {
   cluster = { ...cluster, leader: n2, silent: n1, down: n1 };
   const requests = createRequests({ endpoints, timeoutMs: 30_000, host: { ...machineHost, exchange } });
 
@@ -145,7 +145,7 @@ it("a new client leaves its first endpoint as soon as another node reports that 
   expect((await pending).status).toBe(200);
 });
 
-it("an aborted request ends the poll, so that the process can exit", async () => {
+it("aborting a request also ends its poll for a new leader, so that the process can exit", async () => {
   const requests = await clientOfSilentLeader();
   const controller = new AbortController();
   const pending = requests.request({ ...listLocks, signal: controller.signal }).catch(() => "aborted");

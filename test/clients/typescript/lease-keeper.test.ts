@@ -56,7 +56,7 @@ describe("the lease keeper", () => {
     expect([...new Set(phases)]).toEqual(["healthy", "jeopardy", "unknown"]);
   });
 
-  test("can resume after an abort, and rejects if its transport throws", async () => {
+  test("can be restarted after an abort, and propagates an exception from its transport", async () => {
     let count = 0;
     const { keeper } = keeperWith(async (request) => {
       count++;
@@ -74,7 +74,7 @@ describe("the lease keeper", () => {
     expect(count).toBe(3);
   });
 
-  test("has one renewal in flight at a time, so each response matches the right send time", async () => {
+  test("sends one renewal at a time, so each lease is measured from the request that obtained it", async () => {
     const replies: ((reply: KeepAliveReply) => void)[] = [];
     const { keeper } = keeperWith(() => new Promise((resolve) => replies.push(resolve)));
     const first = keeper.renew();

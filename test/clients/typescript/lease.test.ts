@@ -114,7 +114,7 @@ describe("a lease", () => {
     expect(lease).toMatchObject({ validUntilMs: 1200, renewAtMs: 600, attemptSinceMs: undefined });
   });
 
-  test("is due for renewal on schedule or soon after a failure, unless a request is in flight", () => {
+  test("becomes due for renewal on schedule and soon after a failed renewal, but not while a renewal is in flight", () => {
     const early = after(newLease(), checked(299));
     const due = after(newLease(), checked(300));
     const out = after(due, sent(300), checked(500));
@@ -183,7 +183,7 @@ describe("a lease", () => {
     expect(after(lease, sent(400), responded(401)).phase).toBe("lost");
   });
 
-  test("reports an ended claim with its deadline from before the notice, and keeps other claims valid", () => {
+  test("does not extend the deadline of a claim reported as ended, but still extends the other claims", () => {
     const withEndedClaim = { ended: [{ claimId: "c", reason: "forced", revision: 8 }], revision: 9 };
     const lease = after(
       newLease(),
@@ -322,7 +322,7 @@ function history(events: readonly (typeof event extends fc.Arbitrary<infer T> ? 
 describe("in any history of lease events", () => {
   const histories = fc.array(event, { maxLength: 60, size: "max" });
 
-  test("the lease is valid for at most its duration after the last acknowledged renewal was sent", () => {
+  test("the lease never outlasts its duration, counted from when the last acknowledged renewal was sent", () => {
     check(
       fc.property(histories, (events) => {
         const { seen, grants } = history(events);

@@ -107,26 +107,29 @@ describe("when every endpoint refuses connections", () => {
 it.each([
   ["the first endpoint refuses the connection", 4_000, refuseConnection],
   ["attempts time out during the stall", 60_000, () => Promise.reject(new Error("aborted"))],
-])("a stalled process does not conclude that the cluster is down when %s", async (_what, forMs, first) => {
-  let busyMs = 0;
-  const readClocks = () => {
-    const { monotonicMs, wallMs } = machineHost.readClocks();
-    return { monotonicMs: monotonicMs + busyMs, wallMs };
-  };
-  const tried: string[] = [];
-  const exchange = (url: string): Promise<ClientHttpResponse> => {
-    tried.push(new URL(url).origin);
-    busyMs = forMs;
-    return tried.length < three.length ? first() : Promise.resolve(ok);
-  };
-  const host = { ...machineHost, readClocks, exchange };
+])(
+  "a client whose own process stalled still tries the remaining endpoints when %s",
+  async (_what, forMs, first) => {
+    let busyMs = 0;
+    const readClocks = () => {
+      const { monotonicMs, wallMs } = machineHost.readClocks();
+      return { monotonicMs: monotonicMs + busyMs, wallMs };
+    };
+    const tried: string[] = [];
+    const exchange = (url: string): Promise<ClientHttpResponse> => {
+      tried.push(new URL(url).origin);
+      busyMs = forMs;
+      return tried.length < three.length ? first() : Promise.resolve(ok);
+    };
+    const host = { ...machineHost, readClocks, exchange };
 
-  const response = createRequests({ endpoints: three, timeoutMs: 10_000, host }).request(listLocks);
-  await vi.advanceTimersByTimeAsync(100);
+    const response = createRequests({ endpoints: three, timeoutMs: 10_000, host }).request(listLocks);
+    await vi.advanceTimersByTimeAsync(100);
 
-  expect((await response).status).toBe(200);
-  expect(tried).toEqual(three);
-});
+    expect((await response).status).toBe(200);
+    expect(tried).toEqual(three);
+  },
+);
 
 it("a request tries other nodes when a follower redirects it to a dead leader", async () => {
   const tried: string[] = [];
@@ -261,7 +264,7 @@ it("clients with the same endpoint list start at different nodes", () => {
   expect(createRequests({ endpoints, timeoutMs: 1_000 }).endpoints).toEqual(endpoints);
 });
 
-it("an untrusted certificate fails fast before the client's first response, and is retried afterwards", async () => {
+it("an untrusted certificate is a fatal error until the client has connected once, and is retried after that", async () => {
   let tried = 0;
   let isTrusted = false;
   const exchange = async (): Promise<ClientHttpResponse> => {
@@ -303,7 +306,7 @@ describe("the endpoints of a client", () => {
     return createRequests({ endpoints, timeoutMs: 1_000, host: { ...machineHost, exchange } }).checkCluster();
   };
 
-  it("must all belong to the same cluster, not counting unreachable ones", async () => {
+  it("must all belong to the same cluster, but unreachable endpoints are not checked", async () => {
     await expect(check("prod-1", undefined, "prod-1")).resolves.toBeUndefined();
     await expect(check("prod-1", undefined, "test-2")).rejects.toThrow(
       "belong to two clusters, http://127.0.0.1:1 in prod and http://127.0.0.1:3 in test: list the nodes of only one",

@@ -18,7 +18,7 @@ it("a lock that is listed twice in the same mode counts once", () => {
   expect(namesIn(wantedByFlags("a", { also: ["b", "a"], alsoShared: ["c", "c"] }))).toEqual(["a", "b", "c"]);
 });
 
-it("the client lets the cluster reject a lock listed in two modes or a semaphore listed twice", () => {
+it("the client does not deduplicate a lock listed in two modes or a semaphore listed twice, leaving the cluster to reject them", () => {
   const resources = ["a", { lock: "a", mode: "shared" }, { semaphore: "s" }, { semaphore: "s" }] as const;
 
   expect(namesIn(requestedResources(resources))).toEqual(["a", "a", "s", "s"]);

@@ -51,14 +51,14 @@ describe("frames", () => {
     ["a length one byte over the limit", header(101, 0), "101 bytes exceeds the limit of 100"],
     ["a length of 4 GiB", header(0xffffffff, 0), "4294967295 bytes"],
     ["a wrong CRC", join([header(1, 0), Uint8Array.of(5)]), "CRC mismatch"],
-  ])("with %s are rejected, along with the rest of the stream", (_name, bytes, message) => {
+  ])("with %s are rejected, and so are all later frames in the stream", (_name, bytes, message) => {
     const decoder = createFrameDecoder(100);
 
     expect(() => decoder.push(bytes)).toThrow(message);
     expect(() => decoder.push(encodeFrame([Uint8Array.of(1)]))).toThrow(DecodeError);
   });
 
-  it("use a raised size limit from the next header onward", () => {
+  it("are checked against a raised size limit starting with the next header", () => {
     const decoder = createFrameDecoder(10);
     const large = encodeFrame([new Uint8Array(11)]);
     decoder.allow(11);

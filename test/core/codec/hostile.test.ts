@@ -237,7 +237,7 @@ describe("decoder fuzzing", () => {
     expect(accepted).toBeGreaterThan(0.01);
   });
 
-  it("a mutated log entry fails its checksum, or has a command that decodes or is rejected", () => {
+  it("a mutated log entry fails its checksum, and a mutated command inside a valid entry either decodes or is rejected", () => {
     const samples = entries.map((entry) => Uint8Array.from(encodeEntry(entry)));
     const sample = entries[0] as Entry;
 

@@ -135,7 +135,7 @@ describe("a snapshot", () => {
     ]);
   });
 
-  it("is rejected if its configuration is invalid or newer than its last entry", () => {
+  it("is rejected if its cluster configuration is invalid or has an index beyond the snapshot's last entry", () => {
     const bad = [
       { index: 0, configuration: { voters: [], outgoing: [], wished: [] } },
       { index: 0, configuration: { voters: ["b@1", "a@1"], outgoing: [], wished: [] } },
@@ -275,7 +275,7 @@ it("a token record round-trips its optional fields, and keeps the old layout if 
   expect(bytes[0]?.[0]).toBe(0x97);
 });
 
-describe("the optional tail of a claim record", () => {
+describe("the optional trailing fields of a claim record", () => {
   const plain = [...imageOf(busy())].find((record) => record.kind === "claim") as ClaimImage;
   const choices = {
     latestNumber: 7,
@@ -289,13 +289,13 @@ describe("the optional tail of a claim record", () => {
     return { ...plain, ...last, terms: { ...plain.terms, latestNumber } };
   });
 
-  it.each([5, 8])("is decoded for every combination of its fields, as written at version %i", (version) => {
+  it.each([5, 8])("round-trip in every combination at version %i", (version) => {
     const bytes = combinations.map((record) => Buffer.from(encodeImageRecord(record, version)));
 
     expect(bytes.map((each) => decodeImageRecord(new Source(each)))).toEqual(combinations);
   });
 
-  it("has no latestNumber field before version 8, because older members do not support that field", () => {
+  it("exclude latestNumber before version 8, because older members do not support it", () => {
     const record = { ...(combinations[0] as ClaimImage), slots: [[1]], turn: 3 };
 
     const [first, second] = [7, 8].map((version) => unpack(encodeImageRecord(record, version)));

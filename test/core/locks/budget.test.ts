@@ -22,7 +22,7 @@ function arrange(sweepBudget: number): Bench {
 const both = (act: (bench: Bench) => string): readonly string[] =>
   [1, 1_000_000].map((sweepBudget) => act(arrange(sweepBudget)));
 
-describe("regardless of the sweep budget", () => {
+describe("with a small or a large expiry sweep budget", () => {
   it("a waiting owner's request for another lock has the same outcome", () => {
     const [slow, fast] = both((bench) => bench.acquire("w", "d", { lock: "b", owner: "x" }).kind);
     expect(slow).toBe(fast);
@@ -82,7 +82,7 @@ describe("regardless of the sweep budget", () => {
     expect(slow).toBe(fast);
   });
 
-  it("a hold lost before an election grace period extended the lease has the same outcome", () => {
+  it("reacquiring a lock lost just before an election has the same outcome", () => {
     const [slow, fast] = [1, 1_000_000].map((sweepBudget) => {
       const bench = new Bench({ sweepBudget, electionTimeoutMaxMs: 1_000 });
       bench.open("s", { ttlMs: 6_000, lockDelayMs: 0 });
@@ -137,7 +137,7 @@ describe("after an earlier expiry has used up the sweep budget", () => {
     expect(bench.acquire("n", "new", { lock: "b" })).toMatchObject({ claim: { state: "held" } });
   });
 
-  it("an expired waiter does not count toward the limit when a Redis key is created", () => {
+  it("an expired waiter does not count toward the claim limit when a Redis key is created", () => {
     const bench = usedUp({ claims: 2, claimsPerSession: 2 });
     bench.acquire("h", "hold");
     bench.acquire("h", "wait", { waitMs: 6_500 });

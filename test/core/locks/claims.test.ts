@@ -204,7 +204,7 @@ describe("regardless of sweep progress", () => {
 });
 
 describe("a session-scoped claim ID (<ref>_<n>)", () => {
-  it("is reported as forgotten when released after being forgotten, and leaves no record", () => {
+  it("that has been evicted from the history gets a `forgotten` conflict on release, and no record is created", () => {
     const b = bench({ rememberedClaimsPerSession: 2 });
     const { ref } = b.session("s");
     for (let n = 1; n <= 5; n++) {
@@ -281,7 +281,7 @@ describe("idempotent claim IDs", () => {
     expect(b.state.heldCount).toBe(0);
   });
 
-  it("an ID of the form <ref>_<n> is never executed again, even after it is forgotten", () => {
+  it("an acquire that reuses a sequential ID (<ref>_<n>) is rejected even after the original claim is forgotten", () => {
     const b = bench({ rememberedClaimsPerSession: 2 });
     const { ref } = b.session("s");
     for (let n = 1; n <= 5; n++) {
@@ -465,7 +465,7 @@ describe("an acquire", () => {
     expect(b.acquire("u", "e", { waitMs: 0 })).toMatchObject({ kind: "claim" });
   });
 
-  it("fails with a quota error at the cluster and session claim limits, counting a session's unacknowledged lost holds", () => {
+  it("fails with a quota error at the cluster or session claim limit, and unacknowledged lost holds count toward the session's limit", () => {
     const b = bench({ claimsPerSession: 2, claims: 3 });
     b.acquire("s", "1", { lock: "1" });
     b.acquire("s", "2", { lock: "2" });

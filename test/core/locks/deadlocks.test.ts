@@ -83,7 +83,7 @@ it("waiting for a semaphore is not a deadlock if a holder of enough permits can 
   ]);
 });
 
-it("a newer claim that is rejected as a deadlock does not supersede the older one", () => {
+it("a claim that is rejected as a deadlock does not supersede an older waiter with the same `latest` key", () => {
   const b = bench();
   b.acquire("s", "a", { lock: "a", owner: "x" });
   b.acquire("t", "b", { lock: "b", owner: "x" });
@@ -94,7 +94,7 @@ it("a newer claim that is rejected as a deadlock does not supersede the older on
   expect([b.stateOf("older"), b.stateOf("newer")]).toEqual(["waiting", "ended: refused"]);
 });
 
-it("deadlock detection finds a cycle behind 3,000 waiters for one lock, and rejects none of them", () => {
+it("deadlock detection finds a cycle through a lock with 3,000 waiters, and rejects only the claim that closes the cycle", () => {
   const b = bench();
   b.checksEach = false;
   b.acquire("s", "a", { lock: "a", owner: "x" });

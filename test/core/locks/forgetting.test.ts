@@ -33,7 +33,7 @@ describe("a lost hold that its session has not acknowledged", () => {
     expect(b.acquire("s", "c", { maxHoldMs: 100 })).toMatchObject({ kind: "claim-lost" });
   });
 
-  it("becomes the newest remembered claim once acknowledged, and is eventually forgotten", () => {
+  it("is added to the session's ended claims once acknowledged, and is eventually evicted", () => {
     const b = lostAndOld();
     b.keepAlive("s");
     b.keepAlive("s", b.state.revision);
@@ -81,7 +81,7 @@ it("barriers left by ended holds count toward the claim limit, so they cannot gr
 });
 
 describe("availableAt in a rejected semaphore acquire", () => {
-  it("is the time when enough permits leave lock-delay, regardless of end order or acknowledgments", () => {
+  it("is the time when enough permits leave lock-delay, regardless of the order in which the holds ended", () => {
     const b = new Bench();
     b.semaphore("p", 3);
     b.open("s", { ttlMs: 60_000 });
@@ -115,7 +115,7 @@ describe("availableAt in a rejected semaphore acquire", () => {
 });
 
 describe("a permanently rejected acquire", () => {
-  it("repeats already-waiting on retry while the other claim waits, then returns claim-ended", () => {
+  it("returns already-waiting on retry while the owner's other claim is waiting, and claim-ended afterwards", () => {
     const b = new Bench();
     for (const id of ["s", "t"]) b.open(id);
     b.acquire("t", "theirs");

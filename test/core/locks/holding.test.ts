@@ -121,7 +121,7 @@ describe("max-hold", () => {
     expect(b.acquire("s", "c", { maxHoldMs: 3_000 })).toMatchObject({ kind: "claim-lost" });
   });
 
-  it("expiries are all reported in every renewal until acknowledged, regardless of sweep progress", () => {
+  it("expiries are reported in every keepalive until acknowledged, even if the expiry sweep is behind", () => {
     const b = bench({ sweepBudget: 1 });
     for (let i = 0; i < 5; i++) b.acquire("s", `c${i}`, { lock: `l${i}`, maxHoldMs: 3_000 });
     b.time += 3_000;
@@ -190,7 +190,7 @@ describe("hand-back", () => {
     expect(b.stateOf("d")).toBe("held");
   });
 
-  it("ends at the lease deadline from the time of the loss, despite later renewals", () => {
+  it("ends with the lease that was current when the hold was lost, despite later renewals", () => {
     const b = afterMaxHold();
     b.advance(10_000);
     b.keepAlive("s");
@@ -213,7 +213,7 @@ describe("hand-back", () => {
     expect(b.stateOf("d")).toBe("held");
   });
 
-  it("is not ended by a `seen` revision from before the loss", () => {
+  it("is not ended by a keepalive whose `seen` revision predates the loss", () => {
     const b = bench();
     b.keepAlive("s");
     const before = b.state.revision;
@@ -225,7 +225,7 @@ describe("hand-back", () => {
     expect(b.stateOf("d")).toBe("waiting");
   });
 
-  it("of permits blocks only those permits", () => {
+  it("on a semaphore blocks only the lost permits", () => {
     const b = bench();
     b.semaphore("p", 3);
     b.acquire("s", "c", { semaphore: "p", permits: 2, maxHoldMs: 3_000 });
@@ -236,7 +236,7 @@ describe("hand-back", () => {
     expect(b.claim("e").end?.refusal).toMatchObject({ reason: "hand-back", availableAt: 20_000 });
   });
 
-  it("of a shared hold allows shared claims but blocks exclusive ones", () => {
+  it("on a shared lock admits shared claims but blocks exclusive ones", () => {
     const b = bench();
     b.acquire("s", "c", { mode: "shared", maxHoldMs: 3_000 });
     b.advance(3_000);
@@ -247,7 +247,7 @@ describe("hand-back", () => {
     expect(b.claim("w").end?.refusal).toMatchObject({ reason: "hand-back" });
   });
 
-  it("continues after its session is closed", () => {
+  it("continues after the holder's session is closed", () => {
     const b = afterMaxHold();
     b.close("s");
     b.advance(15_000);
@@ -323,7 +323,7 @@ describe("killing a session", () => {
     expect(b.stateOf("d")).toBe("held");
   });
 
-  it("with holderIsGone frees the locks immediately, or returns session-unknown if the claims are forgotten", () => {
+  it("with holderIsGone frees its locks immediately, but fails with session-unknown once the session's record is evicted", () => {
     const b = bench({ rememberedClaims: 1 });
     for (const lock of ["a", "b", "c"]) b.acquire("s", `of-${lock}`, { lock, lockDelayMs: 0 });
     b.kill("s", true);

@@ -205,7 +205,7 @@ describe("a state image", () => {
       expect(() => restore(withFences(fences))).toThrow(/duplicate fencing token/);
   });
 
-  it("accepts unusual ended claims, unless they are marked as live or repeat a fencing token", () => {
+  it("may contain unusual ended claims, but not ones marked as live or with a duplicate fencing token", () => {
     const b = new Bench();
     b.open("s0", {});
     b.acquire("s0", "held");

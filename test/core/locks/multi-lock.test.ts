@@ -93,7 +93,7 @@ it("a lost multi-lock hold leaves one barrier that blocks all of its resources",
   expect([b.state.barriers.size, b.stateOf("d"), b.stateOf("e")]).toEqual([0, "held", "held"]);
 });
 
-it("a reader bypasses a multi-lock reader that is waiting behind an older claim for a different lock", () => {
+it("a shared claim bypasses a multi-lock shared claim that is blocked only on another lock", () => {
   const b = bench();
   b.acquire("s", "x", { resources: [lock("a"), lock("b", "exclusive")] });
   b.acquire("t", "old", { ...waits, lock: "b" });
@@ -104,7 +104,7 @@ it("a reader bypasses a multi-lock reader that is waiting behind an older claim 
   expect([b.stateOf("old"), b.stateOf("both"), b.stateOf("reader")]).toEqual(["held", "waiting", "held"]);
 });
 
-it("an expired waiter is not granted when the multi-lock claim ahead of it leaves the queue", () => {
+it("a waiter past its deadline times out instead of being granted when the multi-lock claim ahead of it is granted", () => {
   const b = bench();
   b.acquire("u", "x", { lock: "a", lockDelayMs: 100 });
   b.kill("u", true);
@@ -126,7 +126,7 @@ function dueBeside(b: Bench): void {
   b.advance(200);
 }
 
-it("granting a multi-lock claim unblocks each of its queues, even if another queue's head has expired", () => {
+it("granting a multi-lock claim advances each of its queues, even if the next waiter in one of them has expired", () => {
   const b = bench();
   dueBeside(b);
 
@@ -137,7 +137,7 @@ it("granting a multi-lock claim unblocks each of its queues, even if another que
   ]);
 });
 
-it("a grantable waiter that version 5 left in the queue survives a snapshot and is granted on upgrade", () => {
+it("an unblocked waiter that version 5 failed to grant survives a snapshot and is granted on upgrade", () => {
   const b = new Bench();
   b.do({ kind: "raise-version", version: 5 });
   for (const id of ["s", "t", "u"]) b.open(id, { ttlMs: 60_000 });
@@ -173,7 +173,7 @@ it("a claim with `beside` joins its session's shared lock ahead of waiters block
   expect(b.stateOf("whole")).toBe("held");
 });
 
-it("a claim with `beside` bypasses the queue after the referenced hold ends, given another shared hold in its session", () => {
+it("a claim with `beside` still bypasses the queue after the referenced hold ends, if its session has another shared hold on the lock", () => {
   const b = bench();
   b.acquire("s", "one", { resources: [lock("dir", "shared"), lock("dir/1")] });
   b.acquire("s", "two", { resources: [lock("dir", "shared"), lock("dir/2")] });

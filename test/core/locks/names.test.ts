@@ -22,7 +22,7 @@ function ended(b: Bench): Session["end"] {
   return b.session(name).end;
 }
 
-it("reopening a named holder's session with claims renews the session and ignores the new options", () => {
+it("reopening a named holder's session while it has claims renews the session and ignores the new options", () => {
   const b = bench();
   b.acquire(name, "c");
   b.advance(30_000);
@@ -31,7 +31,7 @@ it("reopening a named holder's session with claims renews the session and ignore
   expect(b.session(name)).toMatchObject({ ttlMs: 60_000, label: "first", expiresAt: 90_000 });
 });
 
-it("reopening a named holder's session without claims recreates the session but keeps the promised lease", () => {
+it("reopening a named holder's session when it has no claims applies the new options but never shortens the lease", () => {
   const b = bench();
 
   expect(b.open(name, { ttlMs: 7_000, label: "second" })).toMatchObject({ kind: "session", created: true });
@@ -50,7 +50,7 @@ it("a reopened named holder remembers its old claims, so a delayed duplicate gra
   expect(b.acquire(name, "c")).toMatchObject({ kind: "claim-ended" });
 });
 
-it("a named holder that lost holds on expiry must be closed before being reopened", () => {
+it("a named holder's session that expired while holding locks must be closed before it can be reopened", () => {
   const b = bench();
   b.acquire(name, "c");
   b.advance(60_000);
@@ -139,7 +139,7 @@ it("a named holder's request for an already held lock returns the existing hold,
   expect(b.acquire(name, "d", { ...waits, lock: "b", mode: "shared" })).toMatchObject(alreadyHeld("c"));
 });
 
-it("a named holder reuses permits that cover a request, and gets new slots for a larger one", () => {
+it("a named holder reuses its existing permits if they satisfy a request, and otherwise gets new slots", () => {
   const b = bench();
   const slots = (permits: number) =>
     ({ kind: "semaphore", name: "phones", permits, capacity: 3, isNumbered: true }) as const;
@@ -221,7 +221,7 @@ it("a named holder's session uses the longest TTL that any of its clients reques
   expect(b.session(name)).toMatchObject({ ttlMs: 7_200_000, expiresAt: 7_200_000 });
 });
 
-it("an owner within a named holder is limited to one waiting claim in version 5, but not later", () => {
+it("an owner in a named holder's session may have only one waiting claim in version 5, and several in later versions", () => {
   const b = new Bench();
   b.do({ kind: "raise-version", version: 5 });
   b.open("other", { ttlMs: 90_000 });

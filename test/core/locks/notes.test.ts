@@ -102,7 +102,7 @@ describe("a run-once job", () => {
     return isDue;
   }
 
-  it("counts as done while its key is among the last 400, regardless of progress notes from failed jobs", () => {
+  it("counts as done while its key is among the last 400 recorded, even if failed jobs wrote notes in between", () => {
     const b = held();
     b.checksEach = false;
     for (let day = 0; day < 400; day++) {
@@ -128,7 +128,7 @@ describe("a run-once job", () => {
     expect([job(b, "tuesday"), job(b, "monday")]).toEqual([true, false]);
   });
 
-  it("keeps its recorded keys unless the note is cleared outside a job", () => {
+  it("stays recorded if another job clears the note, but not if the note is cleared outside a job", () => {
     const b = held();
     job(b, "monday");
     job(b, "tuesday", (id) => b.note("s", id, "").kind !== "noted");
@@ -140,7 +140,7 @@ describe("a run-once job", () => {
     expect(b.state.notes.size).toBe(0);
   });
 
-  it("is recorded even if limits are reached mid-run, and leaves no note on failure", () => {
+  it("is recorded even if a quota is reached while it runs, and leaves no note if it fails", () => {
     const b = held();
     job(b, "fails", () => false);
     expect([b.state.notes.size, b.state.noteBytes]).toEqual([0, 0]);

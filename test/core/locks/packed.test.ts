@@ -96,7 +96,7 @@ describe("a packed hold", () => {
     expect(b.state.resources.size).toBe(4);
   });
 
-  it("is found among 1,000 holds that are unpacked and repacked in any order", () => {
+  it("can be looked up by ID among 1,000 holds, some of which have been unpacked", () => {
     const b = packed(1_000);
     for (let i = 0; i < 1_000; i += 3) b.state.table.claim(`c${(i * 7) % 1_000}`);
     checkIndexes(b.state);
@@ -128,7 +128,7 @@ describe("a packed hold", () => {
     expect(heapUsed() - before).toBeLessThan(3_000_000);
   });
 
-  it("never has a max-hold or permits, and its lock has no waiters or other holders", () => {
+  it("is never used for permits, for a hold with a max-hold, or for a lock with waiters or other holders", () => {
     const b = new Bench({}, true, packImmediately);
     b.open("s");
     b.open("t");

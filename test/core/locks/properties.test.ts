@@ -31,7 +31,7 @@ it("the sweep budget changes when a deadline is handled, but never an outcome", 
   );
 });
 
-it("a resource is granted in arrival order, except among shared multi-lock claims (I3, I6)", () => {
+it("a resource is granted in arrival order, except that shared claims may be reordered if one is a multi-lock claim (I3, I6)", () => {
   check(
     fc.property(history, (steps) => {
       const { bench } = play(steps, {});

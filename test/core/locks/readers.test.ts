@@ -61,7 +61,7 @@ const paths = Object.entries(routes).flatMap(([id, { method, path }]) => {
   return [path.replace("{name}", "l3").replace("{id}", own)];
 });
 
-it.each(paths)("GET %s leaves all holds packed", async (url) => {
+it.each(paths)("GET %s does not unpack any packed hold", async (url) => {
   for (const query of ["", "?consistency=stale"]) {
     const { statusCode } = await app.inject({ method: "GET", url: `${url}${query}` });
 
@@ -70,7 +70,7 @@ it.each(paths)("GET %s leaves all holds packed", async (url) => {
   }
 });
 
-it("a batch get, a sequencer check and request cleanup leave all holds packed", async () => {
+it("a batch get, a sequencer check and request cleanup do not unpack any packed hold", async () => {
   const found = await app.inject({ method: "GET", url: `/v1/claims/${claimId}` });
   const { sequencer } = found.json<{ resources: [{ sequencer: string }] }>().resources[0];
 

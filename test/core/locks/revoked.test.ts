@@ -38,7 +38,7 @@ it("a renewal does not read the revoked holds of other sessions", () => {
   expect([revokes, reads]).toEqual([[], 0]);
 });
 
-it("a renewal lists every pending revocation, but bounds the response size if the reasons are long", () => {
+it("a keepalive response lists every pending revocation, and its size stays bounded even if the reasons are long", () => {
   const b = revoked(5_000, "x".repeat(1_000));
 
   const revokes = revokesOf(b.session("s"), { state: b.state, clusterTimeMs: 0, revision: 1 });
@@ -48,7 +48,7 @@ it("a renewal lists every pending revocation, but bounds the response size if th
   expect(JSON.stringify(revokes).length).toBeLessThan(1_500_000);
 });
 
-it("a named holder learns of a forgotten claim's revocation after a restart from a snapshot", () => {
+it("a named holder is still notified of a revocation after the claim is evicted and the state is restored from a snapshot", () => {
   const b = new Bench({ rememberedClaimsPerSession: 1 });
   const name = `as.${"0".repeat(40)}`;
   b.raiseVersion();

@@ -78,7 +78,7 @@ describe("heap usage per packed row", () => {
   });
 });
 
-it("rejections with overlapping blockers share the blocker records, even after a restore from an image", () => {
+it("rejected claims share one record per blocking holder, even after a restore from a state image", () => {
   const b = new Bench();
   b.checksEach = false;
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });

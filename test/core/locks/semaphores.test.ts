@@ -172,7 +172,7 @@ describe("permits", () => {
     expect(used(b)).toEqual({ capacity: 2, held: 1, cooling: 0 });
   });
 
-  it("of one claim share a fencing token, and each grant gets a new one", () => {
+  it("granted to one claim share a single fencing token, and the next claim gets a new token", () => {
     const b = bench();
     b.semaphore("p", 5);
     b.acquire("s", "c", { ...pool, permits: 3 });
@@ -181,7 +181,7 @@ describe("permits", () => {
     expect(b.claim("d").grant?.fence).toBe((b.claim("c").grant?.fence ?? 0) + 1);
   });
 
-  it("requested again under the same claim ID with a different count cause a conflict", () => {
+  it("cannot be requested again under the same claim ID with a different count", () => {
     const b = bench();
     b.semaphore("p", 5);
     b.acquire("s", "c", { ...pool, permits: 3 });

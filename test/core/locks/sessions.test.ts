@@ -43,7 +43,7 @@ describe("opening a session", () => {
     expect(bench.session("long").ttlMs).toBe(86_400_000);
   });
 
-  it("again with the same body renews it, like a keepalive", () => {
+  it("twice with the same request renews the session, like a keepalive", () => {
     const bench = new Bench();
     bench.open("s");
     bench.time += 9_000;
@@ -53,7 +53,7 @@ describe("opening a session", () => {
     expect(bench.session("s").lastRenewal).toBe(bench.state.revision);
   });
 
-  it("again with a different body is a conflict and does not renew it", () => {
+  it("twice with different requests is a conflict and does not renew the session", () => {
     const bench = new Bench();
     bench.open("s");
     bench.time += 5_000;
@@ -161,7 +161,7 @@ describe("a session", () => {
     expect(bench.session("s").end).toMatchObject({ reason: "expired", at: 10_000 });
   });
 
-  it("that is closed releases its holds without lock-delay", () => {
+  it("releases its locks without lock-delay when it is closed", () => {
     const bench = new Bench();
     bench.open("s");
     bench.open("t");
@@ -292,7 +292,7 @@ describe("cluster time", () => {
     expect(timeLogIntervalMs(bench.state)).toBe(60_000);
   });
 
-  it("triggers deadlines in chronological order when one entry passes several", () => {
+  it("fires deadlines in chronological order when one entry advances past several of them", () => {
     const bench = new Bench();
     bench.open("holder", { ttlMs: 20_000 });
     bench.open("short", { ttlMs: 6_000 });

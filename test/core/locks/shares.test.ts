@@ -97,7 +97,7 @@ describe("a token's claims", () => {
   });
 });
 
-it("all Redis keys share a single quota, the same size as one token's", () => {
+it("all Redis keys share one claim quota, equal to the quota of a single token", () => {
   const b = bench({ claims: 10, claimsPerSession: 10 });
   b.open("s", { realm: b.token("ci") });
   const key = (name: string) => ({ name, seen: 0, fate: "new", value: [], leaseMs: undefined }) as const;

@@ -72,7 +72,7 @@ function readsOf(
 }
 
 for (const [name, act] of Object.entries(entries))
-  it(`${name} reads no more waiting claims with 400 waiters than with 20`, () => {
+  it(`${name} scans no more waiters in a queue of 400 than in a queue of 20`, () => {
     for (const blocked of [busy, permit]) {
       const few = readsOf(act, blocked, 20);
 
@@ -80,7 +80,7 @@ for (const [name, act] of Object.entries(entries))
     }
   });
 
-it("only the first claim with `beside` reads the lock's other shared holders", () => {
+it("a session's claims with `beside` scan the lock's other shared holders only the first time", () => {
   const b = new Bench({}, true, { idleEntries: Infinity });
   b.raiseVersion();
   for (const id of ["s", "t"]) b.open(id, { ttlMs: 60_000 });

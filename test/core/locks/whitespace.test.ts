@@ -75,7 +75,7 @@ describe("a Redis key with whitespace around its name", () => {
     expect(names(b)).toEqual([]);
   });
 
-  it("from an earlier version does not split the corresponding lock in two", () => {
+  it("that was created by an earlier version does not allow two holders of the same lock", () => {
     const b = new Bench({ lockDelayMs: 0 });
     b.do({ kind: "raise-version", version: 8 });
     for (const id of ["one", "two"]) b.open(id, { ttlMs: 60_000 });

@@ -60,7 +60,7 @@ describe("a quorum", () => {
     check(property);
   });
 
-  it("determines quorumReached, the highest value reached by all voters in some quorum", () => {
+  it("has reached the value that quorumReached returns, and no quorum has reached a higher one", () => {
     const numbers = fc.array(fc.nat(5), { minLength: members.length, maxLength: members.length });
     const property = fc.property(configuration, numbers, (one, reachedBy) => {
       const reached = (member: string): number => reachedBy[members.indexOf(member)] as number;

@@ -56,7 +56,7 @@ it("a voter rejects a hinted request after one tick if the probe finds the leade
   expect(group.raft(second).status()).toMatchObject({ leader, currentTerm: term });
 });
 
-it("the leader ignores a vote request with a leader-lost hint about itself", () => {
+it("the leader ignores a vote request whose hint claims that the leader is lost", () => {
   const { group, leader, others, term } = groupWithLeader();
 
   group.raft(leader).message(others[0] as string, {
@@ -71,7 +71,7 @@ it("the leader ignores a vote request with a leader-lost hint about itself", () 
   expect(group.raft(leader).status()).toMatchObject({ role: "leader", currentTerm: term });
 });
 
-it("a leader-lost hint for another term is not accepted in either a pre-vote or a vote", () => {
+it("a leader-lost hint from an earlier term does not win a pre-vote or a vote", () => {
   for (const kind of ["pre-vote", "vote"] as const) {
     const { group, leader, others, term } = groupWithLeader();
     const [candidate, voter] = others as [string, string];

@@ -343,7 +343,7 @@ describe("a removed member", () => {
     expect(group.raft("n3").isRemoved).toBe(true);
   });
 
-  it("that is the leader steps down once the removal commits, and a successor takes over immediately", () => {
+  it("that was the leader steps down once the removal commits, and a successor takes over immediately", () => {
     const group = groupWithLeader({ size: 3 });
     changeMembers(group, "n1", ["n2", "n3"]);
     group.settle();
@@ -354,7 +354,7 @@ describe("a removed member", () => {
     expect(configurationOf(group, "n2")).toStrictEqual(stable("n2", "n3"));
   });
 
-  it("that is the leader does not count itself toward committing its own removal", () => {
+  it("that is still the leader does not count itself toward the quorum that commits its removal", () => {
     const group = groupWithLeader({ size: 2, joiners: 1 });
     changeMembers(group, "n1", ["n1", "n2", "n3"]);
     group.run(6);
@@ -528,7 +528,7 @@ describe("during a membership change", () => {
     expect(group.raft("n1").isRemoved).toBe(true);
   });
 
-  it("entries that lack only a quorum of the old voters commit as soon as the joint phase ends", () => {
+  it("entries replicated to a quorum of only the new voters commit as soon as the joint phase ends", () => {
     const group = groupWithLeader({ size: 3 });
     changeMembers(group, "n1", ["n1"]);
     group.drain("n1");
@@ -609,7 +609,7 @@ describe("during a membership change", () => {
   });
 });
 
-describe("membership changes with dead learners, full logs and slow members", () => {
+describe("membership change edge cases", () => {
   it("a removed learner that has stopped is not promoted immediately when added again", () => {
     const group = groupWithLeader({ size: 1, joiners: 2 });
     group.isolate("n3");
@@ -630,7 +630,7 @@ describe("membership changes with dead learners, full logs and slow members", ()
     expect(group.commitIndex("n1")).toBe(group.raft("n1").status().lastIndex);
   });
 
-  it("a lagging learner re-added within an election timeout is promoted only after receiving the re-adding entry", () => {
+  it("a learner that is removed and quickly re-added is not promoted before it receives the new configuration", () => {
     const group = groupWithLeader({ size: 1, joiners: 2 });
     group.isolate("n3");
     changeMembers(group, "n1", ["n1", "n2", "n3"]);
@@ -749,7 +749,7 @@ describe("membership changes with dead learners, full logs and slow members", ()
     }).not.toStrictEqual({ knows: false, fed: true });
   });
 
-  it("a leader with a stalled quorum steps down despite a learner's snapshot progress", () => {
+  it("a leader whose voters make no progress steps down, even while a learner is fetching a snapshot", () => {
     const group = groupWithLeader({ size: 3, joiners: 1 });
     group.isolate("n2");
     group.isolate("n3");

@@ -929,7 +929,7 @@ describe("slow or hung storage", () => {
     ]);
   });
 
-  it("a reply waiting for the disk is dropped if its acknowledged entries are truncated", () => {
+  it("a reply that is waiting for a disk write is dropped if the entries it acknowledges are truncated", () => {
     const group = new Group({ size: 3, start: { n3: { log: [1], term: 1 } } });
     const n3 = group.raft("n3");
     const [one] = group.at("n3").entries as [Entry];

@@ -36,14 +36,17 @@ function ticksToReplace(group: Group, leader: string): number {
   return ticks;
 }
 
-it.each([3, 5])("a busy leader of %i members is replaced after three heartbeat intervals", (size) => {
-  const { group, leader } = groupWithLeader({ size });
-  write(group, leader);
+it.each([3, 5])(
+  "a busy leader that goes silent is replaced after three heartbeat intervals (%i members)",
+  (size) => {
+    const { group, leader } = groupWithLeader({ size });
+    write(group, leader);
 
-  expect(ticksToReplace(group, leader)).toBe(6);
-});
+    expect(ticksToReplace(group, leader)).toBe(6);
+  },
+);
 
-it("an idle leader is replaced after three of its longer heartbeat intervals", () => {
+it("an idle leader that goes silent is replaced after three idle heartbeat intervals", () => {
   const { group, leader } = groupWithLeader();
   group.tick(leader, 4);
   group.settle();
@@ -51,7 +54,7 @@ it("an idle leader is replaced after three of its longer heartbeat intervals", (
   expect(ticksToReplace(group, leader)).toBe(12);
 });
 
-it("a punctual leader is never suspected, however writes and idle periods alternate", () => {
+it("a leader that sends heartbeats on time is never suspected, under any mix of writes and idle periods", () => {
   const { group, leader, followers } = groupWithLeader();
 
   for (let idleTicks = 0; idleTicks < 30; idleTicks++) {
@@ -70,7 +73,7 @@ it("without early suspicion, followers wait for the election timeout", () => {
   expect(ticksToReplace(group, leader)).toBeGreaterThanOrEqual(electionTicks);
 });
 
-it("a follower that alone suspects the leader cannot depose it", () => {
+it("a single follower that suspects the leader cannot depose it", () => {
   const { group, leader, followers } = groupWithLeader();
   const { currentTerm } = group.raft(leader);
   write(group, leader);
@@ -82,7 +85,7 @@ it("a follower that alone suspects the leader cannot depose it", () => {
   expect(group.raft(leader).status()).toMatchObject({ role: "leader", currentTerm });
 });
 
-it("a pre-vote that arrives just before the voter's own suspicion is granted on the voter's next tick", () => {
+it("a pre-vote request that arrives just before the voter suspects the leader is granted on the voter's next tick", () => {
   const { group, leader, followers } = groupWithLeader();
   const [first, second] = followers as [string, string];
   write(group, leader);
@@ -102,7 +105,7 @@ it.each([
   { laterTicks: decayTicks, expected: 8 },
   { laterTicks: 2 * decayTicks, expected: 6 },
 ])(
-  "$laterTicks ticks after a stall of 5 ticks, a leader is replaced after $expected",
+  "a silent leader is replaced after $expected ticks if it had a 5-tick stall $laterTicks ticks earlier",
   ({ laterTicks, expected }) => {
     const { group, leader } = groupWithLeader();
     write(group, leader);

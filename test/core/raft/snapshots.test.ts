@@ -258,7 +258,7 @@ describe("while a follower fetches a snapshot", () => {
     expect(group.raft("n3").status()).toMatchObject({ boundaryIndex: 0, lastIndex: 7, durableIndex: 7 });
   });
 
-  it("the follower may become leader with a commit index below the snapshot's index, and then ignores the snapshot", () => {
+  it("the follower ignores the snapshot if it has become leader, even with a commit index below the snapshot's index", () => {
     const group = new Group({
       size: 3,
       start: { n1: { log: [1, 1, 1, 1] }, n2: { log: [1, 1, 1, 1] }, n3: { log: [1, 1, 1, 1] } },
@@ -469,7 +469,7 @@ describe("log compaction", () => {
     expect(group.at("n3").fetch?.last.index).toBe(7);
   });
 
-  it("lets a leader stay in office while its quorum fetches a snapshot, until the quorum stalls", () => {
+  it("does not make the leader step down while a follower needed for quorum is fetching a snapshot", () => {
     const group = offered();
     group.isolate("n2");
     group.propose("n1", "d");
@@ -494,7 +494,7 @@ describe("log compaction", () => {
     expect(group.raft("n1").role).not.toBe("leader");
   });
 
-  it("lets a leader stay in office while the entries after an installed snapshot are in flight", () => {
+  it("does not make the leader step down while the entries that follow an installed snapshot are in flight", () => {
     const group = offered();
     group.isolate("n2");
     group.propose("n1", "d");
@@ -527,7 +527,7 @@ describe("log compaction", () => {
     expect(group.raft("n1").role).toBe("leader");
   });
 
-  it("lets a leader stay in office until its quorum's snapshot fetch stops progressing", () => {
+  it("makes the leader step down only when a snapshot fetch needed for quorum stops progressing", () => {
     const group = offered();
     // Only the link between n1 and n2 is broken. n2 has all committed entries and can reach n3, whose leader
     // is n1.
@@ -551,7 +551,7 @@ describe("log compaction", () => {
     expect(group.raft("n1").currentTerm).toBeGreaterThan(2);
   });
 
-  it("does not make a leader wait for a follower that died while fetching a snapshot", () => {
+  it("does not keep a stalled leader from stepping down if the follower fetching a snapshot has died", () => {
     const group = offered();
     group.isolate("n2");
     group.propose("n1", "d");
@@ -565,7 +565,7 @@ describe("log compaction", () => {
     expect(group.raft("n1").role).not.toBe("leader");
   });
 
-  it("offers the newest snapshot if the entries that a fetching follower needs cannot be pinned", () => {
+  it("offers the newest snapshot if the entries that follow the one being fetched cannot be retained", () => {
     const group = offered();
     for (const text of ["d", "e"]) {
       group.propose("n1", text);

@@ -88,7 +88,7 @@ describe.skipIf(!hasRedis)("compared with redis-server 7", () => {
     await compareRecord("commands.json", recorded);
   });
 
-  it("scripts without Redis calls give the recorded replies", async () => {
+  it("Lua scripts that make no Redis calls return the recorded replies", async () => {
     const replies: Record<string, string> = {};
     for (const source of snippets)
       replies[source] = await send(["EVAL", source, String(keys.length), ...keys, ...args]);

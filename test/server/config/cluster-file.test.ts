@@ -48,7 +48,7 @@ test.each([
   ["inside a section", "  tickMs", "\ttickMs", ["7:1"]],
   ["on every line", /^ +/gm, "\t", ["3:1", "4:1", "5:1", "7:1", "8:1"]],
 ] as const)(
-  "reports a tab %s in a cluster file, without follow-on errors",
+  "a tab %s in a cluster file is reported without follow-on errors",
   (_, original, replacement, positions) => {
     const expected = positions.map(
       (position) => `c.yaml:${position}: tabs are not allowed as indentation: use spaces`,
@@ -87,7 +87,7 @@ describe("a valid cluster file", () => {
     expect(origins.get("timing.tickMs")).toEqual({ kind: "default" });
   });
 
-  test("cluster.example.yaml lists the actual defaults", () => {
+  test("is provided as cluster.example.yaml, whose values match the defaults", () => {
     const text = readFileSync(new URL("../../../cluster.example.yaml", import.meta.url), "utf8");
     const { config, warnings, origins } = parse(text);
 
@@ -117,7 +117,7 @@ describe("a valid cluster file", () => {
     ["{ earlySuspicion: false }", false],
     ["{ electionTimeoutMs: 2000 }", false],
     ["{ electionTimeoutMs: 2000, earlySuspicion: true }", true],
-  ])("with timing %s, early suspicion is %s", (timing, expected) => {
+  ])("with timing %s sets earlySuspicion to %s", (timing, expected) => {
     expect(parse(`${base}timing: ${timing}\n`).config.timing.earlySuspicion).toBe(expected);
   });
 
@@ -524,7 +524,7 @@ describe("config overrides from the environment and flags", () => {
   });
 });
 
-test("every replicated setting has a cluster file key, except for the derived setting", () => {
+test("every replicated setting has a cluster file key, except electionTimeoutMaxMs, which is derived", () => {
   expect([...fileSettingNames, "electionTimeoutMaxMs"].sort()).toEqual([...settingNames].sort());
   const inFile = fields.flatMap(({ path }) => (path.startsWith("settings.") ? [path.slice(9)] : []));
   expect(inFile.sort()).toEqual([...fileSettingNames].sort());

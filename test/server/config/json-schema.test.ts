@@ -82,7 +82,7 @@ describe("validation against the cluster file schema", () => {
       [".members[0].id pattern", ".members[0].peer pattern"],
     ],
     [{ security: { open: "yes" } }, [".security.open is string"]],
-  ])("%j: %j", (change, expected) => {
+  ])("of a file with %j reports the errors %j", (change, expected) => {
     expect(validate({ ...valid, ...change }, schema)).toEqual(expected);
   });
 });

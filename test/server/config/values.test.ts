@@ -27,7 +27,7 @@ describe("durations", () => {
     ["90m", 5_400_000],
     ["1d", 86_400_000],
     ["1d12h", 129_600_000],
-  ])("%s is %d ms", (text, ms) => {
+  ])("are parsed to milliseconds: %s is %d ms", (text, ms) => {
     expect(parseDuration(text)).toBe(ms);
   });
 
@@ -74,7 +74,7 @@ describe("addresses", () => {
     ["[::1]:7400", "::1", 7400],
     ["node-1.example.com:1", "node-1.example.com", 1],
     ["localhost:65535", "localhost", 65_535],
-  ])("%s", (text, host, port) => {
+  ])("round-trip through parsing and formatting: %s", (text, host, port) => {
     const reading = readAddress(text);
 
     expect(reading).toEqual({ kind: "address", address: { host, port } });

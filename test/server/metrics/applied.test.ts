@@ -141,7 +141,7 @@ describe("claim metrics", () => {
 });
 
 describe("log replay at startup", () => {
-  it("is not counted, but the later ends of replayed sessions and holds are", () => {
+  it("is not counted in metrics, but replayed sessions and holds are counted when they later end", () => {
     const counted = new CountedMachine();
     counted.counts.noteStart({ index: counted.bench.state.revision + 3, term: 1 }, 0);
     counted.run((bench) => bench.open("s", { ttlMs: 2_000 }));
@@ -158,7 +158,7 @@ describe("log replay at startup", () => {
     expect(valuesOf(counted.counts.sessionsEnded)).toEqual({ expired: 1 });
   });
 
-  it("does not suppress metrics for entries that a later leader overwrote", () => {
+  it("does not suppress metrics for new entries that a later leader writes at the same indexes", () => {
     const counted = new CountedMachine();
     counted.counts.noteStart({ index: counted.bench.state.revision + 100, term: 1 }, 0);
     counted.term = 2;

@@ -90,7 +90,7 @@ describe("the change history", () => {
     expect(machine.feed.list.map(({ state }) => state)).toEqual(["held", "ended"]);
   });
 
-  it("records each new string of a Redis key, and marks those that keep the hold", () => {
+  it("records each new value of a Redis key, and marks overwrites of an existing key", () => {
     const machine = new RecordingMachine();
     for (const [i, text] of ["a", "a", "b"].entries())
       machine.run(() => {

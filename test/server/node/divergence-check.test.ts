@@ -37,7 +37,7 @@ describe("the divergence check", () => {
     expect(applied(c, 1, spanEntries, 1)?.hash).not.toBe(tallies[0]?.hash);
   });
 
-  it("skips a span in which the node started or installed a snapshot", () => {
+  it("skips a range of entries during which the node started or installed a snapshot", () => {
     const started = new DivergenceCheck("n1");
     const installed = new DivergenceCheck("n1");
     applied(installed, 1, 10);
@@ -67,7 +67,7 @@ describe("the divergence check", () => {
     }
   });
 
-  it("does not mark this node as diverged unless the dissenters form a quorum with one hash", () => {
+  it("does not mark this node as diverged unless a quorum agrees on one different hash", () => {
     const check = new DivergenceCheck("n1");
     const own = applied(check, 1, spanEntries);
 
@@ -127,7 +127,7 @@ describe("a leader", () => {
     return fixture;
   }
 
-  it("sends each span's hash to all peers", () => {
+  it("sends its state hash for each range of entries to all peers", () => {
     const fixture = leaderBeforeSpanEnd();
     fixture.open("last");
     fixture.settle();

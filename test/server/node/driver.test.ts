@@ -97,7 +97,7 @@ describe("proposal batching", () => {
     for (const { reply } of renewals) expect(reply).toMatchObject({ outcome: { kind: "renewed" } });
   });
 
-  it("frequent renewals share one entry every five ticks, unless a session has an unreported ended claim", () => {
+  it("frequent keepalives are batched into one entry every five ticks, but not delayed if the session has an unreported lost claim", () => {
     const fixture = new DriverFixture().lead();
     for (const id of ["s", "t", "u"]) fixture.open(id);
     fixture.propose({
@@ -281,7 +281,7 @@ describe("client disconnects", () => {
     expect(fixture.claimState("d")).toBe("ended");
   });
 
-  it("an abandoned grant is not revealed by an already-held or shrink response", () => {
+  it("a grant whose client has disconnected is not exposed by an already-held or shrink response", () => {
     const fixture = new DriverFixture().lead();
     fixture.open("s", 60_000);
     fixture.settle();
@@ -318,7 +318,7 @@ describe("client disconnects", () => {
     expect(fixture.node.staleView().state.claims.get("c3")?.state).toBe("held");
   });
 
-  it("an undelivered grant is released, and no response reveals it in the meantime", () => {
+  it("a grant that never reached its client is released, and a concurrent retry gets claim-ended", () => {
     const fixture = new DriverFixture().lead();
     fixture.contend();
     // The client waiting on claim `d` disconnects while the release is being written. A retry for `d` arrives
@@ -555,7 +555,7 @@ describe("the lock machine version", () => {
     expect(fixture.kinds()).not.toContain("raise-version");
   });
 
-  it("stops an older node before the node applies any entry at an unsupported version", () => {
+  it("stops a node that does not support it before any entry of that version is applied", () => {
     const newer = new DriverFixture({ knownVersion: 2 }).lead();
     newer.pass(tickMs);
     const entries = newer.applied.map(({ entry }) => entry);
@@ -567,7 +567,7 @@ describe("the lock machine version", () => {
     expect(older.node.staleView().state.revision).toBe(entries.length - 1);
   });
 
-  it("is not raised on an older member whose removal precedes the increase in the same message", () => {
+  it("is not applied by an older member that is removed earlier in the same append", () => {
     const newer = new DriverFixture({ knownVersion: 2 }).lead();
     newer.pass(tickMs);
     const log = newer.applied.map(({ entry }) => entry);
@@ -756,7 +756,7 @@ describe("a follower's count of missing entries", () => {
   const previous = { prevLogIndex: 0, prevLogTerm: 0, prevLogChain: 0 };
   const missing = ({ node }: DriverFixture): number => node.status().missing;
 
-  it("includes entries that peers had applied at connection time, even before the leader's report", () => {
+  it("includes entries that peers reported as applied on connecting, before any append from the leader", () => {
     const follower = new DriverFixture(three);
     const fields = { connected: true, lastContactMs: 0, knownVersion: 1 };
     follower.peers = [{ name: "n2", member: "n2@1", ...fields, revision: 25 }];
@@ -771,7 +771,7 @@ describe("a follower's count of missing entries", () => {
     expect([before, notified, missing(follower)]).toEqual([25, 25, 0]);
   });
 
-  it("includes entries that the leader committed later, except for a small backlog in flight", () => {
+  it("includes a backlog of committed entries immediately only if it exceeds 1,000 entries", () => {
     const follower = new DriverFixture(three);
     const committed = (leaderCommit: number): number => {
       follower.node.message("n2@1", { kind: "append", ...common, ...previous, entries: log, leaderCommit });
@@ -782,7 +782,7 @@ describe("a follower's count of missing entries", () => {
     expect([committed(30), committed(1_030), committed(1_031)]).toEqual([0, 0, 1_001]);
   });
 
-  it("excludes entries that are committed and still being written", () => {
+  it("excludes committed entries that the follower has received and is still writing", () => {
     const follower = new DriverFixture(three);
 
     follower.node.message("n2@1", { kind: "append", ...common, ...previous, entries: log, leaderCommit: 30 });
@@ -1021,7 +1021,7 @@ describe("driver limits", () => {
     expect(fixture.sessions()).toBe(0);
   });
 
-  it("an exhausted log accepts no entries and pauses cluster time, so no session expires", () => {
+  it("a log past its hard limit accepts no entries and pauses cluster time, so no session expires", () => {
     const fixture = new DriverFixture({ logBytes: 1_000 }).lead();
     fixture.contend();
     fixture.logBytes = 1_100;
@@ -1042,7 +1042,7 @@ describe("driver limits", () => {
     expect(fixture.claimState("d")).toBe("ended");
   });
 
-  it("a full log recovers with an early snapshot, preceded by a no-op if no entries are new", () => {
+  it("a full log is compacted by taking early snapshots, with a no-op entry in between if nothing else was written", () => {
     const steps: (() => void)[] = [];
     const files = new MemoryFolder().open({ later: (step) => steps.push(step) });
     const fixture = new DriverFixture({ logBytes: 1_000, snapshotFiles: files }).lead();

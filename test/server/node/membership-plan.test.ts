@@ -162,7 +162,7 @@ describe("membership reporting", () => {
     ]);
   });
 
-  it("resolves a member ID exactly, and a shared name to the leader or else the incoming member", () => {
+  it("resolves a full member ID exactly, and an ambiguous name to the leader or, failing that, the incoming member", () => {
     const replacing = withTargetVoters(stable, ["n1@a", "n2@a", "n3@b"]);
 
     expect(resolveMember(replacing, "n3", "n3@a")).toBe("n3@a");

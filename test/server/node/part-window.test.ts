@@ -25,7 +25,7 @@ it("the snapshot window shrinks while parts are slow, and then grows again", () 
   expect(roundsOf(24, (round) => (round === 3 || round === 4 ? 6 : 2))).toEqual([1, 2, 4, 8, 1, 1, 2, 4, 1]);
 });
 
-it("parts that arrive in any order are each requested once and taken in file order", () => {
+it("snapshot parts are each requested once and reassembled in file order, whatever order they arrive in", () => {
   const file = Uint8Array.from({ length: 245 }, (_, i) => i);
   fc.assert(
     fc.property(fc.nat(244), fc.infiniteStream(fc.nat()), (start, choices) => {

@@ -118,7 +118,7 @@ describe.each([
   });
 });
 
-it("the process starter replaces a shell that is killed during or between runs", async () => {
+it("the process starter respawns its helper shell if the shell is killed while idle or while running a child", async () => {
   const shells: number[] = [];
   const one = new ProcessStarter(file, (pid) => shells.push(pid ?? 0), true);
   starters.push(one);

@@ -27,21 +27,21 @@ function watch() {
   };
 }
 
-it("logs once when a member becomes unreachable, and again when it becomes reachable", () => {
+it("a node logs once when a member becomes unreachable, and again when it becomes reachable", () => {
   const during = watch();
 
   expect(during(["n2"], "n1", 10 * unreachableAfterMs)).toEqual(["warn member-unreachable n2"]);
   expect(during([], "n1", unreachableAfterMs)).toEqual(["info member-reachable n2"]);
 });
 
-it("does not log a brief restart or election", () => {
+it("a brief restart or election is not logged as an outage", () => {
   const during = watch();
 
   expect(during(["n2"], undefined, unreachableAfterMs - 1_000)).toEqual([]);
   expect(during([], "n1", 10 * unreachableAfterMs)).toEqual([]);
 });
 
-it("logs the loss of quorum and the unreachable members", () => {
+it("a loss of quorum is logged with the unreachable members", () => {
   const during = watch();
 
   expect(during(["n2", "n3"], undefined, 10 * unreachableAfterMs)).toEqual([
@@ -51,7 +51,7 @@ it("logs the loss of quorum and the unreachable members", () => {
   ]);
 });
 
-it("does not log a member as reachable when it was removed while down", () => {
+it("a member that is removed while down is not logged as reachable again", () => {
   const during = watch();
   during(["n3"], "n1", 2 * unreachableAfterMs);
 

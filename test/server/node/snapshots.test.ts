@@ -505,7 +505,7 @@ describe("the snapshot manager", () => {
     );
   });
 
-  it("counts entries from before a restart only when they are applied again", () => {
+  it("does not count entries covered by the last snapshot toward the next one after a restart", () => {
     const member = new Member(4_000);
     member.apply(80);
     member.disk.settle();
@@ -556,7 +556,7 @@ describe("the snapshot manager", () => {
     });
   });
 
-  it("marks later snapshots as overdue after two intervals' worth of entries arrive during one snapshot", () => {
+  it("marks the following snapshots as overdue if two snapshot intervals of entries are applied during one snapshot", () => {
     const orders: (boolean | undefined)[] = [];
     let end: ((made: SnapshotJobResult) => void) | undefined;
     const maker: SnapshotMaker = {

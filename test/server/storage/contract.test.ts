@@ -192,7 +192,7 @@ test.each([
   temporary.remove();
 });
 
-test("opening a store with two corrupt records stops at the record before the log entries", async () => {
+test("opening a store with both an unknown key and a corrupt log entry always reports the unknown key", async () => {
   const temporary = temporaryDirectory();
   const path = join(temporary.path, "data");
   const { storage } = await bootstrapAt(path);

@@ -366,7 +366,7 @@ describe("after a clean shutdown", {
   });
 });
 
-describe("after a crash with a lagging anchor", {
+describe("after a crash that left the anchor file behind the store", {
   timeout: 240_000,
 }, () => {
   const last = 36;
@@ -378,7 +378,7 @@ describe("after a crash with a lagging anchor", {
     );
   }
 
-  test("write-ahead log damage at any byte loses at most the steps beyond the anchor", async () => {
+  test("damage at any byte of the write-ahead log loses only writes that the anchor had not recorded", async () => {
     const wal = walOf(crashed);
     const cases = [
       ...sweep(crashed, wal, "flip", 1),

@@ -288,7 +288,7 @@ describe("a data directory initialized from a backup", () => {
     await again.close();
   });
 
-  test("must be bound at the backup's index, which is invalid without a backup", async () => {
+  test("must be bound at the backup's log position, and a directory without a backup must not be", async () => {
     initDataDirectory({ path, ...expected, backup: backup() });
     const opened = await openNew();
     await expect(opened.bind(bootstrapParamsOf(opened.identity))).rejects.toThrow(
@@ -520,7 +520,7 @@ describe("opening a data directory", () => {
     await expectRejection("lost", { exitCode: 70, text: /write-ahead log is missing/ });
   });
 
-  test("and then closing it writes no step", async () => {
+  test("does not write a storage step, even when repeated", async () => {
     await withHistory();
     for (let i = 0; i < 3; i++) {
       const storage = await reopenAt(path);

@@ -91,7 +91,7 @@ test("a newer identity format with a valid CRC is reported as a newer format, no
   expect(() => decodeIdentity(withFormat(encodeIdentity(fresh), 3))).toThrow(NewerFormatError);
 });
 
-test("identities that need format 2 are written in that format, and a mismatched format is rejected", () => {
+test("joining, joined, removed and restored identities are written in format 2, and a mismatched format number is rejected", () => {
   for (const identity of [joining, joined, removed, seeded]) {
     const bytes = encodeIdentity(identity);
     expect(new TextDecoder().decode(bytes)).toContain('"format": 2');
@@ -105,7 +105,7 @@ test("an identity's backup seed must be a valid hash and is allowed only in the 
   expect(() => encodeIdentity({ ...joining, seed: "ab".repeat(32) })).toThrow("only a new identity");
 });
 
-test("a joined identity is rejected if it is an initial member or has an invalid `since`", () => {
+test("the identity of a joined node is rejected if it lists the node as an initial member or has an invalid `since`", () => {
   const roster = { n2: "f".repeat(32) };
 
   expect(() => decodeIdentity(encodeIdentity({ ...joined, founders: founded.founders }))).toThrow(

@@ -26,7 +26,7 @@ beforeEach(async () => {
 
 afterEach(() => temporary.remove());
 
-test("finds errors in LevelDB's info log after another process's open attempt rotated it", async () => {
+test("errors in LevelDB's info log are found even after another process's open attempt rotated the log", async () => {
   const db = await openDatabase(store, false);
   expect(readComplaints(store, [])).toEqual([]);
   writeFileSync(join(store, "LOG"), `${complaint}\n`, { flag: "a" });
@@ -38,7 +38,7 @@ test("finds errors in LevelDB's info log after another process's open attempt ro
   await db.close();
 });
 
-test("ignores info log errors from an earlier attempt to open the store", async () => {
+test("errors in LevelDB's info log from an earlier attempt to open the store are ignored", async () => {
   writeFileSync(join(store, "LOG"), `${complaint}\n`);
   const before = infoLogAt(store);
   const db = await openDatabase(store, false);
@@ -50,7 +50,7 @@ test("ignores info log errors from an earlier attempt to open the store", async 
   expect(() => readComplaints(store, [], before)).toThrow(unusable);
 });
 
-test("finds info log errors while the log is being rotated, and fails if the log is missing", () => {
+test("errors in LevelDB's info log are found while the log is being rotated, and a missing log is a failure", () => {
   writeFileSync(join(store, "LOG"), `${complaint}\n`);
   renameSync(join(store, "LOG"), join(store, "LOG.old"));
   expect(readComplaints(store, [])).toEqual([complaint]);
@@ -60,7 +60,7 @@ test("finds info log errors while the log is being rotated, and fails if the log
   expect(() => readComplaints(store, [])).toThrow(unusable);
 });
 
-test("ignores I/O errors in the info log that lose no data", () => {
+test("I/O errors in LevelDB's info log are ignored if they lose no data", () => {
   const lines = [
     "1 Compaction error: IO error: data/store/000012.ldb: No space left on device",
     "2 MANIFEST write: IO error: data/store/MANIFEST-000004: Input/output error",

@@ -42,7 +42,7 @@ function copyOf(name: string, from = recorded): string {
 }
 
 test.each([213, 162])(
-  "a recorded initial member's directory starts from its snapshot at %i",
+  "a recorded data directory of an initial member starts from its snapshot at index %i",
   async (from) => {
     const path = copyOf("n1");
     const identity = readFileSync(join(path, identityFileName), "utf8");

@@ -15,7 +15,7 @@ beforeEach(() => {
 
 afterEach(() => temporary.remove());
 
-test('a new directory switches to joining with a new incarnation after 20 s of "too late" bootstrap rejections', async () => {
+test("a new node switches to joining, with a new incarnation, after being rejected for 20 s as too late to bootstrap", async () => {
   const { incarnation } = initDataDirectory({ path, ...expected });
   expect(joinIfLate(path)).toBe(false);
   for (const [ms, isLate] of [

@@ -147,7 +147,7 @@ export function snapshotFilesContract(name: string, folder: () => { open(): Snap
       expect((await files.create(5, "fetched")).bytes).toBe(0);
     });
 
-    it("restart a local snapshot from scratch, independently of a transfer of the same index", async () => {
+    it("start a locally created snapshot from scratch, without affecting a transfer of the same index", async () => {
       const files = new Files(folder().open());
       const fetched = await files.create(4, "fetched");
       await append(fetched, "fetched");

@@ -192,7 +192,7 @@ describe("a joining node", () => {
     });
   const waiting = { kind: "waiting", members: ["n1", "n2"] };
 
-  it("follows the newest configuration, so it is not bound to the cluster if its addition was reverted", () => {
+  it("uses the newest configuration that peers report, and does not join if its addition was reverted", () => {
     const stale = knowing("n2", 10, "n1", "n2", "n3", "n4");
     const named = knowing("n1", 14, "n1", "n2", "n3", "n4");
 

@@ -445,7 +445,7 @@ describe("HELLO encoding", () => {
 });
 
 describe("per-member boot tracking", () => {
-  it("compares steps only across boots, because HELLOs within a boot may be reordered", () => {
+  it("compares storage step counters only across restarts, because HELLOs from one process may be reordered", () => {
     const memory = new MemberMemory();
     memory.record("n2@x", "first", 10);
     memory.record("n2@x", "first", 9);
@@ -475,7 +475,7 @@ describe("per-member boot tracking", () => {
 describe("a rejection received from a peer", () => {
   const alone = { isMember: true, others: ["n2"], knowsLeader: false, code: "wrong-cluster" } as const;
 
-  it("is final if the rejected node is new, or if only the rejected node can be at fault", () => {
+  it("is fatal if this node is not yet a member, was rolled back or is a duplicate", () => {
     const weight = new RejectionPolicy();
 
     expect(weight.classify({ ...alone, from: "n2", isMember: false })).toBe("final");
@@ -491,7 +491,7 @@ describe("a rejection received from a peer", () => {
     expect(weight.classify({ ...alone, from: "n2", code: "other-incarnation" })).toBe("warn");
   });
 
-  it("is otherwise final only with a majority of peers and no known leader", () => {
+  it("is fatal for other reasons only if a majority of peers reject this node and no leader is known", () => {
     const weight = new RejectionPolicy();
     const soft = { ...alone, others: ["n2", "n3", "n4", "n5"] };
 
@@ -506,7 +506,7 @@ describe("a rejection received from a peer", () => {
     expect(weight.classify({ ...soft, from: "n3" })).toBe("final");
   });
 
-  it("counts as a majority if that peer is the only other member", () => {
+  it("is fatal if that peer is the only other member", () => {
     expect(new RejectionPolicy().classify({ ...alone, from: "n2" })).toBe("final");
   });
 });

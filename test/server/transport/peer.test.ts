@@ -83,7 +83,7 @@ const establish = (dial: Dial): Connection => {
 };
 
 describe("detecting a peer's process exit", () => {
-  it("reports the peer as lost if an attempt started after the disconnect is refused", () => {
+  it("reports the peer as lost if a connection attempt made after the disconnect is refused", () => {
     peer.dial();
     const first = establish(last());
 
@@ -120,7 +120,7 @@ describe("detecting a peer's process exit", () => {
     expect(lost).toEqual([]);
   });
 
-  it("ignores a refused attempt started while an inbound connection was open", () => {
+  it("ignores a refused connection attempt that began while an inbound connection was still open", () => {
     peer.dial();
     const out = establish(last());
     const inbound = connection("in");
@@ -223,7 +223,7 @@ describe("dialing a peer", () => {
     expect(pauses).toEqual([10, 20, 40, 80, 160, 250, 250, 250, 250, 250]);
   });
 
-  it("happens immediately after a stable connection drops, on an inbound connection or on a probe", () => {
+  it("is retried without backoff when a stable connection drops, the peer dials in, or a probe is requested", () => {
     peer.dial();
     peer.closed(establish(last()));
     expect(dials).toHaveLength(2);

@@ -138,7 +138,7 @@ describe("peer messages", () => {
     expect(n2.refusals).toEqual([]);
   });
 
-  it("share one write per event loop turn, and a full queue drops the newest", async () => {
+  it("are batched into one write per event loop turn, and the newest are dropped when the queue is full", async () => {
     const writes: Buffer[] = [];
     let finishWrite: (() => void) | undefined;
     const socket = new Duplex({
@@ -319,7 +319,7 @@ describe("a leader is reported as lost", () => {
     silent.kill();
   });
 
-  it("again each time a probe's connection attempt is refused", async () => {
+  it("each time a probe's connection attempt is refused", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members, { timing: { backoffMsMax: 1_000_000 } });
     const dead = await startFakeMember(members, "n2");
@@ -597,7 +597,7 @@ describe("membership changes over TCP", () => {
     await until(() => isConnected(n1, "n4"));
   });
 
-  it("a replacement at the old address gets none of the old member's messages and is not a duplicate", async () => {
+  it("a replacement node at the old member's address receives none of that member's messages and is not rejected as a duplicate", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const wiped = `n2@${incarnationOf("n2", "b")}`;
@@ -728,8 +728,8 @@ describe("membership changes over TCP", () => {
   });
 });
 
-describe("peer rejections", () => {
-  it("make a node that runs on an older copy of its data directory exit with code 70", async () => {
+describe("a rejection by peers", () => {
+  it("makes a node on an older copy of its data directory exit with code 70", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members, { step: () => 50 });
@@ -744,7 +744,7 @@ describe("peer rejections", () => {
     expect(n1.refusals).toEqual([]);
   });
 
-  it("stop a node on a copied directory that is behind the original's last reported step", async () => {
+  it("stops a node whose copied directory is older than the state that the original last reported", async () => {
     const members = await freeAddresses(names);
     let step = 50;
     const n1 = await startMember(founded("n1"), members);
@@ -761,7 +761,7 @@ describe("peer rejections", () => {
     expect(older.refusals[0]).toMatchObject({ code: "rolled-back", exitCode: 70 });
   });
 
-  it("stop a second process on a copied data directory while the first is running", async () => {
+  it("stops a second process on a copied data directory while the first is running", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember(founded("n1"), members);
     const n2 = await startMember(founded("n2"), members);
@@ -779,7 +779,7 @@ describe("peer rejections", () => {
     expect(n1.lost).toEqual([]);
   });
 
-  it("stop a member of another cluster only with a majority and no known leader", async () => {
+  it("stops a member of another cluster only if a majority rejects it and it knows no leader", async () => {
     const three = ["n1", "n2", "n3"];
     const members = await freeAddresses(three);
     const other = { clusterId: "d".repeat(32) };
@@ -796,7 +796,7 @@ describe("peer rejections", () => {
     expect(foreign.refusals[0]).toMatchObject({ code: "wrong-cluster", exitCode: 78 });
   });
 
-  it("do not stop a member that has a known leader", async () => {
+  it("does not stop a member that has a known leader", async () => {
     const members = await freeAddresses(names);
     const n1 = await startMember({ ...founded("n1"), clusterId: "d".repeat(32) }, members, {
       knowsLeader: () => true,
@@ -810,7 +810,7 @@ describe("peer rejections", () => {
 });
 
 describe("a HELLO response", () => {
-  it("with the wrong name is logged, unless it comes from this same process", async () => {
+  it("from an unexpected member is logged, unless the node has dialed itself", async () => {
     const members = await freeAddresses(names);
     const responses = [helloAs(members, "n9", "n1", {}), helloAs(members, "n2", "n1", { bootId: "boot-n1" })];
     let dials = 0;

@@ -7,10 +7,10 @@ import { parseOptions, UsageError } from "./options.ts";
 import { checkInstalled } from "./peers/systems.ts";
 import { type BenchResult, type FailoverRow, resultFormat } from "./result.ts";
 
-describe("failover gaps", () => {
+describe("failover gaps in the comparison benchmark", () => {
   const round = { faultMs: 100, endedMs: 1_000, boundMs: 900 };
 
-  it("cover all clients together, the median client and the slowest client", () => {
+  it("are reported for all clients combined, the median client and the slowest client", () => {
     const times = [
       [90, 400, 600, 800, 990],
       [95, 500, 700, 990],
@@ -25,7 +25,7 @@ describe("failover gaps", () => {
     });
   });
 
-  it("equal the bound for a client that has not recovered", () => {
+  it("last until the end of the measurement for a client that never recovers", () => {
     const times = [
       [90, 400, 600, 800],
       [90, 500],
@@ -35,15 +35,15 @@ describe("failover gaps", () => {
     expect(gapsOf([[50]], round).nobodyMs).toBe(900);
   });
 
-  it("do not end with a grant that was in flight during the fault", () => {
+  it("are not ended by a grant that was already in flight when the fault occurred", () => {
     expect(hasRecovered([], 100)).toBe(false);
     expect(hasRecovered([80, 90, 101], 100)).toBe(false);
     expect(hasRecovered([90, 101, 400, 410], 100)).toBe(true);
   });
 });
 
-describe("comparison arguments", () => {
-  it("name a built-in driver in any case", () => {
+describe("the comparison benchmark's arguments", () => {
+  it("match built-in driver names case-insensitively", () => {
     const { beside } = parseOptions([
       "--beside",
       "ETCD",
@@ -75,7 +75,7 @@ describe("comparison arguments", () => {
   });
 });
 
-it("missing programs are reported in one error, with the packages to install", () => {
+it("the comparison benchmark reports all missing programs in one error, with the packages to install", () => {
   const exists = (program: string): boolean => program !== "go" && program !== "redis-server";
 
   expect(() => checkInstalled(["etcd", "ZooKeeper", "Redis"], exists)).toThrow(
@@ -84,7 +84,7 @@ it("missing programs are reported in one error, with the packages to install", (
   expect(() => checkInstalled(["ZooKeeper"], exists)).not.toThrow();
 });
 
-it("failover rounds alternate between the replicated systems, with at most 3 for ZooKeeper", () => {
+it("failover rounds alternate between the replicated systems, and ZooKeeper runs at most three rounds", () => {
   const rounds = failoverRounds({
     repetitions: 4,
     faults: ["stop"],
@@ -163,7 +163,7 @@ describe("comparison tables", () => {
     ]);
   });
 
-  it("are omitted if the run lacks the workload", () => {
+  it("are omitted for workloads that were not run", () => {
     const empty = { ...result, windows: [], failovers: [], beside: [] };
 
     for (const table of [latencyTable, resourceTable, failoverTable]) expect(table(empty)).toBeUndefined();

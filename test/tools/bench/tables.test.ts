@@ -95,7 +95,7 @@ describe("benchmark tables", () => {
     expect(figure(undefined)).toBe("–");
   });
 
-  it("show every window, including the fetch windows and the other system's windows", () => {
+  it("show every measurement window, including those of the system being compared", () => {
     const lines = linesOf("W1a: uncontended acquire-release cycles");
 
     expect(lines.length).toBe(2 + 5);

@@ -33,7 +33,7 @@ it("a stale fencing token is rejected by a fenced resource, but causes a violati
   expect(encodeHistory(history).trim().split("\n").length).toBe(3);
 });
 
-it("a fenced resource accepts shared uses in any order, but rejects a stale use that conflicts with a newer one", () => {
+it("a fenced resource accepts shared accesses in any order, but rejects an access that conflicts with a newer fencing token", () => {
   const resource = resourceWith([]);
   const isAccepted = (mode: "exclusive" | "shared", fence: number) =>
     resource.use({ client: "c", name: "n", mode, fence }, undefined) !== undefined;

@@ -20,7 +20,7 @@ const rulesFor: Readonly<Record<Bug, readonly string[]>> = {
 
 describe("history checkers on a model service with a seeded bug", () => {
   for (const [bug, rules] of Object.entries(rulesFor)) {
-    it(`detect "${bug}" as ${rules.join(" and ")} within a few histories`, () => {
+    it(`report the bug "${bug}" as a violation of ${rules.join(" and ")} within a few histories`, () => {
       const violated = new Set<string>();
       for (let seed = 1; seed <= 8 && !rules.every((rule) => violated.has(rule)); seed++) {
         const history = generateHistory({ seed, clients: 5, operations: 800, bug: bug as Bug });

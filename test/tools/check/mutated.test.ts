@@ -40,7 +40,7 @@ describe("history checkers on mutated histories", () => {
   for (const mutation of mutations) {
     const { name, rules, soleDetector } = mutation;
 
-    it(`report ${name} as ${rules.join(" or ")}`, () => {
+    it(`report the mutation "${name}" as a violation of ${rules.join(" or ")}`, () => {
       const seenBy = new Set<string>();
       let count = 0;
       for (const { seed, history } of mutated(mutation)) {

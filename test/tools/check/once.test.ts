@@ -34,7 +34,7 @@ describe("the run-once job checker", () => {
     expect(rulesOf(recorded(0, "a"), recorded(2, "a"))).toEqual([rerunRule]);
   });
 
-  it("allows failed or unconfirmed work to rerun until a skipped call proves it was recorded", () => {
+  it("allows a failed or unconfirmed job to run again, until a skipped call proves that the job was recorded", () => {
     expect(rulesOf(failed(0, "a"), unconfirmed(10, "a"), recorded(20, "a"))).toEqual([]);
     expect(rulesOf(unconfirmed(0, "a"), skipped(10, "a"), recorded(20, "a"))).toEqual([rerunRule]);
   });
@@ -45,7 +45,7 @@ describe("the run-once job checker", () => {
     expect(rulesOf(recorded(0, 41), recorded(10, 42), skipped(20, 41))).toEqual([numberRule]);
   });
 
-  it("reports a skipped call that is not justified by any successful work", () => {
+  it("reports a call that was skipped although its job never succeeded", () => {
     expect(rulesOf(failed(0, "a"), skipped(10, "a"))).toEqual([skipRule]);
     expect(rulesOf(recorded(0, 41), skipped(10, 42, "41"))).toEqual([skipRule]);
   });

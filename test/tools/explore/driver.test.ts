@@ -43,7 +43,7 @@ function watch({ scheduler }: World, seen: Set<string>, late: Set<string>): void
     };
 }
 
-it("the real driver collects the Raft core's output at the points that the explorer assumes", async () => {
+it("the production driver drains the Raft core's output at the points that the state-space explorer assumes", async () => {
   const size = {
     members: 3,
     joiners: 1,

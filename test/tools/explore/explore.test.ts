@@ -60,7 +60,7 @@ it("the explorer's state table never conflates two distinct states", () => {
   expect(search(scope, { recoveries: 0 }).states).toBe(reached(new Cluster(scope)).size);
 });
 
-it("symmetry reduction skips only visited states with renamed member IDs", () => {
+it("symmetry reduction skips only states that equal a visited state up to a renaming of members", () => {
   const cluster = new Cluster(scopeOf("timeouts=1 proposals=1 slow=0"));
   const all = reached(cluster);
   const visited = reached(cluster, (row) => cluster.canonical(row));

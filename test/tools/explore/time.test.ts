@@ -150,7 +150,7 @@ function runCluster(seed: number): {
   return { happened, unknown };
 }
 
-it("every step of a clock-driven Raft member is one that the explorer tries", () => {
+it("the state-space explorer covers every transition that a Raft member makes when driven by a clock", () => {
   const happened = new Set<string>();
   for (let seed = 1; seed <= scaled(100); seed++) {
     const run = runCluster(seed);

@@ -22,7 +22,7 @@ for (const mutant of mutants) {
   });
 }
 
-it("mutants.json has an in-range seed and an expected rule for exactly the listed mutants", () => {
+it("mutants.json records a killing seed and the violated rule for every mutant, and has no other entries", () => {
   expect(Object.keys(kills).sort()).toEqual(mutants.map(({ name }) => name).sort());
   for (const { name, killedBy } of mutants) {
     expect(kills[name]?.seed, name).toBeLessThanOrEqual(seedsMax);

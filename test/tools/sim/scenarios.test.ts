@@ -152,7 +152,7 @@ describe("processes that share a named holder", () => {
     return Object.assign(one, { hangUp: () => close?.() });
   };
 
-  it("keep a grant shared by two requests after the original requester disconnects", () => {
+  it("keep a lock that two of them requested, even if the first requester disconnects", () => {
     const { scene, client } = begin();
     client.request(acquire(b, "before"));
     const first = send(scene, acquire(name, "first", wait));
@@ -167,7 +167,7 @@ describe("processes that share a named holder", () => {
     expect(scene.state.claims.get("first")?.state).toBe("held");
   });
 
-  it("keep a hold that was reported only to a non-requesting process", () => {
+  it("keep a lock whose grant was reported only to a process other than the original requester", () => {
     // With this seed's disk latencies, the retry is applied in its own entry.
     const { scene } = begin(3);
     const first = send(scene, acquire(name, "first", wait));
@@ -340,7 +340,7 @@ describe("partial partitions", () => {
     expect(scene.count("leader elected") - before).toBeLessThanOrEqual(3);
   });
 
-  it("five nodes elect the only reachable follower as leader (quorum loss)", () => {
+  it("five nodes elect the only member that can still reach a quorum (quorum-loss scenario)", () => {
     const scene = new Scene({ members: 5 });
     const hub = scene.followers[0]?.name ?? "";
     const rest = names(scene).filter((name) => name !== hub);
@@ -351,7 +351,7 @@ describe("partial partitions", () => {
     expect(scene.client().open(a, 6_000).status).toBe(201);
   });
 
-  it("a chain of three nodes with a follower in the middle does not livelock (chained)", () => {
+  it("three nodes connected in a chain through a follower do not livelock (chained scenario)", () => {
     const scene = new Scene();
     const middle = scene.followers[0]?.name ?? "";
     const ends = names(scene).filter((name) => name !== middle);

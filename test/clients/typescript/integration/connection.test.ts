@@ -104,7 +104,7 @@ describe("a request over the WebSocket connection", () => {
     expect(responses[0]?.text).toBe('{"answered":1}');
   });
 
-  it("is retried on the successor that the old leader names when closing the connection", async () => {
+  it("is retried on the new leader named in the old leader's close frame", async () => {
     const next = await stub(({ n }, socket) => socket.send(responseFrame(n)));
     const before = await stub((_frame, socket) => socket.close(4307, next.url));
     const { requests } = createClient([before.url]);

@@ -174,7 +174,7 @@ describe("the client", () => {
   it.each<[string, StubResponse]>([
     ["responds with 500", bug],
     ["responds with an empty body", [200, {}]],
-  ])("leaks no claim when a node %s to a release, and retries in the background", async (_what, response) => {
+  ])("retries a release in the background if the node %s, and leaks no claim", async (_what, response) => {
     let isBroken = false;
     const url = await startProxy((requestLine) =>
       isBroken && requestLine.startsWith("DELETE") ? { instead: response } : undefined,
@@ -198,7 +198,7 @@ describe("the client", () => {
       ["the cluster", forbidden],
       ["a proxy", { instead: [405, {}], isForeign: true }],
     ])(
-      "the client ends the session once no lock uses it (release rejected by %s)",
+      "ends the session once none of its locks is in use (release rejected by %s)",
       async (_what, interception) => {
         const one = client({ endpoints: [await rejectingProxy(interception)], ttlMs: 1_500, lockDelayMs: 0 });
         const [done, inUse] = [await one.lock("done"), await one.lock("in-use")];
@@ -211,7 +211,7 @@ describe("the client", () => {
       },
     );
 
-    it("the session's other locks stay held until the client is closed", async () => {
+    it("keeps the session's other locks until close() is called", async () => {
       const one = client({ endpoints: [await rejectingProxy(forbidden)] });
       const [done, inUse] = [await one.lock("done"), await one.lock("in-use")];
       await failureOf(done.release());
@@ -225,7 +225,7 @@ describe("the client", () => {
     });
   });
 
-  it("an acquire fails without retrying if maxHoldMs elapses before the grant arrives", async () => {
+  it("fails an acquire without retrying if maxHoldMs elapses before the grant arrives", async () => {
     let count = 0;
     const url = await startProxy((requestLine) => {
       if (requestLine !== acquireRequest) return undefined;
@@ -282,7 +282,7 @@ describe("inside a withLock callback", () => {
     expect(await Promise.all(tasks)).toEqual(["ran", "ran"]);
   });
 
-  it("an aborted acquire is cancelled before the next acquire is sent", async () => {
+  it("an aborted acquire is cancelled on the server before the next acquire is sent", async () => {
     const url = await startProxy((requestLine) =>
       requestLine.startsWith("DELETE") ? { delayMs: 100 } : undefined,
     );
@@ -342,7 +342,7 @@ describe("withLock", () => {
 });
 
 describe("releasing a lost lock", () => {
-  it("unblocks waiters even while another lost lock's acknowledgment is pending", async () => {
+  it("unblocks its waiters even while the release of another lost lock is in flight", async () => {
     const one = client({ ttlMs: 600_000, lockDelayMs: 0 });
     const [a, b] = [await one.lock("a", { maxHoldMs: 700 }), await one.lock("b", { maxHoldMs: 700 })];
     await until(() => a.signal.aborted && b.signal.aborted);
@@ -425,7 +425,7 @@ describe("an acquire with an unknown outcome", () => {
   });
 });
 
-it("suggests that the endpoint may be a peer port if the connection is closed", async () => {
+it("the error for an immediately closed connection suggests that the endpoint may be a peer port", async () => {
   const peer = createTcpServer((socket) => socket.destroy());
   await new Promise<void>((resolve) => peer.listen(0, "127.0.0.1", resolve));
   setup.atEnd(() => peer.close());
@@ -462,7 +462,7 @@ async function lockOf(name: string): Promise<Readonly<Record<string, unknown>>> 
   return (await setup.server.request("GET", `/v1/locks/${name}`)).body;
 }
 
-it("unavailability caused by minHoldMs is not attributed to a crashed holder", async () => {
+it("the error for a lock that is unavailable because of minHoldMs names that option, not a crashed holder", async () => {
   await client({ label: "ann" }).withLock("nightly", { minHoldMs: 60_000 }, () => undefined);
 
   await expect(client({}).lock("nightly", { waitMs: 0 })).rejects.toThrow(

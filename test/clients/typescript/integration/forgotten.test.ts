@@ -6,7 +6,7 @@ import { expect, it } from "vitest";
 import { createTestCluster } from "../../../../src/testing.ts";
 
 it.each([0, 200])(
-  "an acquire that fails after %d ms throws NotAcquiredError even if the cluster no longer has a record of the claim",
+  "an acquire with waitMs %d throws NotAcquiredError for a held lock, even if the cluster keeps no record of ended claims",
   async (waitMs) => {
     const cluster = await createTestCluster({ settings: { rememberedClaimsPerSession: 0 } });
     const [one, two] = [cluster.connect(), cluster.connect()];

@@ -56,7 +56,7 @@ describe("a lock", () => {
     ]);
   });
 
-  it("that is already held makes tryLock return undefined, and the timeout error identifies the holder", async () => {
+  it("held by another client makes tryLock return undefined, and lock() time out with the holder's label", async () => {
     const holder = await client({ label: "billing@host7" }).lock("taken");
 
     const tried = await client().tryLock("taken");
@@ -144,7 +144,7 @@ describe("a withLock callback", () => {
   });
 });
 
-it("keeps its queued acquires in order when one of them is aborted", async () => {
+it("acquires made inside one withLock callback stay in order when one of them is aborted", async () => {
   const [one, holder] = [client(), await client().lock("taken")];
   const decided: string[] = [];
 
@@ -215,7 +215,7 @@ describe("a hold", () => {
     expect(lock.signal.aborted).toBe(true);
   });
 
-  it("ends on the client first at maxHoldMs, and passes to the next waiter before the lease expires", async () => {
+  it("is aborted on the client at maxHoldMs, and its release lets the next waiter in before the lease expires", async () => {
     const one = client({ ttlMs: 600_000 });
     const lock = await one.lock("limited", { maxHoldMs: 1_000 });
     const next = client().lock("limited");
@@ -272,7 +272,7 @@ describe("an acquire", () => {
     expect(await failureOf(lost.tryLock("x"))).toBeInstanceOf(UnavailableError);
   });
 
-  it("opens a new session if the first session ended after an indeterminate open request", async () => {
+  it("opens a new session if the first one ends before the client learns that it was opened", async () => {
     setup.doubts = 1;
     const locking = client().lock("after-a-while");
     await until(() => state().sessions.size === 1);

@@ -52,7 +52,7 @@ it("a release reports the fencing token and the hold time once, however often it
   ]);
 });
 
-it("a hold ends with exactly one event if it is lost or its client closes", async () => {
+it("a hold emits exactly one final event when it is lost or its client is closed", async () => {
   const [one, other] = [connect(), connect()];
   const [lost, expired, closed] = await request.run("A", () =>
     Promise.all([one.lock("lost", { maxHoldMs: 1_000 }), other.lock("expired"), one.lock("closed")]),
@@ -67,7 +67,7 @@ it("a hold ends with exactly one event if it is lost or its client closes", asyn
   expect(seen.slice(3)).toEqual(["A: lost lost", "A: lost expired", "A: released closed"]);
 });
 
-it("the diagnostics channel receives the events of a client without hooks", async () => {
+it("lock events are published on the diagnostics channel even if the client has no event hooks", async () => {
   const listener = (event: unknown): void => record(event as LockEvent);
   subscribe("holdfast:lock", listener);
   onTestFinished(() => void unsubscribe("holdfast:lock", listener));

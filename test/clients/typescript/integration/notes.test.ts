@@ -233,7 +233,7 @@ it("a newly elected leader reads the previous leader's note", async () => {
   expect(notes).toEqual(["", "epoch 1", "epoch 1", "epoch 2"]);
 });
 
-it("the highest-numbered call for a `latest` key keeps waiting, regardless of arrival order", async () => {
+it("of two acquires with the same `latest` key, the higher latestNumber wins even if it arrived first", async () => {
   const [holder, older, newer] = [connect(), connect(), connect({ label: "build 12" })];
   const held = await holder.lock("deploy");
   const twelve = newer.lock("deploy", { latest: "web", latestNumber: 12 });

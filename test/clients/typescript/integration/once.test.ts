@@ -41,7 +41,7 @@ function slowWork() {
   return { work, started, finish: () => finish() };
 }
 
-it("once() runs the job for each key once across all clients, and lets the next caller retry a failed job", async () => {
+it("once() runs a job only once per key across all clients, but lets the next caller retry a failed job", async () => {
   const [one, two] = [connect(), connect()];
   await expect(one.once("report", "monday", () => Promise.reject(new Error("no data")))).rejects.toThrow(
     "no data",
@@ -86,7 +86,7 @@ it.each(["\ud800", "a\0b", "x".repeat(5_000)])(
   },
 );
 
-it("once() is mutually exclusive across clients and calls that share one named holder", async () => {
+it("concurrent once() calls exclude each other even if their clients share a named holder", async () => {
   const [one, two] = [connect({ as: "pipeline" }), connect({ as: "pipeline" })];
   const slow = slowWork();
   const first = one.once("migrate", "v7", slow.work);
@@ -99,7 +99,7 @@ it("once() is mutually exclusive across clients and calls that share one named h
   expect((await Promise.all([first, ...others])).map(({ ran }) => ran)).toEqual([true, false, false]);
 });
 
-it("once() aborts a named holder's work and records nothing when the guard lock is lost", async () => {
+it("once() with a named holder aborts the job and does not record it if the job's guard lock is revoked", async () => {
   const server = await startServer();
   const holdfast = createHoldfast({ endpoints: server.url, as: "pipeline", lockDelayMs: 0 });
   const slow = slowWork();

@@ -49,11 +49,14 @@ for (const name of ["holdfast.locks", "navigator.locks"])
       ["exclusive", "shared", undefined],
       ["shared", "exclusive", undefined],
       ["shared", "shared", "shared"],
-    ] as const)("inside a %s hold, a %s ifAvailable request gets %s", async (outer, inner, expected) => {
-      const nested = () => locks.request("a", { mode: inner, ifAvailable: true }, (lock) => lock?.mode);
+    ] as const)(
+      "with the lock held in %s mode, an ifAvailable request in %s mode gets %s",
+      async (outer, inner, expected) => {
+        const nested = () => locks.request("a", { mode: inner, ifAvailable: true }, (lock) => lock?.mode);
 
-      expect(await locks.request("a", { mode: outer }, nested)).toBe(expected);
-    });
+        expect(await locks.request("a", { mode: outer }, nested)).toBe(expected);
+      },
+    );
 
     it("grants a shared request inside a shared hold", async () => {
       expect(await locks.request("a", shared, () => locks.request("a", shared, () => "held"))).toBe("held");

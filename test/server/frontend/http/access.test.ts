@@ -57,7 +57,7 @@ async function statusOf(
   return response.status;
 }
 
-describe.each(routeIds)("%s", (id) => {
+describe.each(routeIds)("the route %s", (id) => {
   const { needs } = routeOf(id);
 
   it("returns 401 without a token unless the anonymous role is sufficient", async () => {
@@ -90,7 +90,7 @@ it("/readyz is public, but lists the reasons only for callers with the monitor r
   expect(await readyz({ "holdfast-token": other })).toEqual({ status: "unready", reasons: [] });
 });
 
-it("rejects a truncated token as malformed, and returns 400 for a request with two different tokens", async () => {
+it("the HTTP API rejects a truncated token as malformed, and returns 400 for a request with two different tokens", async () => {
   const truncated = await send("get-cluster", { "holdfast-token": token.slice(0, -1) });
   const two = await send("get-cluster", { "holdfast-token": token, authorization: `Bearer ${other}` });
 
@@ -99,7 +99,7 @@ it("rejects a truncated token as malformed, and returns 400 for a request with t
   expect(two.status).toBe(400);
 });
 
-it("rejects a token in the query string", async () => {
+it("the HTTP API rejects a token in the query string", async () => {
   const target = `/v1/cluster?token=${token}`;
   const { status } = await server.request("GET", target, undefined, { "holdfast-token": token });
 
@@ -120,7 +120,7 @@ it("whoami returns the caller's permissions", async () => {
   expect(anonymousResponse.body).toEqual({ grants: [{ role: "monitor", names: "*" }] });
 });
 
-it("rejects a cross-origin request only if anonymous access is enabled", async () => {
+it("the HTTP API rejects a cross-origin request only if anonymous access is enabled", async () => {
   const page = { origin: "https://status.example" };
   anonymous = "read";
   const without = await send("get-lock", page);

@@ -7,7 +7,7 @@ function formatPost(path: string, body: object): string {
   return `POST ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: ${json.length}\r\n\r\n${json}`;
 }
 
-it("an in-flight batch keeps its claim queued when another request for the same claim loses its connection", async () => {
+it("a claim stays queued while its batch is in flight, even if another request for that claim disconnects", async () => {
   let stuck = 0;
   let held = 0;
   const server = await startServer({

@@ -39,7 +39,7 @@ async function sessionWithEndedHolds(count: number): Promise<string> {
   return sessionId;
 }
 
-it("rejects a second keepalive for the same session in one batch", async () => {
+it("a batch rejects a second keepalive for the same session", async () => {
   const sessionId = await server.openSession();
 
   const [first, second] = await batch([
@@ -51,7 +51,7 @@ it("rejects a second keepalive for the same session in one batch", async () => {
   expect(second).toMatchObject({ status: 422, body: { errors: [{ path: "/sessionId" }] } });
 });
 
-it("a batch reports all or none of a session's ended holds, and marks keepalives that do not fit as retryable", async () => {
+it("a batch never truncates a keepalive's list of ended holds, and fails the keepalive as retryable if the list does not fit", async () => {
   const sessions = [await sessionWithEndedHolds(6_000), await sessionWithEndedHolds(6_000)];
 
   const [first, second] = await batch(sessions.map((sessionId) => ({ op: "keepalive", sessionId })));

@@ -60,7 +60,7 @@ it("a change log scan stops at a revision boundary, and the next scan resumes th
   for (const { names } of scans) expect(names).toBeLessThan(scanNamesMax + 2 * resourcesPerClaim);
 });
 
-it("a search for the newest changes spans several scans and returns its results only after the last scan", () => {
+it("a search for the newest changes is split into bounded scans, and only the last scan returns results", () => {
   const changes = changesOf(2_500);
   const cache = new ChangeJsonCache();
   const newest = new LatestChangesScan(20, 1_250);

@@ -227,7 +227,7 @@ describe("a node serving the change feed", () => {
     expect(next.body).not.toHaveProperty("forgotten");
   });
 
-  it("sets `unchanged` on a poll timeout only if nothing was written and all members are up", async () => {
+  it("sets `unchanged` when a poll times out, but only if nothing was written and all members are up", async () => {
     const since = await now();
     const quiet = await changes(`?prefix=none&since=${since}&pollMs=10`);
     await acquire("written/elsewhere");

@@ -66,7 +66,7 @@ describe("an acquire request", () => {
       expect([status, body["code"]]).toEqual([400, "bad-request"]);
   });
 
-  it("fails as a try-lock on a held lock and reports the holder", async () => {
+  it("without waitMs fails with 423 on a held lock and reports the holder", async () => {
     const { path, mine, theirs } = await arrange();
     await acquire(path, { sessionId: theirs, claimId: `theirs-${names}`, metadata: { url: "http://x" } });
 
@@ -162,7 +162,7 @@ describe("an acquire request", () => {
     [{ lock: "a", lockDelayMs: 60_001 }, "/lockDelayMs", { max: 60_000 }],
     [{ lock: "a", metadata: { a: "x".repeat(4_096) } }, "/metadata"],
     [{ lock: "a", onDisconnect: "drop" }, "/onDisconnect"],
-  ])("with %j fails validation at %s", async (fields, path, details) => {
+  ])("with %j is rejected with a validation error for the field %s", async (fields, path, details) => {
     const { mine } = await arrange();
 
     const { status, body } = await acquire("/v1/claims", { sessionId: mine, ...fields });

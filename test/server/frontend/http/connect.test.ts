@@ -145,7 +145,7 @@ describe("a WebSocket frame", () => {
     return { n, method: "GET", path: "/v1/locks/a" };
   }
 
-  it("of responses has a bounded size, regardless of the number of requests in one event loop turn", async () => {
+  it("sent by the server has a bounded size, however many responses are ready in one event loop turn", async () => {
     const reader = await openFrames(server.url);
     const metadata = { much: "x".repeat(4_000) };
     for (let i = 0; i < 50; i++) await reader.request("POST", "/v1/sessions", { label: "long", metadata });
@@ -159,7 +159,7 @@ describe("a WebSocket frame", () => {
     reader.socket.terminate();
   });
 
-  it("that exceeds the connection's in-flight limit has its excess requests rejected as overloaded", async () => {
+  it("with more requests than the in-flight limit gets `overloaded` errors for the excess requests", async () => {
     const busy = await openFrames(server.url);
     const sessionId = await server.openSession();
     await client.request("POST", "/v1/locks/many:acquire", { claimId: "many" }, session);

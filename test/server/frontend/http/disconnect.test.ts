@@ -68,7 +68,7 @@ describe("a client that disconnects while its claim waits", () => {
   it.each([
     ["resets", "destroy"],
     ["half-closes", "end"],
-  ] as const)("cancels the claim when it %s the connection", async (_how, method) => {
+  ] as const)("has its claim cancelled when it %s the connection", async (_how, method) => {
     const { lock, mine, first, second } = await arrange();
     const connection = rawConnection(
       server.server.port,
@@ -95,7 +95,7 @@ describe("a client that disconnects while its claim waits", () => {
     await until(() => claimOf(second)?.state === "held");
   });
 
-  it("also cancels a claim whose request is pipelined behind another", async () => {
+  it("also has a pipelined claim cancelled", async () => {
     const { lock, mine, second } = await arrange();
     const third = `third-${names}`;
     const connection = rawConnection(
@@ -258,7 +258,7 @@ describe("a connection that closes before its request is handled", () => {
    */
   const garbage = "\u0001\u0002 nonsense\r\n\r\n";
 
-  it("does not leave behind a claim that stays queued or is granted later", async () => {
+  it("leaves no claim waiting, and none is granted later", async () => {
     const { lock, mine, second, release } = await arrange();
 
     rawConnection(

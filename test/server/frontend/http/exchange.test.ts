@@ -3,7 +3,7 @@ import { createContext } from "../../../../src/server/frontend/handlers/context.
 import { ClientConnection, Exchange } from "../../../../src/server/frontend/handlers/exchange.ts";
 import { optionsFor, stubNode } from "./harness.ts";
 
-it("responds with 500 if the response body cannot be serialized", () => {
+it("the server responds with 500 if a response body cannot be serialized", () => {
   const errors: unknown[] = [];
   const node = stubNode();
   const context = createContext(optionsFor(node, { internalError: (error) => void errors.push(error) }));

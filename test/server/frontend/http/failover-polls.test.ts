@@ -30,13 +30,13 @@ afterEach(() => server.close());
 
 const poll = (query: string) => server.request("GET", `/v1/cluster?${query}`);
 
-it("a poll for a new leader returns immediately if one is already known, or after pollMs without one", async () => {
+it("a poll for a new leader returns immediately if a newer leader is already known, and otherwise after pollMs", async () => {
   expect(await poll("afterTerm=2")).toMatchObject({ status: 200, body: { term: 3 } });
   expect(await poll("afterTerm=3&pollMs=30")).toMatchObject({ status: 200, body: { term: 3 } });
   expect(await poll("afterTerm=3&pollMs=25001")).toMatchObject({ status: 422 });
 });
 
-it("a poll for a new leader outlasts an election and returns its winner", async () => {
+it("a poll for a new leader stays open during an election and returns the winner", async () => {
   const pending = poll("afterTerm=3");
   [term, leader] = [4, undefined];
   await poll("afterTerm=3&pollMs=100");
@@ -46,7 +46,7 @@ it("a poll for a new leader outlasts an election and returns its winner", async 
   expect(await pending).toMatchObject({ status: 200, body: { term: 4, leader: "n3" } });
 });
 
-it("a poll that names a follower returns when that follower goes silent, provided that a leader is known", async () => {
+it("a leader poll with `member` set returns when that member stops responding, provided that a leader is known", async () => {
   const responded: string[] = [];
   const [named, other] = ["n3", "n4"].map((member) =>
     poll(`afterTerm=3&member=${member}`).finally(() => responded.push(member)),
@@ -65,7 +65,7 @@ it("a poll that names a follower returns when that follower goes silent, provide
   await other;
 });
 
-it("polls for a new leader beyond a caller's share are rejected, and the slots are reused", async () => {
+it("polls for a new leader are rejected beyond the per-caller limit, and accepted again once earlier polls return", async () => {
   // The fixture allows 100 connections, of which polls get a tenth, and one caller 90% of that.
   const share = 9;
   const polls = Array.from({ length: share + 1 }, () => poll("afterTerm=3"));

@@ -190,7 +190,7 @@ it.each([
       ["a", "b"].map((name, i) => nodes[name as Name].server.handlePeerDisconnect(i === 0 ? "b" : "a")),
   ],
   ["stops", () => nodes.b.server.close()],
-])("a waiter keeps its queue position when its follower %s", async (_, lose) => {
+])("a waiter keeps its queue position when the follower that forwarded its request %s", async (_, lose) => {
   const [holder, waiting] = [await connectTo("a"), await connectTo("b")];
   await openEverywhere("session-that-waits");
   const path = "/v1/locks/p:acquire";
@@ -288,7 +288,7 @@ describe("a client that cannot follow a redirect", () => {
     await nodes.a.request("POST", "/v1/claims", { claimId, sessionId, lock: claimId });
   }
 
-  it("gets the leader's response with Holdfast-Pass-On, for an operator request but not for a new session", async () => {
+  it("can use Holdfast-Pass-On to have an operator request forwarded to the leader, but not a request to open a session", async () => {
     await hold("held-at-a");
     const revoke = (headers: Record<string, string>) =>
       nodes.b.request("POST", "/v1/claims/held-at-a:revoke", { reason: "hotfix", inMs: 60_000 }, headers);
@@ -303,7 +303,7 @@ describe("a client that cannot follow a redirect", () => {
     expect(done.headers).not.toHaveProperty("location");
   });
 
-  it("can renew, release and close over HTTP", async () => {
+  it("can renew its session, release a lock and close the session through a follower over HTTP", async () => {
     await hold("kept-open");
     const headers = { ...passOnHeader, "holdfast-session": "session-of-kept-open" };
 
@@ -318,7 +318,7 @@ describe("a client that cannot follow a redirect", () => {
       expect(response.headers).not.toHaveProperty("holdfast-revision");
   });
 
-  it("keeps its WebSocket at a follower that redirects all other clients", async () => {
+  it("can open a WebSocket to a follower that redirects all other clients", async () => {
     redirectedClients = 100;
     await hold("kept-open");
     await expect(connectTo("b")).rejects.toThrow("307");

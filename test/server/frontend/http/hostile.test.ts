@@ -203,7 +203,7 @@ describe("slow requests", () => {
     expect(head).toContain("connection: close");
   });
 
-  it("that send no bytes are disconnected without a response, because the protocol is unknown", async () => {
+  it("that never send a byte are disconnected without a response, because the protocol is unknown", async () => {
     expect(await raw("").receive()).toBe("");
   });
 

@@ -75,7 +75,7 @@ function followerStub(leader: string | undefined) {
 }
 
 describe("a follower", () => {
-  it("is tested on every leader-only route", () => {
+  it("has a redirect test in this file for every leader-only route", () => {
     const covered = new Set<string>();
     for (const [method, url] of leaderOnlyRequests) {
       const match = matchRoute(method, url.split("?")[0] ?? "");
@@ -176,7 +176,7 @@ describe("/readyz", () => {
       { missing: 9, fetching: { index: 70, from: "n2", bytes: 3 * 2 ** 19, total: 2 ** 22 } },
       "fetching a snapshot up to entry 70 from n2: 1.5 of 4.0 MiB received",
     ],
-  ])("returns 503 with a reason for the status %j", async (status, reason) => {
+  ])("returns 503 with a reason when the node's status is %j", async (status, reason) => {
     const { app } = appFor(stubNode({ status: () => ({ ...followerOf("n2"), ...status }) }));
 
     const response = await app.inject("/readyz");

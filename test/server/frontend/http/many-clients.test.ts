@@ -34,7 +34,7 @@ it.runIf(process.platform === "linux")(
   },
 );
 
-it("rejects HTTP and WebSocket clients over the connection limit and keeps serving the others", async () => {
+it("a node rejects HTTP and WebSocket clients over the connection limit and keeps serving the others", async () => {
   const server = await startServer({ http: { connections: 1 } });
   const { body } = await server.request("POST", "/v1/sessions", {}, { connection: "close" });
   const admitted = await openFrames(server.url);

@@ -126,7 +126,7 @@ describe("a membership change request", () => {
     expect(requests).toEqual([]);
   });
 
-  it("to replace the leader gets a response that advises transferring leadership first", async () => {
+  it("to replace the leader is rejected with advice to transfer leadership first", async () => {
     const { body } = await add(await serveRejecting("not-waiting", "n5"), { id: "n1", replaces: "n1" });
 
     expect(body["detail"]).toContain("n1 is the leader");

@@ -92,7 +92,7 @@ describe("an owner", () => {
     expect(other.body["blockedBy"]).toMatchObject([{ owner: "me" }]);
   });
 
-  it("gets already-waiting on a second acquire, along with its existing waiting claim", async () => {
+  it("with a waiting claim gets already-waiting on a second acquire, and the error includes the first claim", async () => {
     const { lock, mine, theirs, n } = await arrange();
     await acquire(lock, { sessionId: theirs });
     const waiting = { sessionId: mine, waitMs: 60_000, pollMs: 0, onDisconnect: "keep", owner: "me" };
@@ -145,7 +145,7 @@ describe("killing a session", () => {
   const kill = (ref: string, body: unknown = { reason: "stuck" }): Promise<ApiTestResponse> =>
     server.request("POST", `/v1/sessions/${ref}:kill`, body);
 
-  it("by ref is idempotent and shows the reason to the client and on the session's locks", async () => {
+  it("by its ref is idempotent, and the reason appears in the client's error and on the session's locks", async () => {
     const { lock, mine, n } = await arrange();
     const ref = await refOf(mine);
     await acquire(lock, { sessionId: mine, claimId: `a-${n}`, lockDelayMs: 0 });

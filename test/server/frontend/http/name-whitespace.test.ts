@@ -59,7 +59,7 @@ it.each([
   },
 );
 
-it("a permission on a prefix with whitespace covers both spellings of the prefix and nothing else", async () => {
+it("a permission for a prefix that contains whitespace covers both the trimmed and the untrimmed prefix, and no other", async () => {
   const send = await tokenFor("three", "billing /");
   const requests = ["billing/a", "billing /b", "other /c"].map((name) =>
     send("GET", `/v1/locks/${encodeURIComponent(name)}`),
@@ -67,7 +67,7 @@ it("a permission on a prefix with whitespace covers both spellings of the prefix
   expect((await Promise.all(requests)).map(({ status }) => status)).toEqual([200, 200, 403]);
 });
 
-it("rejects a claim that lists the same lock twice, once with trailing whitespace and once without", async () => {
+it("a claim is rejected if it lists the same lock twice, with and without trailing whitespace", async () => {
   const send = await tokenFor("four", "*");
   const sessionId = "blanks-of-token-four";
   await send("POST", "/v1/sessions", { sessionId });

@@ -72,7 +72,7 @@ it("the same holder name under different tokens gets separate sessions", async (
   expect([other, again, ...ends].map(({ status }) => status)).toEqual([423, 201, 422, 404, 200]);
 });
 
-it("rejects a named holder's session until every member supports it", async () => {
+it("a named holder's session is rejected until every member supports named holders", async () => {
   const older = await startServer({
     wrap: (node) =>
       delegate(node, {

@@ -164,7 +164,7 @@ it("notes have a per-token quota, and an operator can list or remove them by fil
   await secured.close();
 });
 
-it("a token scoped to one lock may acquire that lock's guard, but no other name with the same prefix", async () => {
+it("a token scoped to one lock may also acquire its `#once` guard lock, but not other names with the same prefix", async () => {
   const secured = await startServer({ http: { access: () => securedAccess } });
   const send = (token: string, path: string, body: object, method = "POST"): Promise<ApiTestResponse> =>
     secured.request(method, path, body, { "holdfast-token": token });

@@ -17,7 +17,7 @@ beforeAll(async () => {
 afterAll(() => server.close());
 beforeEach(() => void counted.splice(0));
 
-it("counts errors from a handler, the router and body validation", async () => {
+it("the error counter includes errors from a handler, the router and body validation", async () => {
   await server.request("GET", "/v1/claims/nobody", undefined, { "holdfast-session": sessionId });
   await server.request("GET", "/nowhere");
   await server.request("POST", "/v1/claims", { sessionId, lock: 7 });
@@ -26,7 +26,7 @@ it("counts errors from a handler, the router and body validation", async () => {
   expect(counted).toEqual(["not-found", "not-found", "invalid"]);
 });
 
-it("counts each failed operation of a batch that returns 200", async () => {
+it("the error counter includes each failed operation of a batch that returns 200", async () => {
   const { status } = await server.request("POST", "/v1/batch", {
     operations: [
       { op: "acquire", lock: "a", sessionId, claimId: "batch-a" },
@@ -39,7 +39,7 @@ it("counts each failed operation of a batch that returns 200", async () => {
   expect(counted.sort()).toEqual(["locked", "not-found"]);
 });
 
-it("counts malformed HTTP as bad-request", async () => {
+it("the error counter records malformed HTTP as bad-request", async () => {
   await rawConnection(server.server.port, "nonsense\r\n\r\n").receive();
 
   expect(counted).toEqual(["bad-request"]);

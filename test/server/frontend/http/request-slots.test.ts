@@ -12,7 +12,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-it("one caller's waiting requests cannot occupy all slots, and their slots are freed on disconnect", async () => {
+it("one caller's waiting requests cannot use up the in-flight request limit, and stop counting when the caller disconnects", async () => {
   const greedy = await openFrames(server.url);
   const sessionId = await server.openSession();
   const path = "/v1/locks/x:acquire";

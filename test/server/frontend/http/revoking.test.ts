@@ -60,7 +60,7 @@ it("a revocation with a grace period notifies the holder and does not affect its
   expect(revoked).toMatchObject([{ ...change, revoke: { leftMs: 60_000, reason: "hotfix first" } }, change]);
 });
 
-it("an immediate revocation ends a held or waiting claim, and reports whether the lock is protected only by fencing", async () => {
+it("an immediate revocation ends a held or waiting claim, and with holderIsGone reports that only fencing protects the lock", async () => {
   const [mine, theirs] = [await server.openSession(), await server.openSession()];
   await acquire(mine, "now", "now/a");
   await acquire(theirs, "waits", "now/a", { waitMs: 60_000, pollMs: 0, onDisconnect: "keep" });

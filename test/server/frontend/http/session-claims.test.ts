@@ -286,7 +286,7 @@ describe("a long poll on a session's claims", () => {
 });
 
 describe("an open session poll", () => {
-  it("keeps a waiting claim attached, and cancels the claim on disconnect", async () => {
+  it("keeps the session's waiting claim queued, and the claim is cancelled when the poll disconnects", async () => {
     const sessionId = await server.openSession();
     const other = await server.openSession();
     const n = ++names;

@@ -29,7 +29,7 @@ async function start({
   return `127.0.0.1:${server.server.port}`;
 }
 
-it("acquires a lock over HTTPS", async () => {
+it("a client acquires a lock over HTTPS", async () => {
   const address = await start();
   const post = (path: string, body: object) =>
     exchange(`https://${address}${path}`, {
@@ -46,7 +46,7 @@ it("acquires a lock over HTTPS", async () => {
   expect(JSON.parse(text)).toMatchObject({ state: "held" });
 });
 
-it("serves WebSocket requests over TLS", async () => {
+it("a node serves WebSocket requests over TLS", async () => {
   const address = await start();
   const socket = new WebSocket(`wss://${address}/v1/connect`, "holdfast.1", { ca });
   await once(socket, "open");
@@ -128,7 +128,7 @@ async function captureClientHello(): Promise<Buffer> {
   return bytes;
 }
 
-it("spreads a burst of TLS handshakes over many event loop turns", async () => {
+it("the HTTPS listener spreads a burst of TLS handshakes over many event loop turns", async () => {
   const [host = "", port] = (await start()).split(":");
   const hello = await captureClientHello();
   const handshakesPerTurn = [0];
@@ -161,7 +161,7 @@ it("spreads a burst of TLS handshakes over many event loop turns", async () => {
   expect(Math.max(...handshakesPerTurn)).toBeLessThan(10);
 });
 
-it("rejects requests on an existing plaintext connection once plaintext is disabled", async () => {
+it("a node rejects requests on an existing plaintext connection once plaintext is disabled", async () => {
   let isPlain = true;
   const tls = { certificates: new Files(issued("n1")), isPlainAllowed: () => isPlain };
   const server = await startServer({ http: { tls } });

@@ -60,7 +60,7 @@ describe("token quotas", () => {
     });
   });
 
-  it("survive a permission change, and reset to 90% of the cluster setting when set to 0", async () => {
+  it("are unaffected by a permission change, and a quota of 0 restores the default (90% of the cluster limit)", async () => {
     await createToken("kept", { sessionsMax: 5, claimsMax: 7 });
 
     const changed = await send(first, "PUT", "/v1/tokens/kept", { grants: [{ role: "read", names: "*" }] });
@@ -97,7 +97,7 @@ describe("ending a token's sessions", () => {
     expect((await send(first, "GET", "/v1/locks/leaked")).body["state"]).toBe("delayed");
   });
 
-  it("handles more sessions than fit in one round of proposals, and frees their locks if holderIsGone is set", async () => {
+  it("works for more sessions than fit in one batch of proposals, and frees their locks if holderIsGone is set", async () => {
     const many = await createToken("many");
     for (let i = 0; i < 149; i++) await openSession(many);
     const sessionId = await openSession(many);
@@ -149,7 +149,7 @@ describe("a claim ID", () => {
     for (const name of ["thief", "owner"]) await send(first, "DELETE", `/v1/tokens/${name}`);
   });
 
-  it("keeps its client-chosen form in ended holds, even if another token uses the same ID", async () => {
+  it("is reported as the client chose it after the hold ends, even if another token uses the same ID", async () => {
     const [thief, owner] = [await createToken("thief-2"), await createToken("owner-2")];
     const [theirs, sessionId] = [await openSession(thief), await openSession(owner)];
     await send(thief, "POST", "/v1/claims", { sessionId: theirs, claimId: "job", lock: "theirs" });
@@ -165,7 +165,7 @@ describe("a claim ID", () => {
     expect(body["claims"]).toMatchObject([{ claimId: "job", state: "ended" }]);
   });
 
-  it("with another token's suffix cannot cancel that token's claim", async () => {
+  it("that imitates another token's internal ID suffix cannot be used to cancel that token's claim", async () => {
     const [thief, owner] = [await createToken("thief-3"), await createToken("owner-3")];
     const [theirs, sessionId] = [await openSession(thief), await openSession(owner)];
     await send(thief, "POST", "/v1/claims", { sessionId: theirs, claimId: "id", lock: "x" });
@@ -187,7 +187,7 @@ describe("a claim ID", () => {
     expect((await send(owner, "GET", `/v1/claims/${kept}?pollMs=0`)).body["claimId"]).toBe("id");
   });
 
-  it("gets no suffix in a pre-version-4 session, which does not record its token", () => {
+  it("gets no per-token suffix if its session predates version 4 and so has no recorded token", () => {
     const claim = (id: string, session: object): Claim => ({ id, session }) as unknown as Claim;
     const caller = { grants: [], realm: "ci 1" };
     const keptWith = (session: object): string =>

@@ -54,7 +54,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-describe.each(routeIds)("%s", (id) => {
+describe.each(routeIds)("the route %s", (id) => {
   const { method, needs, path } = routeOf(id);
   const status = async (token: string | undefined, name: string): Promise<number> => {
     const target = templateOf(routeOf(id)).replace(/\{\w+\}/, encodeURIComponent(name));
@@ -65,7 +65,7 @@ describe.each(routeIds)("%s", (id) => {
   };
   const hasNameParam = path.includes("{name}") && needs !== "admin";
 
-  it("allows a token exactly what its role and names permit", async () => {
+  it("admits a token only if its role and name patterns permit the request", async () => {
     const isOpen = needs === "none";
     expect((await status(undefined, "billing/x")) === 401).toBe(!isOpen);
     // A token with the operate role on any name may call this route for any claim. Permissions on the claim's
@@ -204,7 +204,7 @@ describe("a token", () => {
     expect(await statusOf(last as string)).toBe(200);
   });
 
-  it("cannot be changed while any member predates tokens and would crash on the command", async () => {
+  it("cannot be changed while any member runs a version without token support", async () => {
     const state = { ...server.node.staleView().state, version: 2 };
     const view = { ...server.node.staleView(), state };
     const older = stubNode({ staleView: () => view, read: (reply) => reply({ kind: "confirmed", view }) });
@@ -216,7 +216,7 @@ describe("a token", () => {
     await served.server.close();
   });
 
-  it("is redirected to the leader, not denied, by a follower with possibly stale permissions", async () => {
+  it("that lacks a permission on a possibly stale follower is redirected to the leader instead of being denied", async () => {
     const behind = await serve(
       stubNode({
         status: () => followerOf("n2"),
@@ -265,7 +265,7 @@ describe("a token", () => {
     expect((await send(first, "POST", "/v1/claims", next)).status).toBe(200);
   });
 
-  it("that has expired can still renew and release, but cannot acquire", async () => {
+  it("that has expired can still renew sessions and release locks, but cannot acquire locks", async () => {
     const token = await createToken("brief", { role: "acquire", names: "*" });
     const sessionId = await openSession(token);
     await send(token, "POST", "/v1/claims", { sessionId, claimId: "brief-holds", lock: "brief" });
@@ -374,7 +374,7 @@ describe("a token", () => {
     expect(await put("new", { grants: [{ role: "king", names: "*" }] })).toBe(422);
   });
 
-  it("unknown to a follower gets a redirect to the leader and no local data", async () => {
+  it("that a follower does not recognize gets a redirect to the leader, never local data", async () => {
     const follower = stubNode({
       status: () => followerOf("n2"),
       notLeading: () => notLeader,

@@ -95,7 +95,7 @@ function isIndeterminate({ code }: Json): boolean {
 }
 
 describe.each(Object.entries(requests))(
-  "a burst of %s from a client that does not read",
+  "a burst of %s from a client that does not read its responses",
   (_name, createRequest) => {
     it("produces a bounded amount of output over WebSocket", async () => {
       const client = await openFrames(server.url);

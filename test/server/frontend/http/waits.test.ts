@@ -28,7 +28,7 @@ function acquire(sessionId: string, lock: string): Promise<ApiTestResponse> {
   return send("POST", "/v1/claims", { sessionId, lock, owner: "o", waitMs: 60_000, pollMs: 0 });
 }
 
-it("a lock shows only the readable part of its wait-for chain, and a cycle is rejected as a deadlock", async () => {
+it("a lock's wait-for chain includes only names that the caller may read, and a cycle is rejected as a deadlock", async () => {
   const { token } = (
     await send("PUT", "/v1/tokens/near", {
       grants: [

@@ -33,7 +33,7 @@ describe("the prefix index", () => {
   });
 });
 
-describe("fairness between callers", () => {
+describe("fair sharing between callers", () => {
   it("never lets one caller, or a group of greedy callers, take every slot", () => {
     const slots = new FairShare(1_000);
     const takeAll = (caller: string): number => {
@@ -148,7 +148,7 @@ describe("watchers", () => {
     for (const prefix of [...prefixes, ""]) expect(fixture.notified.get(prefix)).toEqual(taken.get(prefix));
   });
 
-  it("are terminated within a second of a leader change, and otherwise stay registered", () => {
+  it("are closed within a second of a leader change, and stay open otherwise", () => {
     const fixture = new WatcherFixture(["a", "b"]);
     fixture.advance(60_000);
     expect(fixture.ended).toBe(0);
@@ -158,7 +158,7 @@ describe("watchers", () => {
     expect(fixture.ended).toBe(2);
   });
 
-  it("are notified at once only if they are eager, and only once", () => {
+  it("are notified immediately if they are marked eager, later if not, and never twice", () => {
     const fixture = new WatcherFixture(["eager/", "e"]);
     fixture.advance(5);
     fixture.acquire("other");

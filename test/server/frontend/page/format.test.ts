@@ -21,7 +21,7 @@ it.each([
   expect(duration(ms)).toBe(text);
 });
 
-it("formats counts and lists in English", () => {
+it("the status page formats counts and lists in English", () => {
   expect([counted(1, "lock"), counted(0, "lock"), counted(1_234_567, "entry", "entries")]).toEqual([
     "1 lock",
     "0 locks",
@@ -41,7 +41,7 @@ it.each<PageLocation>([
   { kind: "lock", name: "a/b:c#d?e=f&g %41 🔒 <b>\n" },
   { kind: "semaphore", name: "db" },
   { kind: "session", ref: "0123456789abcdef" },
-])("the location %j round-trips through the URL hash", (location) => {
+])("the status page location %j round-trips through the URL hash", (location) => {
   expect(parseLocation(hashOf(location))).toEqual(location);
 });
 

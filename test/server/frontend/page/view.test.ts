@@ -85,7 +85,7 @@ it("the status page lists locks in lock-delay, and hides the section when there 
   expect(textWith([])).not.toContain("In lock-delay after");
 });
 
-it("the status page reports no lost holder for a cleanly released lock during its minimum hold", () => {
+it("the status page attributes the delay after a clean release to the minimum hold time, not to a lost holder", () => {
   const delayedLock = (reason: string): LockView => ({
     lock: `after-${reason}`,
     state: "delayed",

@@ -110,7 +110,7 @@ it("a key created by KEEPTTL, INCR or ZADD has no expiry", () => {
   expect(leases).toEqual(["none", "none", "none"]);
 });
 
-it("rejects an expiry too large to store in a snapshot", () => {
+it("a Redis expiry too large to store in a snapshot is rejected", () => {
   const space = new MemoryKeys();
   const send = (text: string): string => encodeReply(execute(space, text.split(" ")), 2);
   send("SET k v");

@@ -110,7 +110,7 @@ it("a client can subscribe only to Sentinel channels", () => {
   expect(send("SUBSCRIBE messages")).toMatch(/^-ERR unknown command/);
 });
 
-it("accepts no-op CLIENT subcommands and rejects unimplemented ones that would have an effect", () => {
+it("no-op CLIENT subcommands are accepted, and unimplemented ones that would have an effect are rejected", () => {
   const send = connect();
 
   for (const effect of ["TRACKING ON", "REPLY OFF", "LIST", "INFO", "KILL 1", "PAUSE 5", "NONSENSE"])
@@ -157,14 +157,14 @@ it("an unknown command or wrong arity aborts the whole transaction, as in Redis"
   }
 });
 
-it("replies to the commands that precede a protocol error and ignores those that follow it", () => {
+it("commands before a protocol error get replies, and commands after it are ignored", () => {
   const send = connect();
 
   expect(send("SET k v", "*1\r\nGET\r\n", "GET k")).toMatch(/^\+OK\r\n-ERR Protocol error: .*\r\nclosed$/);
   expect(send("GET k")).toBe("");
 });
 
-it("a key is watched from WATCH to the next EXEC, even within one write", () => {
+it("WATCH stays in effect until the next EXEC or UNWATCH, even if the commands are pipelined", () => {
   const send = connect();
   const change = ["MULTI", "INCR k", "EXEC"];
 
@@ -209,7 +209,7 @@ it("a client that sends a large request is disconnected only if it is unauthenti
   expect(connect(["secret"])(`PING${" word".repeat(20)}`)).toMatch(/^-NOAUTH .*\r\nclosed$/);
 });
 
-it("an expired token allows only renewing or releasing a key, and only with the key's value", () => {
+it("a client with an expired token can only renew or release a key, and must present the key's value", () => {
   const caller = { ...admin, expiresWallMs: Infinity };
   const send = connect(["secret"], caller);
   const ifOwn = (change: string): string =>
@@ -233,7 +233,7 @@ it("an expired token allows only renewing or releasing a key, and only with the 
   expect(send("UNWATCH", "MULTI", "ZADD set 5 mine", "ZREM set mine", "EXEC")).toMatch(/:0\r\n:1\r\n$/);
 });
 
-it("limits a transaction's size and the number of keys that a connection watches", () => {
+it("the size of a transaction and the number of watched keys per connection are limited", () => {
   const send = connect();
   const part = `SET k ${"v".repeat(4_000)}`;
 
@@ -264,7 +264,7 @@ it("WATCH detects changes to a sorted set", () => {
   expect(send("SUBSCRIBE")).toMatch(/^-ERR/);
 });
 
-it("an EVAL key count equal to the key's value does not prove ownership for an expired token", () => {
+it("a client with an expired token cannot pass off EVAL's numkeys argument as the key's value", () => {
   const caller = { ...admin, expiresWallMs: Infinity };
   const send = connect(["secret"], caller);
   send("AUTH secret", "SET k 1");
@@ -333,7 +333,7 @@ it("replies queued behind a pending reply count toward the client's memory usage
   expect(kept).toBeGreaterThan(200_000);
 });
 
-it("rejects CLIENT MAINT_NOTIFICATIONS without logging it", () => {
+it("CLIENT MAINT_NOTIFICATIONS is rejected without being logged", () => {
   const refused: string[] = [];
   const send = connect(undefined, admin, undefined, (what) => void refused.push(what));
 

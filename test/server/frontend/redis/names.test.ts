@@ -25,7 +25,7 @@ it.each([
   expect(lockNameOf(latin(key), 3)).toBe(`db3/${name}`);
 });
 
-it("percent-encodes key bytes that are not valid UTF-8", () => {
+it("Redis key bytes that are not valid UTF-8 are percent-encoded in the lock name", () => {
   expect(lockNameOf("\x85\xff", 0)).toBe("%85%FF");
   expect(lockNameOf(latin("\x85"), 0)).toBe("%C2%85");
 });

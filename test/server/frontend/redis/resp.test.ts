@@ -89,7 +89,7 @@ describe("the RESP request reader", () => {
   });
 });
 
-it("encodes replies as RESP2 or RESP3, and prevents reply injection through error messages", () => {
+it("replies are encoded as RESP2 or RESP3, and an error message cannot inject a reply", () => {
   const reply: RedisReply = [ok, "a", 5, null, new ErrorReply("ERR a\r\n+OK"), new Map([["k", "v"]])];
 
   expect(encodeReply(reply, 2)).toBe(
