@@ -43,7 +43,7 @@ export type Presented =
  */
 export type FenceRefusal = "stale" | "missing" | "malformed" | "other-lock" | "other-cluster" | "unordered";
 
-/** The guard rejected a holder. `code` gives the reason. */
+/** Thrown when the guard rejects a lock holder. `code` gives the reason. */
 export class FenceError extends Error {
   override readonly name = "FenceError";
   readonly code: FenceRefusal;

@@ -11,11 +11,11 @@ import { FenceError, type FenceGuard, type FenceRefusal } from "./guard.ts";
 export type Next = () => unknown;
 
 /**
- * Creates middleware that rejects stale holders. `name` is the lock that protects the request's data.
+ * Creates middleware that rejects stale lock holders. `name` is the lock that protects the request's data.
  *
- * Requests for the same name are serialized. Each request waits for the previous response to end. It also
- * waits for any promise returned by the previous `next` call to settle. Return your handler's promise from
- * `next`, because the handler may keep running after its client disconnects.
+ * Requests for the same lock are serialized: each waits until the previous response has ended and any promise
+ * returned by its `next` has settled. Return your handler's promise from `next`, because the handler may keep
+ * running after its client disconnects.
  */
 export function fenced<Request extends IncomingMessage>(
   guard: FenceGuard,

@@ -269,8 +269,8 @@ class RunningServer implements Server {
 
   async start(directory: Awaited<ReturnType<typeof openDataDirectory>>): Promise<void> {
     const { config, id, log } = this.#options;
-    // Report the durable step number to peers even before the state is loaded. Otherwise, a peer might
-    // mistake this directory for an outdated copy after seeing a higher step number earlier.
+    // Report the store's durable write count (its step) to peers even before the state is loaded. Otherwise a
+    // peer that saw a higher step before the restart would conclude that this directory was rolled back.
     const founded = directory.kind === "founded" ? directory : undefined;
     this.#transport = await createTcpTransport({
       clusterName: config.clusterName,
@@ -287,9 +287,9 @@ class RunningServer implements Server {
       revision: () => this.#driver?.staleView().revision ?? 0,
       random: Math.random,
       tls: this.#tls,
-      // The handshake timeout must be longer than the election timeout. A new connection may use the identity
-      // of an already connected member. The handshake then waits up to one election timeout for that member
-      // to prove it is alive.
+      // The handshake timeout must exceed the election timeout. If a new connection claims the identity of a
+      // member that is already connected, the handshake waits up to one election timeout for that member to
+      // prove that it is alive.
       timing: {
         aliveWithinMs: config.timing.electionTimeoutMs,
         handshakeTimeoutMs: Math.max(3_000, 2 * config.timing.electionTimeoutMs),

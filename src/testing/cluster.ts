@@ -73,8 +73,8 @@ const beginMsMax = 30_000;
 const untilMsMax = 3_600_000;
 const stepMs = 50;
 /**
- * The real time after which a test is warned that it forgot to call `until`. Shorter than the test runner's
- * timeout.
+ * How long a call may be blocked, in real time, before a warning suggests that the test forgot to call
+ * `until`. Shorter than the test runner's timeout.
  */
 const stallWarningMs = 2_000;
 const stallWarning =

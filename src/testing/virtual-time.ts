@@ -12,8 +12,8 @@ interface Event {
 const { setImmediate } = globalThis;
 
 /**
- * After this many real event loop iterations without a new event, all clients are assumed to be waiting for
- * virtual time to advance.
+ * If no event is scheduled for this many real event loop iterations, all clients are assumed to be blocked
+ * until virtual time advances.
  */
 const quietTurns = 4;
 

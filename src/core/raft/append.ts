@@ -44,7 +44,8 @@ export function handleAppend(state: RaftState, from: MemberId, request: AppendRe
   // Rules 3 and 4.
   for (const entry of entries) acceptEntry(state, entry);
   const matchIndex = prevLogIndex + entries.length;
-  // Rule 5: leaderCommit does not cover entries after matchIndex, which may come from another leader (L3).
+  // Rule 5: commit no further than matchIndex, because later entries in this log may have come from a
+  // different leader (L3).
   advanceCommit(state, Math.min(request.leaderCommit, matchIndex));
   sendMatched(state, from, matchIndex, echo);
 }

@@ -35,10 +35,12 @@ import { bestTarget } from "./transfer.ts";
 import type { Addresses, ChangeRejection, ChangeResult, Configuration, LogIndex, MemberId } from "./types.ts";
 
 /**
- * Starts a membership change to `targetVoters`. `expected` is the latest configuration index known to the
- * caller. Checking that index ensures that one of two concurrent requests is rejected. While learners are
- * catching up, a new request replaces the pending change. Requesting the current voter set cancels the
- * pending change. `addresses` replaces the known addresses of all members, even if the voters do not change.
+ * Starts a membership change to `targetVoters`. The request is rejected unless `expected` is the index of the
+ * latest configuration, so only one of two concurrent requests can succeed.
+ *
+ * While learners are still catching up, a new request replaces the pending change, or cancels it if
+ * `targetVoters` is the current voter set. `addresses` replaces the known addresses of all members, even if
+ * the voters do not change.
  */
 export function changeMembers(
   state: RaftState,
@@ -92,9 +94,10 @@ function isSameSet(a: readonly MemberId[], b: readonly MemberId[]): boolean {
 }
 
 /**
- * Returns true if an entry of this term (M1) and the latest configuration are committed, and no leadership
- * transfer is in progress. A full log blocks a new request but not the later steps of a change. The pending
- * entries may need the next step in order to commit.
+ * Returns true if the leader may append a configuration entry: it has committed an entry in its own term
+ * (M1), the latest configuration is committed, and no leadership transfer is in progress. A full log is
+ * deliberately not checked here. It blocks new requests but not the later steps of a change, because the
+ * uncommitted entries may be unable to commit until the next step is taken.
  */
 function mayChange(state: LeaderState): boolean {
   return (
@@ -128,8 +131,8 @@ function appendConfiguration(state: LeaderState, configuration: Configuration): 
   for (const member of before) if (!isReplica(configuration, member)) departing.set(member, state.ticks);
   for (const member of departing.keys()) {
     if (!isReplica(configuration, member)) continue;
-    // Discard the old progress record of a re-added member, so that the member does not count as reachable.
-    // Its process may have stopped since the removal.
+    // Discard the old progress record of a re-added member. Its process may have stopped since the removal,
+    // so it must not count as reachable.
     departing.delete(member);
     progress.delete(member);
   }
@@ -157,9 +160,9 @@ export function maybeAdvanceChange(state: LeaderState): void {
 }
 
 /**
- * Tracks catch-up rounds (Raft §4.2.1). Each round replicates the log as it was at the start of that round.
- * The learner may become a voter after finishing a round within one election timeout. Such a learner will not
- * delay commits for longer than an election would (M8).
+ * Tracks the learners' catch-up rounds (Raft §4.2.1). Each round replicates the entries that were in the log
+ * when the round began. A learner may be promoted once it finishes a round within one election timeout,
+ * because it is then unlikely to delay commits for longer than an election would (M8).
  */
 function trackCatchUp(state: LeaderState): void {
   const { ticks, config } = state;
@@ -191,9 +194,8 @@ function maybeStepDownIfRemoved(state: LeaderState): void {
 
 /**
  * Stops replicating to removed members. Called on every tick. A removed member keeps receiving the log for at
- * least one election timeout. After that, replication stops once the member is unreachable or has the
- * committed entry that removed it. An unreachable member learns of its removal from its peers when it comes
- * back.
+ * least one election timeout, and after that until it is unreachable or has received the committed entry that
+ * removed it. A member that was unreachable learns of its removal from its peers when it reconnects.
  */
 export function dropDeparted(state: LeaderState): void {
   const { index } = newestConfiguration(state);

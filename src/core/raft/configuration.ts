@@ -144,9 +144,9 @@ export function isQuorum(configuration: Configuration, has: (member: MemberId) =
 }
 
 /**
- * Returns the highest value that a majority of each half has reached, where `reached(voter)` is one voter's
- * value (Raft §3.5, §4.3). The halves are counted separately (M3). Returns `-Infinity` if there are no
- * voters.
+ * Returns the highest value, such as a match index, that a quorum has reached. `reached(voter)` returns one
+ * voter's value (Raft §3.5, §4.3). In a joint configuration, the old and the new voters must each have a
+ * majority (M3). Returns `-Infinity` if there are no voters.
  */
 export function quorumReached(
   { voters, outgoing }: Configuration,
@@ -197,9 +197,9 @@ export function replicasWithout(configuration: Configuration, member: MemberId):
 }
 
 /**
- * Returns true if this committed configuration proves that `self` has been a member. For a node that joined
- * an existing cluster, any configuration at index `since` or later counts as proof. The reason is that even
- * the node's first stored configuration may postdate its removal.
+ * Returns true if this committed configuration proves that `self` is or once was a member. For a node that
+ * joined an existing cluster, any configuration at index `since` or later is proof, even one that omits the
+ * node, because the node may have been removed before it stored its first configuration.
  */
 export function provesMembership(
   { self, since }: RaftConfig,

@@ -162,7 +162,8 @@ function isSticky(state: RaftState, from: MemberId, hint: LeaderLostHint | undef
   if (state.role === "leader") return true;
   const isFresh = state.ticks < state.config.electionTicks;
   if (hint !== undefined && hasLost(state, hint)) return false;
-  // After a restart, this member may not have heard from the leader yet.
+  // A member that has just restarted may not have heard from the leader yet, so assume that the leader is
+  // alive.
   if (hint !== undefined && state.leader === undefined && isFresh) return true;
   if (state.leader === undefined || state.leader === from) return false;
   return state.ticks - state.heardLeaderTick < state.config.electionTicks;

@@ -6,9 +6,11 @@
  * - A new process responded with a different boot ID.
  * - The old process announced its shutdown.
  *
- * The followers then campaign in turn. Voters grant their votes if they have lost the same leader. Safety
- * depends only on the votes. Deviates: the Raft papers have no such hint. The hint cannot disrupt a leader
- * whose messages reach a quorum on time; docs/internals/raft-and-chubby.md explains why.
+ * The followers then take turns campaigning. A voter that also considers that leader lost skips leader
+ * stickiness. The voting rules are otherwise unchanged, so a wrong hint cannot affect safety.
+ *
+ * Deviates: the Raft papers have no such hint. The hint cannot disrupt a leader whose messages reach a quorum
+ * on time; docs/internals/raft-and-chubby.md explains why.
  */
 import { isVoter, votersWithout } from "./configuration.ts";
 import { becomePreCandidate, respondToDeferred } from "./election.ts";
@@ -43,8 +45,8 @@ function raiseHint(state: RaftState, leader: MemberId, cause: LeaderLossCause): 
 }
 
 /**
- * Campaigns if it is this voter's turn. From the moment the leader is lost, the voters take two-tick turns in
- * round-robin order.
+ * Starts a campaign if the leader is considered lost and it is this voter's turn. The remaining voters take
+ * turns in round-robin order, two ticks each, starting when the loss was detected.
  */
 export function maybeCampaignOnHint(state: RaftState): void {
   const { lostLeader, configuration, config } = state;

@@ -5,9 +5,9 @@ import type { LogIndex, MemberId } from "./types.ts";
 export interface RaftConfig {
   readonly self: MemberId;
   /**
-   * Index of the configuration entry that added `self`; 0 for an initial member. Older configurations are not
-   * evidence of this node's membership. An earlier change may have included this ID and been cancelled
-   * without the node's knowledge.
+   * Index of the configuration entry that added `self`, or 0 for an initial member. Older configurations do
+   * not prove that this node was a member even if they list it, because they may belong to a change that was
+   * cancelled before the node learned of it.
    */
   readonly since: LogIndex;
   /** Minimum election timeout. Each member picks a random timeout in [electionTicks, 2 × electionTicks). */

@@ -53,8 +53,8 @@ export function recordEcho(state: LeaderState, progress: Progress, echo: Echo): 
   progress.ackedSentTick = Math.max(progress.ackedSentTick, echo.sentTick);
   const wasReachable = isReachable(state, progress);
   progress.heardTick = state.ticks;
-  // This follower's entries count toward the quorum again. Reconnecting is not progress in itself, so
-  // `majorityProgressTick` is unchanged.
+  // The follower is reachable again, so its entries count toward the quorum. `majorityProgressTick` is
+  // unchanged, because reconnecting is not replication progress.
   if (!wasReachable) state.leading.majorityIndex = reachableQuorumIndex(state);
 }
 
@@ -74,9 +74,10 @@ export function reasonToStepDown(state: LeaderState): string | undefined {
 }
 
 /**
- * Returns how long uncommitted entries may wait without the quorum making progress. The limit is longer while
- * the quorum is fetching a snapshot. Each snapshot part counts as progress, but the follower must then
- * verify, write and install the snapshot. That takes longer than storing an entry.
+ * Returns how many ticks the leader tolerates without quorum progress while it has uncommitted entries. The
+ * limit is higher if the quorum depends on a follower that is fetching a snapshot. Each fetched part counts
+ * as progress, but verifying, writing and installing the snapshot afterwards takes much longer than storing
+ * an entry.
  */
 function stalledTicksMax(state: LeaderState): number {
   const { electionTicks } = state.config;
@@ -84,8 +85,8 @@ function stalledTicksMax(state: LeaderState): number {
 }
 
 /**
- * Returns the latest send tick that a quorum has acknowledged in this term, or −1 if there is none.
- * Acknowledging a message also covers all earlier ticks.
+ * Returns the latest tick at which the leader sent a message that a quorum has acknowledged in this term, or
+ * −1 if there is none. An acknowledgment also counts for all earlier ticks.
  */
 export function quorumSentTick(state: LeaderState): number {
   return quorumReached(state.configuration, (voter) =>
@@ -94,8 +95,8 @@ export function quorumSentTick(state: LeaderState): number {
 }
 
 /**
- * Records any advance of the quorum's match index. Storing entries from earlier terms also counts as
- * progress. The quorum may have to store many such entries before an entry from this term can commit.
+ * Records any advance of the quorum's match index. Replicating entries from earlier terms counts as progress
+ * too, because the quorum may have to store many of them before an entry from this term can commit.
  */
 export function recordQuorumProgress(state: LeaderState): void {
   const reachable = reachableQuorumIndex(state);
@@ -123,8 +124,8 @@ export function excludeUnreachable(state: LeaderState): void {
 }
 
 /**
- * Returns true if snapshot downloads are holding back `majorityIndex`. In other words, the index would rise
- * if the reachable, downloading followers had the whole log.
+ * Returns true if the quorum is waiting for a snapshot download, meaning that `majorityIndex` would rise if
+ * the reachable followers that are fetching a snapshot had the whole log.
  */
 export function isQuorumFetching(state: LeaderState): boolean {
   const reachable = quorumReached(state.configuration, (voter) => {

@@ -192,7 +192,8 @@ export class Raft {
     return this.#guarded(() => {
       const state = this.#state;
       state.ticks++;
-      // Suspect first, so that a deferred request is granted if this member has now lost the same leader.
+      // Check for a silent leader first, so that a deferred vote request can be granted if this member now
+      // suspects that leader too.
       maybeSuspectLeader(state);
       respondToDeferred(state);
       if (isLeading(state)) tickLeader(state);
@@ -260,9 +261,9 @@ export class Raft {
   }
 
   /**
-   * Reports that a snapshot up to entry `last` is durable. The log can then be compacted up to the previous
-   * snapshot. A follower may still be fetching an older snapshot. `mayPin` is true if the log has enough
-   * capacity to keep the entries after that snapshot.
+   * Reports that a snapshot up to entry `last` is durable, so the log can be compacted up to the previous
+   * snapshot. `mayPin` is true if the log has room to retain the entries needed by followers that are still
+   * fetching an older snapshot.
    */
   snapshotTaken(last: LogBoundary, mayPin: boolean): void {
     this.#guarded(() => handleSnapshotTaken(this.#state, last, mayPin));
@@ -385,8 +386,8 @@ export class Raft {
   }
 
   /**
-   * Returns true if a quorum has acknowledged messages sent within the last election timeout. The cluster
-   * clock runs only while this is true.
+   * Returns true if a quorum has acknowledged messages sent within the last election timeout. Cluster time
+   * advances only while this is true.
    */
   isQuorumFresh(): boolean {
     const state = this.#state;

@@ -221,15 +221,15 @@ function newestSnapshot({ snapshot }: RaftState): LogBoundary {
 }
 
 /**
- * Number of times a follower may restart a snapshot download without progress before it is offered the latest
- * snapshot.
+ * Number of times a follower may restart a snapshot download without making progress. After that, the leader
+ * offers its latest snapshot instead.
  */
 const restartsMax = 2;
 
 /**
- * Records that a follower requested the snapshot part at `offset`. The request implies that the follower has
- * all earlier bytes. A follower that repeatedly restarts the download is offered the latest snapshot. Such
- * restarts suggest a corrupt snapshot that can never be installed.
+ * Records that a follower requested the snapshot part at `offset`, which implies that it has all earlier
+ * bytes. If the follower keeps restarting the download, the snapshot may be corrupt, so the leader offers its
+ * latest snapshot instead.
  */
 export function handleSnapshotRequested(
   state: LeaderState,

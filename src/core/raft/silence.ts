@@ -1,10 +1,11 @@
 /**
- * A follower's failure detector for a silent leader. A dead machine or a cut cable refuses no connection, so
- * the host has no evidence to report. Instead, the follower compares the silence with the gaps between the
- * leader's earlier messages. `leader-lost.ts` acts on the suspicion.
+ * A follower's failure detector for a silent leader. When the leader's machine dies or the network is cut,
+ * connections time out instead of being refused, so the host has no evidence that the process exited. The
+ * follower therefore compares the current silence with the gaps between the leader's earlier messages, and
+ * suspects the leader if the silence is much longer. `leader-lost.ts` acts on that suspicion.
  *
- * A wrong suspicion can cost an election, but never safety. All durations are in ticks, so a pause of the
- * follower's own process does not count as silence.
+ * A false suspicion can cause an unnecessary election, but cannot violate safety. All durations are in ticks,
+ * so a pause of the follower's own process does not count as silence.
  */
 import { lastIndex } from "./log.ts";
 import { idleHeartbeatTicks } from "./options.ts";
@@ -23,14 +24,16 @@ export function noteLeaderMessage(
 ): void {
   const { config, silence } = state;
   if (silence.expectedGapTicks > 0) {
-    // After a failover, all clients reconnect at once, and may stall the new leader more than they ever
-    // stalled the old one.
+    // Assume a long gap for a new leader. After a failover, all clients reconnect at once, which may stall
+    // the new leader for longer than any gap seen from the old one.
     const isNewLeader = message.term > state.currentTerm || state.termLeader === undefined;
     const gapTicks = isNewLeader ? config.electionTicks : state.ticks - state.heardLeaderTick;
-    // The two members' ticks are out of phase, so a punctual message can appear one tick late.
+    // The leader's and the follower's ticks are not synchronized, so an on-time message can appear one tick
+    // late.
     if (isNewLeader || gapTicks > silence.expectedGapTicks + 1) noteLongGap(state, gapTicks);
   }
-  // The leader switches to the idle interval only after a heartbeat that commits its whole log.
+  // The leader switches to the longer, idle heartbeat interval only after sending a heartbeat whose commit
+  // index covers the whole log.
   const isBusy =
     message.kind === "append" ||
     (message.kind === "heartbeat" && message.leaderCommit < lastIndex(state.log));
@@ -38,22 +41,24 @@ export function noteLeaderMessage(
 }
 
 function noteLongGap(state: RaftState, gapTicks: number): void {
-  // Longer gaps need not be distinguished, because the election timeout takes over.
+  // Cap the gap at half an election timeout. Suspicion requires a silence of twice the gap, and by then the
+  // election timer takes over.
   const ticks = Math.min(gapTicks, Math.ceil(state.config.electionTicks / 2));
   if (ticks < longestGapTicks(state)) return;
   state.silence.longGapTicks = ticks;
   state.silence.longGapAtTick = state.ticks;
 }
 
-/** Returns the longest gap of the last few minutes. */
+/** Returns the longest recent gap between the leader's messages. The value decays over a few minutes. */
 function longestGapTicks({ silence, ticks, config }: RaftState): number {
   const decay = Math.floor((ticks - silence.longGapAtTick) / (decayTimeouts * config.electionTicks));
   return silence.longGapTicks - decay;
 }
 
 /**
- * Returns true if the leader has missed three heartbeats, and has been silent for twice its longest recent
- * gap. Returns false once the election timeout could have elapsed, because a suspicion then gains nothing.
+ * Returns true if the leader has missed three heartbeats and the silence is at least twice the longest recent
+ * gap between its messages. Returns false after the minimum election timeout, because the election timer
+ * takes over from there.
  */
 export function isLeaderSilent(state: RaftState): boolean {
   const { config, silence } = state;

@@ -39,8 +39,8 @@ export function handleSnapshotTaken(state: RaftState, last: LogBoundary, mayPin:
   if (boundary.index > log.boundary.index) compactTo(log, boundary);
   state.snapshot = last;
   compactConfigurations(state, last.index);
-  // If an earlier snapshot installation has not been persisted yet, it is recorded together with this
-  // snapshot.
+  // If an earlier snapshot installation has not been persisted yet, carry its flag over so that the next
+  // write records both.
   const isInstalled = state.snapshotOnDisk?.isInstalled ?? false;
   state.snapshotOnDisk = { boundary: log.boundary, last, isInstalled };
   trace(state, { kind: "compact", boundary: log.boundary.index, snapshot: last.index });

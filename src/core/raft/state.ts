@@ -71,9 +71,9 @@ interface VolatileState {
    */
   termLeader: MemberId | undefined;
   /**
-   * Set when the current term's leader has exited or is suspected because of its silence (`leader-lost.ts`).
-   * `skipSlot` is set once this member grants another member's pre-vote based on that hint. This member then
-   * skips its next turn to campaign, so that the two members do not compete.
+   * Set when the current term's leader has exited or has been silent for too long (`leader-lost.ts`).
+   * `skipSlot` is set when this member grants a pre-vote based on a leader-lost hint. It makes this member
+   * skip its next turn to campaign, so that it does not compete with that pre-candidate.
    */
   lostLeader:
     | {
@@ -98,9 +98,9 @@ interface VolatileState {
   deferred: DeferredRequest[];
 
   /**
-   * Index of the no-op that started this member's latest term as leader, or 0 if none. The value is kept
-   * after the term ends, because the host may read it before noticing the step-down. No earlier entry is
-   * committed by counting replicas (L1).
+   * Index of the no-op that started this member's latest term as leader, or 0 if none. Earlier entries are
+   * never committed by counting replicas (L1). The value is kept after the term ends, because the host may
+   * read it before noticing the step-down.
    */
   termStartIndex: LogIndex;
   /**
@@ -114,7 +114,7 @@ interface VolatileState {
 interface SilenceState {
   /** The interval within which the leader's next message is due, or 0 until the first message. */
   expectedGapTicks: number;
-  /** The latest gap that was the longest of its time, and the tick at which it ended. */
+  /** The longest recent gap between leader messages, before decay, and the tick at which that gap ended. */
   longGapTicks: number;
   longGapAtTick: number;
 }
@@ -145,8 +145,8 @@ export interface Leadership {
    */
   majorityIndex: LogIndex;
   /**
-   * Tick of the later of two events: a reachable quorum stored entries or a snapshot part, or a fully
-   * committed log gained uncommitted entries.
+   * The tick from which a replication stall is measured. Reset when a reachable quorum stores entries or a
+   * snapshot part, and when an entry is appended to a fully committed log.
    */
   majorityProgressTick: number;
   uncommittedBytes: number;
@@ -192,8 +192,8 @@ export interface Progress {
   inflight: { readonly lastIndex: LogIndex; readonly bytes: number }[];
   inflightBytes: number;
   /**
-   * The first round since the most recent decrease of `nextIndex`. Mismatches from earlier rounds refer to
-   * abandoned appends and are ignored.
+   * The first message round after `nextIndex` was last decreased. Rejections from earlier rounds are ignored,
+   * because they refer to appends that have been superseded.
    */
   mismatchRound: number;
   /** Highest round that the follower has acknowledged in this term, or 0 if none. */
@@ -214,8 +214,8 @@ export interface Progress {
    */
   catchUp: { readonly target: LogIndex; readonly sinceTick: number } | undefined;
   /**
-   * For a learner: true if neither its last catch-up round nor the current one has exceeded one election
-   * timeout. False until a round has completed.
+   * For a learner: true if its last catch-up round finished within one election timeout, and the current
+   * round has not taken longer than that. False until the first round completes.
    */
   isCaughtUp: boolean;
 }
@@ -229,8 +229,8 @@ interface PendingRead {
 }
 
 /**
- * A vote request with a leader-lost hint. The response is deferred for at most one tick, until the host has
- * probed the leader.
+ * A vote or pre-vote request that carries a leader-lost hint. The response is deferred for up to one tick, so
+ * that the host can check whether the leader is still running.
  */
 interface DeferredRequest {
   readonly from: MemberId;
@@ -416,8 +416,8 @@ function sendAfterWrite(state: RaftState, envelope: Envelope): void {
 }
 
 /**
- * Keeps the higher matchIndex of two append responses. Logs that match up to an index keep matching there for
- * the rest of the term.
+ * Merges a successful append response with an older queued one, keeping the higher matchIndex. This is safe
+ * because logs that match up to an index keep matching for the rest of the term.
  */
 function mergeMatched(message: Message, { message: older }: Envelope): Message {
   if (message.kind !== "append-response" || message.result.kind !== "matched") return message;
@@ -427,9 +427,9 @@ function mergeMatched(message: Message, { message: older }: Envelope): Message {
 }
 
 /**
- * Adopts a higher term: resets votedFor and discards all state from the old term. Messages awaiting a write
- * are also discarded, for two reasons. Members ignore responses from older terms, and the acknowledged
- * entries may be truncated before being written.
+ * Adopts a higher term: resets votedFor and discards all state from the old term. Messages that are waiting
+ * for a write are dropped too, because peers ignore responses from older terms, and the entries that they
+ * acknowledge may be truncated before being written.
  */
 export function adoptTerm(state: RaftState, term: Term): void {
   assert(term > state.currentTerm, "currentTerm must increase", { from: state.currentTerm, to: term });

@@ -221,8 +221,9 @@ export interface HeartbeatResponse {
 }
 
 /**
- * Notifies a stale leader of a higher term. The message deliberately carries no echo (R2). By now the
- * receiver may lead a newer term, and would count an echo as an acknowledgment in that term.
+ * Notifies a stale leader of a higher term. Unlike other responses, it does not echo the request's round and
+ * tick (R2), because the receiver may have become the leader of a newer term, and would count the echo as an
+ * acknowledgment in that term.
  */
 interface TermOver {
   readonly kind: "term-over";
@@ -261,8 +262,8 @@ export interface WriteJob {
 }
 
 /**
- * A log compaction: discard the entries up to `boundary`, given a snapshot that includes everything up to
- * `last`. The snapshot is already durable before this step.
+ * A log compaction: discard the entries up to `boundary`, because a snapshot covers all entries up to `last`.
+ * That snapshot is already durable.
  */
 export interface SnapshotStep {
   readonly boundary: LogBoundary;

@@ -112,9 +112,9 @@ export function renewCertificates(
 }
 
 /**
- * Rejects a group- or world-writable directory. A node trusts the `admin.hash` in its directory, so replacing
- * that file grants admin access. Nodes skip this check, because Kubernetes mounts secret volumes read-only
- * but with a world-writable mode.
+ * Throws if the directory is group- or world-writable, because anyone who can replace its `admin.hash` gains
+ * admin access. Nodes do not run this check, because Kubernetes mounts secret volumes with a world-writable
+ * mode even though they are read-only.
  */
 function checkNotWritableByOthers(path: string): void {
   const mode = statSync(path, { throwIfNoEntry: false })?.mode ?? 0;

@@ -71,7 +71,7 @@ export function isWildcard(host: string): boolean {
 
 /**
  * Returns the address to bind to, replacing `localhost` with 127.0.0.1. `localhost` may resolve to both ::1
- * and 127.0.0.1, but Node.js listens only on the first address. Clients that try the second address would
+ * and 127.0.0.1, but Node.js would listen only on whichever comes first, so clients that try the other would
  * fail to connect.
  */
 export function bindAddressOf(address: HostPort): HostPort {
@@ -89,8 +89,8 @@ function canonicalHost(host: string): string {
 }
 
 /**
- * A Kubernetes DNS name may end with the namespace, `svc` and the cluster domain. No external site can have
- * such a name.
+ * Matches the optional suffix of a Kubernetes DNS name: the namespace, `svc` and the cluster domain. No
+ * external site can have such a name.
  */
 const kubernetesSuffix = /^(\.[a-z0-9-]+)?(\.svc)?(\.cluster\.local)?$/;
 

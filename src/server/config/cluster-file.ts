@@ -137,7 +137,8 @@ class ConfigBuilder {
       const [group, key] = splitPath(field.path);
       this.#readField(field, groups.get(group)?.values.get(key));
     }
-    // An operator who has chosen an election timeout, for example for distant sites, expects it to apply.
+    // A custom election timeout turns early suspicion off by default, because an operator who sets one, for
+    // example for a WAN, does not expect elections to start sooner.
     const hasOwnTimeout = this.values.get("timing.electionTimeoutMs") !== defaultTiming.electionTimeoutMs;
     if (hasOwnTimeout && this.origins.get("timing.earlySuspicion")?.kind === "default")
       this.values.set("timing.earlySuspicion", false);

@@ -29,8 +29,8 @@ export function checkRelations(config: ClusterConfig, origins: Origins) {
 }
 
 /**
- * `paths` lists the invalid value's path first, then the paths of the values it depends on. The problem is
- * attributed to the first path that is set explicitly.
+ * Reports a problem. `paths` lists the invalid key first, followed by the keys that it depends on. The
+ * problem is attributed to the first of them that was set explicitly.
  */
 type Report = (paths: readonly [string, ...string[]], what: string, fix: string) => void;
 

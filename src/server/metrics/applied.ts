@@ -25,8 +25,8 @@ type GrantMode = "exclusive" | "shared" | "permits";
 
 export class AppliedCounts {
   /**
-   * The counter for every label value is initialized to 0, because `rate()` misses the event that creates a
-   * series.
+   * Every label value starts with a count of 0, because `rate()` misses the first increment of a series that
+   * did not exist before.
    */
   readonly granted: Map<GrantMode, number> = zeros(["exclusive", "shared", "permits"]);
   readonly holdsEnded: Map<ClaimEndReason, number> = zeros([
@@ -96,8 +96,8 @@ export class AppliedCounts {
     const before = this.#sessions;
     const after = countSessions(state);
     this.#sessions = after;
-    // Skip replayed entries. An entry with a higher term is not a replay, because it has replaced an
-    // uncommitted entry.
+    // Skip entries that are replayed from the log at startup. An entry with a higher term is new even if its
+    // index is not, because it has overwritten an uncommitted entry.
     if (index <= this.#lastAtStartup.index && term <= this.#lastAtStartup.term) return;
     this.#noteSessions(before, after, outcome, index);
     for (const { claim, state: became } of changes) {
@@ -116,8 +116,8 @@ export class AppliedCounts {
     let ended = before + opened - after;
     if (ended === 0) return;
     const isClosedOrKilled = outcome.kind === "session-closed" || outcome.kind === "session-killed";
-    // A retried command returns the same outcome even though the session ended earlier. Do not count that
-    // session again.
+    // A retried close or kill returns the same outcome as the first attempt, so count the session only if
+    // this entry ended it.
     if (isClosedOrKilled && outcome.session.end?.revision === index) {
       add(this.sessionsEnded, outcome.session.end.reason, 1);
       ended--;

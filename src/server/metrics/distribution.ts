@@ -54,7 +54,10 @@ export class Distributions {
   readonly #bounds: readonly number[];
   readonly #parts = new Map<string, Distribution>();
 
-  /** The series for `defaultResult` starts at 0, because `rate()` misses the event that creates a series. */
+  /**
+   * The series for `defaultResult` is created up front at 0, because `rate()` misses the first increment of a
+   * series that did not exist before.
+   */
   constructor(bounds: readonly number[], defaultResult: string) {
     this.#bounds = bounds;
     this.#parts.set(defaultResult, new Distribution(bounds));

@@ -57,8 +57,8 @@ const roles = Object.keys({ follower: 0, "pre-candidate": 0, candidate: 0, leade
 >);
 const transfers = Object.keys({ started: 0, sent: 0, aborted: 0 } satisfies Record<TransferResult, 0>);
 /**
- * Labeled counters that are initialized to 0 for every label value, because `increase()` misses the event
- * that creates a series.
+ * Labeled counters that start at 0 for every label value, because `increase()` misses the first increment of
+ * a series that did not exist before.
  */
 const zeroInitialized: readonly (readonly [MetricName, string, readonly string[]])[] = [
   ["gc_seconds_total", "kind", Object.values(gcKinds)],

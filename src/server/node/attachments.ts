@@ -18,8 +18,8 @@ export class Attachments {
   /** Counts of in-flight requests, by session and claim. Kept across leader terms. */
   readonly #requests = new Map<string, number>();
   /**
-   * Claims for which one request was aborted while another was still in flight. These claims may be cancelled
-   * once the remaining request ends.
+   * Claims for which one request was aborted while another was still in flight. When the last request ends,
+   * such a claim counts as disconnected unless a response has reported it.
    */
   readonly #aborted = new Set<string>();
   /**
@@ -173,8 +173,8 @@ export class Attachments {
   }
 
   /**
-   * Marks a claim as known to a client, so that its hold is not released when the original requester
-   * disconnects.
+   * Marks a claim as reported to a client. From then on, a disconnect of the original requester no longer
+   * releases the hold.
    */
   #noteReported(claimId: string): void {
     this.#unreported.delete(claimId);
@@ -219,8 +219,8 @@ export class Attachments {
       expired.push(claim);
     }
     for (const { id } of expired) this.#unpolledSince.delete(id);
-    // A request for the claim may still be waiting for quorum confirmation before it starts watching. The
-    // grace period restarts when that request ends.
+    // Skip claims with a request in flight, which may be waiting for quorum confirmation before it starts to
+    // poll. The grace period restarts when that request ends.
     return expired.filter((claim) => !this.#hasRequestInFlight(claim));
   }
 
@@ -249,14 +249,17 @@ function requestKey(sessionId: string, claimId: string): string {
 }
 
 /**
- * Tracks unreported grants that are being cancelled. No response may report such a grant until the cancel
- * command is applied. Otherwise a client would rely on a hold that is about to end. See Guarantees §3
- * (connection loss).
+ * Tracks grants that are being cancelled because their client disconnected before learning of them. Responses
+ * that mention such a grant are deferred until the cancel command is applied, so that no client relies on a
+ * hold that is about to end. See Guarantees §3 (connection loss).
  */
 export class UndeliveredGrants {
   readonly #claims = new Set<string>();
   #deferredResponses: (() => void)[] = [];
-  /** Claims to recheck later. They were abandoned while earlier claims were holding back responses. */
+  /**
+   * Abandoned claims whose cancellation is postponed until the responses deferred by earlier cancellations
+   * have been sent.
+   */
   #abandonedLater: string[] = [];
 
   get isEmpty(): boolean {
@@ -268,9 +271,10 @@ export class UndeliveredGrants {
   }
 
   /**
-   * Adds a claim. If responses are already waiting on earlier cancellations, postpones the claim instead and
-   * returns false. Otherwise, repeated client disconnects could delay those responses forever.
-   * `isResponseWaiting` is true if any responses are waiting outside this class.
+   * Starts tracking a claim that is about to be cancelled. If responses are already deferred by earlier
+   * cancellations, postpones the claim and returns false, because a stream of client disconnects could
+   * otherwise delay those responses forever. `isResponseWaiting` is true if the caller is itself holding back
+   * responses.
    */
   add(claimId: string, isResponseWaiting: boolean): boolean {
     if (!this.isEmpty && (isResponseWaiting || this.#deferredResponses.length > 0)) {

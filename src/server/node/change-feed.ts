@@ -26,8 +26,8 @@ export interface Change {
   readonly permits: number | undefined;
   readonly fence: number | undefined;
   /**
-   * For a grant, the claim's wait time. For an ended claim, the hold time, or the wait time if the claim was
-   * never granted.
+   * For a grant, how long the claim waited. For an ended claim, how long it was held or, if it was never
+   * granted, how long it waited.
    */
   readonly lastedMs: number;
   readonly reason: ClaimEndReason | undefined;
@@ -57,8 +57,8 @@ const recordBytes = 160;
  */
 const evictionShare = 1 / 50;
 /**
- * One entry's changes are discarded if they exceed this fraction of the list. All changes from an entry must
- * fit in one response.
+ * If one entry's changes exceed this fraction of the feed's capacity, the feed is cleared instead, because
+ * all changes from an entry must fit in one response.
  */
 const entryShare = 1 / 4;
 

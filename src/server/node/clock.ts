@@ -1,8 +1,8 @@
 /**
- * The leader's cluster clock, which timestamps log entries (Guarantees rule 2). Pauses, partitions and
- * leaderless periods never count toward cluster time, and cluster time never runs faster than real time. To
- * ensure this, the clock advances in capped steps, and only on a leader with a responding quorum. Wall clocks
- * are never used.
+ * The leader's cluster clock, which timestamps log entries (Guarantees rule 2). It advances in capped steps,
+ * and only on a leader that is in contact with a quorum. As a result, pauses, partitions and leaderless
+ * periods never count toward cluster time, and cluster time never runs faster than real time. Wall clocks are
+ * never used.
  */
 
 export interface ClusterClock {

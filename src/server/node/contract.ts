@@ -206,9 +206,9 @@ export interface HoldfastNode {
    */
   noteResponded(claimId: string): void;
   /**
-   * Must be called when a request for this claim closes before its response is written. Has an effect only if
-   * the claim has `cancelOnDisconnect` and no other request is in flight. A waiting claim is then cancelled.
-   * A granted claim is released if the grant was never reported to the client.
+   * Must be called when a client disconnects before receiving the response to a request for this claim. If
+   * the claim has `cancelOnDisconnect` and no other request in flight, this cancels a waiting claim, or
+   * releases a grant that was never reported to the client.
    */
   abandon(claimId: string): void;
   status(): NodeStatus;

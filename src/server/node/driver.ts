@@ -369,7 +369,7 @@ class Driver implements NodeDriver {
     this.#snapshots.stop();
   }
 
-  // ---- the turn -------------------------------------------------------------------------------------------
+  // ---- event loop turn ------------------------------------------------------------------------------------
 
   #requestTurn(): void {
     if (this.#isTurnScheduled || this.#isStopped) return;
@@ -388,8 +388,8 @@ class Driver implements NodeDriver {
     try {
       this.#executeOutput(this.#raft.takeOutput());
     } catch (error) {
-      // A removed member reports its removal and ignores the version error. The other members may have moved
-      // to a newer cluster version.
+      // The other members may have moved to a newer cluster version since removing this one. In that case,
+      // ignore the version error and report the removal instead.
       if (!(error instanceof NewerVersionError && this.#raft.isRemoved)) throw error;
     }
     this.#noteRole();
@@ -426,8 +426,8 @@ class Driver implements NodeDriver {
     this.#leaderTerm?.noteReadsConfirmed(output.reads);
     this.#applyBatch();
     if (this.#isStopped) return;
-    // This must run after the snapshot is installed. Until then, the applied state is older than the
-    // configurations known to Raft.
+    // This must run after any snapshot has been installed, because until then the applied state is older than
+    // the configurations known to Raft.
     if (output.trace.some(({ kind }) => kind === "configuration")) this.#noteConfiguration();
     this.#leaderTerm?.completeReads();
   }
@@ -518,8 +518,8 @@ class Driver implements NodeDriver {
     const ended = this.#leaderTerm;
     this.#leaderTerm = undefined;
     ended?.end(this.staleView());
-    // The new leader term may already exist. A callback run by `end` can create it by proposing again
-    // immediately.
+    // Use `??=`, because a callback run by `end` may have retried a proposal and thereby already created the
+    // new leader term.
     if (term !== undefined) this.#leaderTerm ??= this.#createLeaderTerm(term);
   }
 

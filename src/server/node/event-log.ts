@@ -68,8 +68,8 @@ export class EventLog {
       case "leader-lost":
       case "leader-silent":
         return this.#log("info", kind, { ...fields, leader: memberName(event.leader) });
-      // These events mean that work is being redone. If they recur, check for a slow disk or network, too low
-      // a limit, or a diverged member.
+      // These events are warnings because they indicate wasted work. If they recur, look for a slow disk or
+      // network, a limit that is too low, or a diverged member.
       case "snapshot-dropped":
       case "fetch-dropped":
       case "disagreement":
@@ -84,8 +84,8 @@ export class EventLog {
   }
 
   /**
-   * Logs only the first campaign after the leader was lost, along with the reason for that campaign. The log
-   * line that announces the next leader reports how long the election took.
+   * Logs a campaign and its reason, but only the first one after the leader is lost. The total duration of
+   * the election is logged later, when a new leader is known.
    */
   #noteCampaign(term: number, reason: string): void {
     const outage = this.#beginLeaderless();

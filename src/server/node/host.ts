@@ -67,8 +67,8 @@ export interface NodeHost {
    */
   installed?(last: LogBoundary): void;
   /**
-   * Called at startup and whenever either configuration changes. `committed` is the applied configuration, or
-   * undefined if there is none yet. `newest` is the last configuration in the log, committed or not. It
+   * Called at startup and whenever one of its arguments changes. `committed` is the applied configuration, or
+   * undefined if there is none yet. `newest` is the last configuration in the log, committed or not, which
    * defines the quorum for committing entries.
    */
   reconfigured?(committed: ConfigurationAt | undefined, newest: ConfigurationAt): void;
@@ -122,8 +122,8 @@ export interface NodeOptions {
 
 export interface NodeLimits {
   /**
-   * The log size at which writes are rejected. Releases, renewals and time entries may exceed this size by
-   * 10%.
+   * The log size at which writes are rejected. Releases, renewals and entries that only advance cluster time
+   * may exceed it by 10%.
    */
   readonly logBytes: number;
   /** The log growth in bytes that triggers a snapshot. Capped at a quarter of `logBytes`. */

@@ -42,8 +42,8 @@ export class Lag {
 
   /**
    * Returns the number of committed but unapplied entries, or 0 if the node has caught up. `peers` supplies
-   * the revisions that the peers reported in their handshakes. Only these revisions tell a restarted node how
-   * far behind it is. Heartbeats never report a commit index beyond the follower's own log.
+   * the revisions that the peers reported in their handshakes. A restarted node needs those to tell how far
+   * behind it is, because the commit index in a heartbeat is capped at the end of the follower's own log.
    */
   missing(
     applied: LogIndex,

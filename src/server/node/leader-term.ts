@@ -167,8 +167,8 @@ export class LeaderTerm {
       reply(result.kind === "applied" ? result : this.#toFailureReply(result)),
     );
     const session = this.#state.sessions.get(item.sessionId);
-    // Do not delay this renewal, for one of two reasons. It may acknowledge a lost hold and thereby unblock
-    // other claims. Or the session may have ended, and the client should learn that quickly.
+    // Skip the batching delay if the renewal may acknowledge a lost hold, which can unblock other claims, or
+    // if the session may have ended, which the client should learn quickly.
     if (session === undefined || session.unseenEnds.length > 0) this.#queue.hurryKeepAlives();
   }
 
@@ -202,10 +202,11 @@ export class LeaderTerm {
     const { kind } = outcome;
     const isOwnClaim = kind === "claim" || kind === "shrunk";
     this.#undelivered.deferResponse(() => {
-      // Look up the claim again. The outcome's record goes stale once the hold is packed.
+      // Look up the claim again, because the record in the outcome goes stale once the hold is moved to
+      // packed storage.
       const claim = this.#state.claims.get(outcome.claim.id) ?? outcome.claim;
-      // If the claim belongs to this request, report that the claim has ended. Otherwise the client must
-      // retry, as it would after a leader change.
+      // If the claim is the one that this request was for, report that it has ended. Otherwise report an
+      // unknown outcome, so that the client retries as it would after a leader change.
       if (claim.state === "ended" && isOwnClaim)
         reply({ kind: "applied", outcome: { kind: "claim-ended", claim }, revision });
       else reply({ kind: "indeterminate" });
@@ -238,15 +239,15 @@ export class LeaderTerm {
   // ---- time and the leader's own proposals ----------------------------------------------------------------
 
   /**
-   * Reads the cluster clock. Guarantees rule 2 requires a reading on every tick, and in the same step in
-   * which entries are appended.
+   * Reads the cluster clock. Guarantees rule 2 requires that it be read on every tick, and synchronously with
+   * each append.
    */
   #stamp(): number {
     return this.#clock.stamp({
       monotonicMs: this.#host.monotonicMs(),
       lastStampMs: this.#raft.lastTime(),
-      // Stop the clock while time entries cannot be logged. Otherwise a full log would cause sessions to
-      // expire.
+      // Stop the clock while the log is too full to accept any entry. Otherwise sessions would expire because
+      // they cannot be renewed.
       mayRun: this.#raft.isQuorumFresh() && this.#deps.logFullness() !== "exhausted",
     });
   }
@@ -287,8 +288,8 @@ export class LeaderTerm {
   }
 
   /**
-   * Proposes an empty time entry if the log is full but the latest snapshot already covers every entry. The
-   * new entry makes another snapshot possible, and that snapshot frees log space.
+   * Proposes an entry that only advances time if the log is full and the latest snapshot already covers every
+   * entry. The new entry allows another snapshot to be taken, after which the log can be compacted.
    */
   #maybeFreeLogSpace(): void {
     if (this.#isTimeProposed || this.#deps.logFullness() === "no" || !this.#deps.isSnapshotCurrent()) return;
@@ -333,8 +334,8 @@ export class LeaderTerm {
     const isResponseWaiting = this.#reads.isAnyReady(this.#state.revision);
     if (fence !== undefined && !this.#undelivered.add(claimId, isResponseWaiting)) return;
     this.#queue.add({ kind: "cancel", claimId, fence }, () => {
-      // A cancel command without a fencing token releases no grant, so no response is waiting for that
-      // command.
+      // Only a cancel command with a fencing token can release a grant, so only such a command has responses
+      // deferred behind it.
       if (fence !== undefined) this.#undelivered.remove(claimId);
       if (this.#undelivered.isEmpty) this.#flushDeferred();
     });

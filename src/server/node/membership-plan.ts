@@ -63,8 +63,8 @@ export function planMembers(request: MembershipRequest, { at, joiners }: Members
   if (request.kind === "remove")
     return named === undefined ? unknown() : planned(without(named, { before, configuration }));
   const joinerName = request.kind === "replace" ? (request.by ?? request.name) : request.name;
-  // A learner or new voter may still be listed as waiting to join, because not every node knows yet that it
-  // was added.
+  // Exclude nodes that have already been added. They may still be listed as waiting to join until every node
+  // has learned of the change.
   const waiting = joiners.filter(
     ({ member }) => memberName(member) === joinerName && !before.includes(member),
   );
@@ -73,8 +73,8 @@ export function planMembers(request: MembershipRequest, { at, joiners }: Members
       ? waiting
       : waiting.filter(({ member }) => member === memberId(joinerName, request.incarnation ?? ""));
   const [joiner] = candidates;
-  // Detects a retry while the replacement is in progress: the new node is already in the target, and the old
-  // one has not left yet.
+  // Detect a retry of a replacement that is still in progress: the target membership already includes the new
+  // node, and the old one has not been removed yet.
   const isBeingReplaced =
     before.some((id) => memberName(id) === joinerName) &&
     replicasOf(configuration).some((id) => memberName(id) === request.name && !before.includes(id));
@@ -100,7 +100,7 @@ export function planMembers(request: MembershipRequest, { at, joiners }: Members
 
 /**
  * Returns the member list without `named`. Removing a learner cancels the change that was adding it. If the
- * learner was meant to replace a voter, that voter is kept. It may be one of the few working voters.
+ * learner was meant to replace a voter, that voter is kept, because the cluster may need it for a quorum.
  */
 function without(
   named: MemberId,

@@ -1,6 +1,6 @@
 /**
- * Decides which parts of a snapshot to request, so that a transfer is limited by bandwidth rather than by round
- * trips, and puts the replies back in order. Pure.
+ * A sliding window of snapshot part requests. It keeps several parts in flight, so that a transfer is limited
+ * by bandwidth rather than latency, and puts the replies back in order. Pure.
  *
  * Parts share a connection with heartbeats. The window therefore starts at one part, doubles with each round
  * trip, and shrinks as soon as parts take long enough to delay heartbeats on a slow link.
@@ -11,14 +11,14 @@ const partsMax = 32;
 
 export class PartWindow {
   readonly #slowTicks: number;
-  /** The tick of each pending request, by offset. */
+  /** The tick at which each pending request was sent, keyed by offset. */
   readonly #requested = new Map<number, number>();
   /** Parts that have arrived and have not been taken yet, by offset. */
   readonly #received = new Map<number, Uint8Array>();
   #size = 1;
   /** The offset of the next part to take. */
   #offset: number;
-  /** The length of the sender's parts and of the file. Unknown until the first part arrives. */
+  /** The sender's part size and the total file size. Undefined until the first part arrives. */
   #layout: { readonly partBytes: number; readonly total: number } | undefined;
   #ticks = 0;
 
@@ -43,7 +43,10 @@ export class PartWindow {
     return offsets;
   }
 
-  /** Returns false for a duplicate, or a reply to a request from before this window. */
+  /**
+   * Returns true if the part at `offset` is awaited. False for a duplicate reply, or a reply to a request
+   * made before this window was created.
+   */
   isRequested(offset: number): boolean {
     return this.#requested.has(offset);
   }

@@ -44,8 +44,9 @@ interface QueuedKeepAlive {
 const keepAliveItemsMax = 1_000;
 
 /**
- * The minimum number of ticks between two renewal-only entries. An entry that renews a thousand sessions
- * costs about the same as an entry that renews one. The delay is short: 1/24 of the minimum TTL.
+ * The minimum number of ticks between two entries that contain only renewals. Batching pays off because an
+ * entry that renews a thousand sessions costs about as much as one that renews a single session. The
+ * resulting delay is only 1/24 of the minimum TTL.
  */
 const keepAliveEveryTicks = 5;
 

@@ -1,9 +1,10 @@
 /**
  * Loads the state that a member starts from, normally the latest snapshot referenced by the log. If that
- * snapshot is unreadable, falls back to an older snapshot or the empty state. The log must continue from the
- * fallback without a gap. Deletes unreferenced snapshots, because nothing depends on them. Such files come
- * from a crash between writing and recording a snapshot. Rejects data from a newer version before changing
- * anything.
+ * snapshot is unreadable, falls back to an older snapshot or the empty state, provided that the log continues
+ * from there without a gap.
+ *
+ * Deletes snapshots that the log does not reference, which are left by a crash between writing a snapshot and
+ * recording it. Data from a newer version is rejected before anything is changed.
  */
 import { versionRaisedBy } from "../../core/codec/command.ts";
 import { checkVersion, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
@@ -45,8 +46,8 @@ export interface StartState {
 export type StartLoad =
   | { readonly kind: "loaded"; readonly start: StartState }
   /**
-   * The loaded log does not reach back to any readable snapshot. If `isMoreHeld` is set, the directory has
-   * older log entries that were not loaded. Otherwise, the member's data is damaged.
+   * No readable snapshot is recent enough for the loaded log to continue from it. If `isMoreHeld` is set,
+   * older log entries exist on disk and loading them may help. Otherwise the member's data is damaged.
    */
   | { readonly kind: "damaged"; readonly why: string; readonly isMoreHeld: boolean }
   /** The data requires a lock machine version that this build does not support. */

@@ -21,7 +21,8 @@ export interface SnapshotJob {
   readonly base: LogIndex;
   readonly header: SnapshotHeader;
   /**
-   * True if an earlier snapshot could not keep up with log growth, so this one must not run at low priority.
+   * True if this snapshot must run at full priority, because an earlier one could not keep up with log
+   * growth.
    */
   readonly isLate?: boolean;
 }
@@ -81,8 +82,8 @@ export function makeSnapshot(
   const fail = (error: Error): void => done({ kind: "failed", error });
 
   if (base === 0) return catchUp(createLockState());
-  // The node has already applied entries beyond the base snapshot, so it must support that snapshot's
-  // version.
+  // Skip the version check: the node has already applied entries beyond the base snapshot, so it supports
+  // that snapshot's version.
   const scope = { clusterId: header.clusterId, knownVersion: Infinity };
   const reader = new SnapshotReader(scope, base);
   readWhole(reader, files.read.bind(files, base), (result) => {

@@ -154,8 +154,8 @@ export function feedChunks(
   /** The error from an earlier chunk. Reporting it is deferred until no read is in flight. */
   let failure: ChunksReadResult | undefined;
   /**
-   * The buffer of the last verified chunk. A later read reuses it, because allocating a buffer takes longer
-   * than filling one. With this reuse, two buffers are enough for a file of any size.
+   * The buffer of the last verified chunk, reused for a later read because allocating a buffer takes longer
+   * than filling one. Two buffers thus suffice for a file of any size.
    */
   let memory: Uint8Array | undefined;
   const next = (offset: number): void => {

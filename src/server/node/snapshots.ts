@@ -173,8 +173,8 @@ export class Snapshots {
 
   /**
    * Starts a snapshot if one is due. `last` returns the boundary of the last applied entry. If `isLogFull` is
-   * set, any new entry triggers a snapshot. The entries that fill the log may lie between the two retained
-   * snapshots. Compacting those entries requires a third snapshot.
+   * set, a single new entry is enough, because the log may be full of entries between the two retained
+   * snapshots, and those can be compacted only after a third snapshot.
    */
   maybeMake(last: () => LogBoundary, isLogFull: boolean): void {
     if (this.#making !== undefined || this.#bytesBehind === 0) return;
@@ -334,8 +334,8 @@ export class Snapshots {
         fetch.offeredTicks = 0;
         return;
       }
-      // The transfer cannot be aborted during file I/O. It will either complete soon or be aborted when the
-      // next offer arrives.
+      // The old transfer cannot be aborted during file I/O, so ignore this offer. The transfer will either
+      // complete soon or be aborted by the next offer.
       if (fetch.requestTicks === undefined) return;
       this.#dropFetch("remove", "a different snapshot was offered");
     }
@@ -384,7 +384,10 @@ export class Snapshots {
     this.#restartRequests(fetch, file);
   }
 
-  /** Starts requesting at the end of the file, and forgets earlier requests, whose replies may be lost. */
+  /**
+   * Resumes requesting parts from the end of the partial file. Earlier requests are discarded, because their
+   * replies may have been lost.
+   */
   #restartRequests(fetch: Fetch, file: UnfinishedFile): void {
     fetch.window = new PartWindow(file.bytes, this.#options.retryTicks / 3);
     fetch.requestTicks = 0;
@@ -400,8 +403,8 @@ export class Snapshots {
     const fetch = this.#fetch;
     if (fetch?.file === undefined || index !== fetch.last.index || !fetch.window?.isRequested(offset)) return;
     const isIdle = fetch.requestTicks !== undefined;
-    // The sender has deleted this snapshot, and will offer a different one. During file I/O the transfer cannot
-    // be aborted, so a later reply does that.
+    // The sender has deleted this snapshot and will offer a different one, so abort the transfer. If file I/O
+    // is in flight, a later reply aborts it instead.
     if (total === 0) return isIdle ? this.#dropFetch("keep", "the sender no longer has it") : undefined;
     fetch.total = total;
     // An earlier transfer has already fetched the whole file.

@@ -1,10 +1,10 @@
 /**
- * Starts a helper program repeatedly on behalf of a process with a large heap. A shell of about 1 MB starts
- * the program, so the large process need not fork. The shell is spawned while the process is still small. If
- * there is no shell, the process forks directly.
+ * Runs a helper program repeatedly without forking the calling process, which may have a large heap. A shell
+ * of about 1 MB is spawned while the caller is still small, and that shell starts the program each time. If
+ * no shell is available, the caller forks directly.
  *
- * Forking would stall a large process for about 100 ms in total with a million locks. The stalls occur while
- * the kernel copies the page tables, and on the first write to each page.
+ * With a million locks, each fork would stall the caller for about 100 ms in total: first while the kernel
+ * copies the page tables, then in copy-on-write faults.
  */
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -27,8 +27,9 @@ export interface ProcessExit {
 }
 
 /**
- * Called before the program runs, once for each process that passes its priority on to the program.
- * `hasOwnSession` is true if that process is a session leader.
+ * Called for each spawned process (the shell, or the program itself if there is no shell), so that the caller
+ * can set the priority that the program will run at. `hasOwnSession` is true if that process is a session
+ * leader.
  */
 export type SpawnListener = (pid: number | undefined, hasOwnSession: boolean) => void;
 
@@ -36,7 +37,7 @@ const shell = "/bin/sh";
 /**
  * For each line on stdin, the shell runs the program given in its arguments and then prints the exit code.
  * The program inherits the IPC channel to this process. The shell and the program ignore signals broadcast by
- * a terminal or service manager. Instead, both exit when this process does. The shell's own messages about
+ * a terminal or service manager, and instead exit when this process does. The shell's own messages about
  * killed programs are discarded.
  */
 const script =

@@ -57,6 +57,6 @@ process.once("message", ({ path, order: job }: SnapshotTask) => {
   const ended = (made: SnapshotJobResult): void => send({ kind: "ended", made }, () => process.exit());
   makeSnapshot(snapshotFilesIn(path), job, prefetchEntries(job.header.last.index), ended);
 });
-// Wait for the node's reply to this message before starting. The node may have been killed during this
-// process's startup, and no snapshot should be created then.
+// Announce readiness and wait for the task, so that no snapshot is created if the node was killed while this
+// process was starting.
 send({ kind: "begun" });

@@ -1,8 +1,8 @@
 /**
- * Reclaims the disk space of deleted entries. On its own, LevelDB would let gigabytes of deleted entries
- * accumulate. It compacts a level only when the level exceeds its size limit. Even then it often just moves
- * whole files down a level, because a log's keys always increase. Compaction runs on LevelDB's own thread
- * while writes continue. A crash leaves either the old or the new files, and both have the same contents.
+ * Reclaims the disk space of deleted entries. On its own, LevelDB would let gigabytes of them accumulate: it
+ * compacts a level only when the level exceeds its size limit, and because log keys always increase, it then
+ * often just moves whole files down a level. Compaction runs on LevelDB's own thread while writes continue. A
+ * crash leaves either the old or the new files, and both have the same contents.
  *
  * Compactions are infrequent and large, because each one also flushes LevelDB's memtable and compacts its top
  * two levels.
@@ -23,10 +23,10 @@ const reclaimBytesMin = 8 * 1024 * 1024;
 const chunkBytesMax = 64 * 1024 * 1024;
 
 /**
- * Returns the dummy key that the given step deletes. The key never actually exists. These deletions let a
- * compaction finish under a high write rate. LevelDB repeats the compaction for every new table with higher
- * keys than the compacted tables. Each step deletes a lower dummy key than the previous step, so no later
- * table has a higher key.
+ * Returns the dummy key that the given durable write deletes. The key never exists; deleting it ensures that
+ * a manual compaction finishes under a high write rate. LevelDB keeps compacting as long as new tables appear
+ * with higher keys than those already compacted. Each write deletes a lower dummy key than the one before, so
+ * a new table's highest key is never higher than an older table's.
  */
 export function compactionBound(step: number): Uint8Array {
   return entryKey(Number.MAX_SAFE_INTEGER - step);

@@ -5,9 +5,8 @@
  * verify them. After an error, nothing is retried, repaired or written, because LevelDB acknowledges writes
  * that follow a failed write and then loses some of them (measured: 253 of 599).
  *
- * The step that records a snapshot drops the preceding entries logically, with a single record. Each later
- * step physically deletes some of them, because a single batch of a million deletions would delay everything
- * that is waiting for the next step.
+ * Log compaction only writes a record that marks the older entries as dropped. Their keys are deleted a few
+ * at a time by later steps, because a single batch of a million deletions would stall all other writes.
  *
  * The store is written before the anchor. A step that changes the term or vote is acknowledged only once the
  * anchor has been updated too. After any other step, the anchor is updated within `anchorDelayMs`. This
@@ -44,16 +43,10 @@ import type { IndexRange, StoreContent } from "./store-reader.ts";
 /** The maximum time by which the anchor lags behind the store while the term and vote are unchanged. */
 const anchorDelayMs = 20;
 
-/**
- * Each step deletes this many dropped entries, or twice the number of entries that it appends, whichever is
- * greater.
- */
+/** Each write deletes this many compacted entries, or twice as many as it appends, whichever is greater. */
 const deletionsPerStepMin = 256;
 
-/**
- * The minimum number of deletions between calls to `free`. Applies only while dropped entries remain to be
- * deleted.
- */
+/** While compacted entries are still being deleted, `free` is called at most once per this many deletions. */
 const deletionsPerFreeMin = 10_000;
 
 export interface StepBatch {
@@ -198,8 +191,8 @@ class StepStorage implements RaftStorage {
     const { truncateFrom, entries, snapshot } = step;
     for (const range of toDelete) deleteRange(batch, range);
     if (snapshot !== undefined) batch.put(startKey, encodeStart(snapshot));
-    // After a snapshot is installed, only this step's entries may follow the new boundary. Entries before the
-    // boundary are dropped implicitly.
+    // Installing a snapshot deletes all existing entries after the new boundary. Those up to the boundary are
+    // only marked as dropped, and are deleted by later steps.
     const from = snapshot?.isInstalled === true ? snapshot.boundary.index + 1 : truncateFrom;
     if (from !== undefined) deleteRange(batch, { from, to: this.#end.index });
     for (const entry of entries) batch.put(entryKey(entry.index), encodeEntry(entry));
@@ -274,8 +267,8 @@ class StepStorage implements RaftStorage {
   }
 
   /**
-   * Returns the log position after which the step's entries are appended. This lookup rarely needs a stored
-   * entry, so it reads from the store rather than keeping an in-memory index.
+   * Returns the log position after which the step's entries are appended. If that requires a stored entry, it
+   * is read from the store, which happens too rarely to justify an in-memory index.
    */
   #tryCut({ truncateFrom, snapshot }: DurableStep): LogBoundary | Error {
     const from = this.#boundary.index + 1;

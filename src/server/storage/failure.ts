@@ -108,8 +108,8 @@ export function asDirectoryError(path: string, error: unknown): DataDirectoryErr
 }
 
 /**
- * Retries a read once if it finds corruption, because rejecting a directory as damaged is permanent. The
- * stored data may be intact: a bit can flip in memory or in transit from the disk.
+ * Retries a read once if it finds corruption, because marking a directory as damaged is permanent, and a bit
+ * may have flipped in memory or on the way from the disk while the stored data is intact.
  */
 export async function rereadOnDamage<T>(read: () => Promise<T>): Promise<T> {
   try {
@@ -163,8 +163,8 @@ export function isEnvironmentError(error: unknown): boolean {
 }
 
 /**
- * Detects a missing or empty file by its error message, because LevelDB reports only the system's message. An
- * empty table file produces "Invalid argument", since it cannot be memory-mapped.
+ * Matches the error for a missing or empty file, which LevelDB reports only as the system's message text. An
+ * empty table file produces "Invalid argument", because it cannot be memory-mapped.
  */
 const missingFilePattern = /No such file or directory|Invalid argument/;
 

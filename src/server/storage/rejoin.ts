@@ -3,9 +3,9 @@
  * such a directory when its volume is lost or new, because it cannot distinguish that case from the cluster's
  * first startup. The node has acknowledged nothing, so it can safely join the cluster instead.
  *
- * A directory counts as too late to bootstrap only after a repeated rejection, at least 20 seconds after the
- * first. A single rejection does not prove that a cluster exists. When a cluster is recreated, a new node may
- * connect to the last old node during that node's shutdown. A shutdown takes at most 10 seconds.
+ * The directory is converted only after peers have rejected it twice, at least 20 seconds apart. One
+ * rejection does not prove that a cluster exists: while a cluster is being recreated, a new node may reach an
+ * old node that is still shutting down, which takes up to 10 seconds.
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";

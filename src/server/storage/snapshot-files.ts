@@ -74,8 +74,8 @@ class FolderFiles implements SnapshotFiles {
       throw error;
     }
     try {
-      // Run the stat and the read concurrently, because the latency of this call is paid once for every chunk
-      // of a file.
+      // Run the stat and the read concurrently to cut latency, because this function is called for every
+      // chunk of a file.
       const [{ size }, bytes] = await Promise.all([file.stat(), fill(memory, file, offset)]);
       return { bytes, total: size };
     } finally {

@@ -73,9 +73,10 @@ export function infoLogAt(path: string): bigint | undefined {
 }
 
 /**
- * Returns the contents of the info log written when this process opened the database. Another process's
- * attempt to open the database leaves an empty log, or briefly none. This is because LevelDB rotates the info
- * log before taking the lock. Our own log is never empty: it mentions at least the replayed write-ahead log.
+ * Returns the contents of the info log that LevelDB wrote when this process opened the database. LevelDB
+ * rotates that log before taking the lock, so another process's failed attempt to open the database can leave
+ * `LOG` empty or briefly missing. Our own log can be told apart because it is never empty: it mentions at
+ * least the replayed write-ahead log.
  */
 function infoLogOf(path: string, before: bigint | undefined): string {
   for (const name of ["LOG", "LOG.old"]) {
@@ -113,8 +114,8 @@ const recordsMax = 3;
  * earlier ones (`store-reader.ts`). Rejects with DamageError, DecodeError, NewerFormatError or a LevelDB
  * error.
  *
- * LevelDB may hold a million tombstones between the metadata records and the log, and a seek has to step over
- * all of them. These seeks therefore run concurrently with reading the log, on otherwise idle threads.
+ * Seeks into the key range before the log can be slow, because LevelDB may have to skip a million tombstones
+ * there. They therefore run on otherwise idle threads while the log is being read.
  */
 export async function readStore(db: StoreDatabase, entriesBefore?: number): Promise<StoreContent> {
   const reader = createStoreReader(entriesBefore);
@@ -143,9 +144,9 @@ async function checkKeysBeforeLog(db: StoreDatabase): Promise<void> {
 }
 
 /**
- * Returns the ranges of stored entries up to index `to`. Uses a galloping search, because there may be a
- * million entries. The search may miss a gap that is shorter than the preceding run of entries. The returned
- * range then spans that gap.
+ * Returns the index ranges of the stored entries up to `to`. Uses a galloping search, because there may be a
+ * million entries. The search can jump over a gap that is shorter than the run of entries before it, so a
+ * returned range may include missing entries.
  */
 async function findEntries(db: StoreDatabase, to: LogIndex): Promise<readonly IndexRange[]> {
   const ranges: IndexRange[] = [];

@@ -1,8 +1,8 @@
 /**
  * Decides how new nodes bootstrap a cluster without a coordinator, and how a node that crashed during
- * bootstrap catches up. Does no I/O. An incarnation is bound to at most one cluster ID, and is bound before
- * it first votes. Wiped nodes can therefore never vote as members of the old cluster, and a single reachable
- * member of an existing cluster prevents a second bootstrap.
+ * bootstrap catches up. Does no I/O. Each incarnation (a node's data directory) is bound to at most one
+ * cluster ID, before it casts any vote. Wiped nodes can therefore never vote as members of the old cluster,
+ * and a single reachable member of an existing cluster prevents a second bootstrap.
  */
 import { createHash } from "node:crypto";
 import { type Identity, identityMember, isMember, type Roster } from "../../base/identity.ts";
@@ -113,11 +113,10 @@ export function decideBootstrap(input: {
 }
 
 /**
- * Decides whether a `joining` node keeps waiting or joins a cluster. The cluster's committed configuration
- * must include the node. An uncommitted configuration could be rolled back, leaving no member that knows this
- * incarnation. Only the latest configuration counts, because a newly started member may report an older one.
- * Trusting that report could make this node join a cluster that has since removed it. `hellos` is the same as
- * for `decideBootstrap`.
+ * Decides whether a `joining` node can join its cluster yet. The node must be in a committed configuration,
+ * because an uncommitted one could be rolled back, leaving no member that knows the node. Only the latest
+ * reported configuration counts, because a recently started member may report an older one from before the
+ * node was removed. For `hellos`, see `decideBootstrap`.
  */
 export function decideJoining(identity: Identity, hellos: readonly Hello[]): JoiningDecision {
   const self = identityMember(identity);

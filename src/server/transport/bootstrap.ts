@@ -91,9 +91,9 @@ export class Bootstrap {
   }
 
   /**
-   * Returns true while clients may still hold locks from a previous cluster that lost all its disks. Those
-   * leases cannot be renewed: the new cluster's processes are using the same addresses, so the old processes
-   * must have exited.
+   * Returns true while clients may still hold leases from a previous cluster that lost all its disks. Waiting
+   * for one lease period is enough: the new processes now occupy the old cluster's addresses, so no old
+   * process is left to renew those leases.
    */
   #mustAwaitOldLeases({ clusterId }: ClusterEnrollment): boolean {
     if (this.#identity.isUnattended !== true) return false;

@@ -1,8 +1,8 @@
 /**
  * The ordered checks that decide whether to accept the sender of a HELLO. The checks are pure: the caller
- * passes in any remembered state. They reject any node that could vote twice in one term because of its data
- * directory. Such a directory belongs to another cluster, has replaced a known directory, or lacks steps that
- * the node had announced. See docs/internals/decisions/0005-membership.md and Raft §3.8 (what must survive a
+ * passes in any remembered state. They reject any node that could vote twice in one term because its data
+ * directory belongs to another cluster, has replaced a known directory, or has lost writes that the node
+ * reported as durable. See docs/internals/decisions/0005-membership.md and Raft §3.8 (what must survive a
  * restart).
  */
 import { type Identity, identityMember, isMember, memberName } from "../../base/identity.ts";
@@ -39,8 +39,8 @@ export interface HelloContext {
   /** The lock machine version that this node uses to apply entries. */
   readonly version: number;
   /**
-   * Whether the sender's incarnation is already connected with a different boot ID. If so, also whether that
-   * process replied to a probe.
+   * Whether another process with the sender's member ID but a different boot ID is connected: `none` if not,
+   * `unknown` if it has not been probed yet, and `alive` if it responded to a probe.
    */
   readonly otherBoot: "none" | "unknown" | "alive";
   /** The highest step that the sender's incarnation announced with other boot IDs, or 0 if there is none. */
@@ -81,8 +81,8 @@ export function checkHello(hello: Hello, context: HelloContext): HelloVerdict {
     const members = context.known?.members.map(({ id }) => id) ?? [];
     return reject("removed", removedMemberMessage(helloMember(hello), members));
   }
-  // This check must run after the check for removed members. A removed node may dial a member that has since
-  // been replaced. The replacement must still notify the node of its removal.
+  // This check must come after the check for removed members, so that a removed node still learns of its
+  // removal when the member that it dials has since been replaced.
   if (hello.target !== identity.name && hello.target !== identityMember(identity))
     return reject("other-incarnation", otherIncarnationMessage(identity, hello));
   if (hello.state === "new" && isMember(identity)) {
@@ -97,8 +97,8 @@ export function checkHello(hello: Hello, context: HelloContext): HelloVerdict {
     return reject("outgrown", outdatedBuildMessage(hello, context.version));
   if (context.otherBoot === "unknown") return { kind: "probe" };
   if (context.otherBoot === "alive") return reject("duplicate-member", duplicateMemberMessage(hello));
-  // A `new` directory has acknowledged nothing, so its step counts as 0. The step is still checked, because a
-  // `new` directory must not replace one that was bound to the cluster.
+  // A `new` directory has no durable writes, so its step counts as 0. Check it anyway, to reject a wiped
+  // directory that replaced one that belonged to the cluster.
   const step = promisedStep(hello);
   if (step < context.stepFloor)
     return reject("rolled-back", rolledBackMessage(hello, step, context.stepFloor));
@@ -111,9 +111,9 @@ export function promisedStep(hello: Hello): number {
 }
 
 /**
- * Returns true if this incarnation is missing from a committed configuration newer than the configuration
- * that added it. The removal is final even if this node's view of the membership is stale. Only a `joining`
- * node can be added, so an incarnation is never added again.
+ * Returns true if the sender is missing from a committed configuration that is newer than the one that added
+ * it. This is conclusive even if this node's view of the membership is stale, because only a `joining` node
+ * can be added, so a removed member ID never returns.
  */
 function wasRemoved(hello: Hello, known: KnownMembers | undefined): boolean {
   if (known === undefined || hello.since === undefined || known.index <= hello.since) return false;

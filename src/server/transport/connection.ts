@@ -262,8 +262,8 @@ export class Connection {
     const own = this.#owner.hello(this.target ?? "?");
     if (!("name" in hello))
       return this.reject(createRejection("protocol", protocolMismatchMessage(own.name, hello)));
-    // This node dialed itself, which is not an error. The kernel may connect a socket to itself if nothing is
-    // listening. This node may also have taken over the address of the member that it replaced.
+    // This node dialed itself, which is not an error: the kernel can connect a socket to itself when nothing
+    // is listening on the port, or this node may have taken over the address of the member that it replaced.
     if (hello.bootId === own.bootId) return this.destroy();
     if (this.target !== undefined && hello.name !== memberName(this.target)) {
       return this.#link.destroy(`expected ${this.target}, but reached ${hello.name}`);

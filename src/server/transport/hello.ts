@@ -31,7 +31,7 @@ export interface KnownMembers {
 interface KnownMember {
   /** `name@incarnation`. */
   readonly id: string;
-  /** `host:port`. */
+  /** The member's peer address, as `host:port`. */
   readonly peer: string | undefined;
 }
 

@@ -1,8 +1,8 @@
 /**
- * Remembers the boot IDs and steps of all members that this node has seen since startup. The history reveals
- * when a member has lost announced steps, or when its process has been replaced. The history is kept only in
- * memory. An outdated copy of a directory therefore goes undetected once every node that saw the higher step
- * has restarted (docs/operations/troubleshooting.md).
+ * Remembers the boot IDs and steps (durable write counts) that each member has reported since this node
+ * started, in order to detect a member that has restarted or lost data. The history is kept only in memory,
+ * so a rolled-back data directory goes undetected once every node that saw the higher step has restarted
+ * (docs/operations/troubleshooting.md).
  */
 
 interface BootHistory {
@@ -27,9 +27,9 @@ export class MemberMemory {
   }
 
   /**
-   * Records an accepted HELLO. Returns true if the member is known but this boot ID is new. In that case, the
-   * member's previous process has exited. Steps with the same boot ID are never checked against each other,
-   * because HELLOs from one process may arrive in any order.
+   * Records an accepted HELLO. Returns true if a known member has a new boot ID, which means that its
+   * previous process has exited. A lower step with the same boot ID is not treated as data loss, because
+   * HELLOs from one process may arrive out of order.
    */
   record(member: string, bootId: string, step: number): boolean {
     const history = this.#members.get(member) ?? { boots: new Map(), forgottenStep: 0 };

@@ -3,10 +3,10 @@
  * The peer is identified by its member ID. Until this node belongs to a cluster, only the peer's name is
  * used.
  *
- * The process counts as exited only if two conditions hold (docs/internals/raft-and-chubby.md "leader-lost
- * hint"). First, every established connection has closed. Second, a later connection attempt was refused at
- * the address where the peer last replied. A connection reset, a closed connection or a timeout is not
- * evidence. A live process that has run out of file descriptors can cause all three.
+ * The process counts as exited only if every established connection has closed and a later connection attempt
+ * was refused at the address where the peer last replied (docs/internals/raft-and-chubby.md
+ * "leader-lost hint"). A reset, a close or a timeout alone is not evidence, because a live process that has
+ * run out of file descriptors can cause all three.
  */
 import { isIP, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";

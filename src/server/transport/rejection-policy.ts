@@ -1,8 +1,8 @@
 /**
- * Decides whether a rejection is fatal for this node. A foreign node at one member's address must not be able
- * to shut down a member of a running cluster. If the other side may be at fault, a rejection is therefore
- * fatal only under two conditions. This node must have no known leader, and a majority of the other members
- * must reject it for the same reason. A node that does not belong to a cluster yet can safely exit.
+ * Decides whether this node must exit when a peer rejects its handshake. A foreign node at one member's
+ * address must not be able to shut down a member of a running cluster. So if the peer may be at fault, a
+ * rejection is fatal only when this node knows of no leader and a majority of the other members reject it for
+ * the same reason. A node that does not belong to a cluster yet can safely exit.
  */
 import type { HandshakeRejectionCode } from "./contract.ts";
 
@@ -17,8 +17,8 @@ export interface ReceivedRejection {
 }
 
 /**
- * Rejection reasons that can be resolved without a restart. For example, a certificate may need to be
- * replaced. Or another node may have taken the address of a long-offline member.
+ * Rejection reasons that can be resolved without restarting this node, such as a certificate that needs
+ * replacing, or another node using the address of a member that has long been offline.
  */
 const transientCodes: ReadonlySet<HandshakeRejectionCode> = new Set<HandshakeRejectionCode>([
   "other-incarnation",

@@ -196,8 +196,8 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   /**
-   * Uses the initial members until the host sets the current ones. A node that joined after bootstrap instead
-   * waits to be dialed by the members that added it.
+   * Dials the initial members until the host provides the current ones. Does nothing on a node that joined
+   * after bootstrap, which waits for the existing members to dial it.
    */
   #useInitialMembers(): void {
     const { state, founders } = this.#identity;
@@ -255,8 +255,8 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       const before = this.#peer(id);
       // Fall back to the advertised address if neither the cluster file nor the configuration has one.
       const advertised = before.connections.flatMap(({ hello }) => (hello === undefined ? [] : [hello.peer]));
-      // Reconnect to send an updated HELLO. The peer was waiting to join, so this node's earlier HELLO does
-      // not list the peer as a member.
+      // If the peer connected while waiting to join, reconnect, because the HELLO that this node sent then
+      // did not list the peer as a member.
       if (before.connections.some(({ hello }) => hello?.state === "joining")) before.reset();
       // Look up the peer again: `reset` closes its connections, and a peer with no connections and no address
       // is dropped.
@@ -510,9 +510,9 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   /**
-   * Returns the peer for an inbound connection. An unknown node may connect: it may have a newer
-   * configuration, or be waiting to join. An unknown member is dialed back at its advertised address, because
-   * messages are sent only on outbound connections.
+   * Returns the peer for an inbound connection, creating it if needed. The sender may be unknown here because
+   * it has a newer configuration or is waiting to join. If it is a member, it is dialed back at its
+   * advertised address, because messages are sent only on outbound connections.
    */
   #inboundPeer(hello: Hello): Peer {
     const member = helloMember(hello);
@@ -616,8 +616,8 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   /**
-   * Returns true if the dialed member may have been replaced. Reaching its successor at the same address is
-   * then not an error.
+   * Returns true if the dialed member may have been replaced, in which case finding a different node at its
+   * address is not an error.
    */
   #mayBeReplaced(target: string): boolean {
     const members = this.#members?.members ?? [];

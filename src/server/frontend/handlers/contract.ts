@@ -9,7 +9,7 @@ export interface AuditEntry {
   readonly caller: Caller;
   /** The client's address. */
   readonly from: string;
-  /** `did` is the route ID, and `on` is the name or ID in the request path. */
+  /** `did` is the action, as a route ID. `on` is its target: the name or ID in the request path. */
   readonly did: string;
   readonly on: string;
   readonly status: number;
@@ -19,8 +19,8 @@ export interface AuditEntry {
 /** Transport for forwarding client requests to other members (`forwarding.ts`). */
 export interface OtherMembers {
   /**
-   * Maximum number of new clients that a follower redirects to the leader every 10 seconds. Any additional
-   * clients stay connected to the follower.
+   * Maximum number of new clients that a follower redirects to the leader every 10 seconds. Further clients
+   * stay connected to the follower, which forwards their requests.
    */
   readonly redirectedClients: number;
   /**

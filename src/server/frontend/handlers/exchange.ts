@@ -49,9 +49,9 @@ export interface HttpRequest {
   /** The caller, already authorized for this route. */
   readonly caller: Caller;
   /**
-   * Called when the requested claim is queued. Present only on transports that let a request stay pending
-   * indefinitely, such as a WebSocket. On other transports, a request is held open only as long as proxies
-   * allow.
+   * Called when the requested claim has to wait in a queue. Defined only for transports on which a request
+   * can stay pending indefinitely, such as a WebSocket. Other transports use long polling, because proxies
+   * time out long requests.
    */
   readonly queued?: () => void;
   /** Present if the request is an operation within a batch. */
@@ -69,13 +69,13 @@ interface BatchPart {
   readonly whole: Exchange;
   readonly budget: ResponseBudget;
   /**
-   * Records a live claim that appears in this operation's response. The client learns of the claim only from
-   * the batch response.
+   * Records that this operation's result mentions a live claim. The claim counts as reported to the client
+   * only once the whole batch response is sent.
    */
   readonly addNamedClaim: (claimId: string) => void;
   /**
-   * Returns an error for a read operation if the batch's results are already too large. This operation's
-   * result would be rejected anyway.
+   * Returns an error if the batch's results are already too large, so that a read operation can skip building
+   * a result that would be dropped.
    */
   readonly checkBudget: () => Problem | undefined;
 }
@@ -227,9 +227,9 @@ export class Exchange {
   }
 
   /**
-   * Submits a proposal and passes its outcome to `onApplied` if the client is still waiting. If the proposal
-   * is not applied, this method sends the error response. If the client has disconnected, passes the outcome
-   * to `onDisconnected` instead. For `generatedIds`, see `beginWrite`.
+   * Submits a proposal. Once it is applied, passes the outcome to `onApplied`, or to `onDisconnected` if the
+   * client has disconnected. If it is not applied, sends an error response. For `generatedIds`, see
+   * `beginWrite`.
    */
   write(
     proposal: Proposal,
@@ -258,9 +258,10 @@ export class Exchange {
   }
 
   /**
-   * Calls `render` with the applied state. By default, a quorum confirms the read. Confirmation is skipped if
-   * the client accepts stale state and `isEnough` finds the requested data locally. A negative result never
-   * comes from a stale view; such a read goes to the leader (Guarantees rule 1).
+   * Calls `render` with the applied state, by default after a quorum has confirmed the read. If the client
+   * accepts stale reads and `isEnough` finds the requested data in the local state, the read is served
+   * locally. Otherwise it goes to the leader, so a "not found" response is never based on stale state
+   * (Guarantees rule 1).
    */
   read(render: (view: View) => void, isEnough: (view: View) => boolean): void {
     const { node, request } = this;
@@ -278,9 +279,9 @@ export class Exchange {
   }
 
   /**
-   * Like `read`, but always confirmed by a quorum. Skips `render` if the client has disconnected. The call to
-   * `render` may be queued, because one heartbeat round can confirm many reads. A queued `render` receives
-   * the state as of the time it runs.
+   * Like `read`, but always linearizable. Skips `render` if the client has disconnected. Because one
+   * heartbeat round can confirm many reads at once, `render` may be queued, in which case it sees the state
+   * at the time it runs.
    */
   readConfirmed(render: (view: View) => void): void {
     const { context, node } = this;
@@ -304,9 +305,9 @@ export class Exchange {
   }
 
   /**
-   * Calls `then` if every member supports this lock machine version, and rejects the request otherwise. On an
-   * older release, a command from this version would crash the member and prevent it from restarting. `what`
-   * supplies the subject and verb of the error message.
+   * Calls `then` if every member supports lock machine version `version`, and rejects the request otherwise.
+   * A member on an older release would crash on a command from that version, and again on every restart.
+   * `what` starts the error message, for example "a note requires".
    */
   requireVersion(version: number, what: string, then: (state: View["state"]) => void): void {
     this.readConfirmed(({ state }) => {
@@ -316,8 +317,8 @@ export class Exchange {
   }
 
   /**
-   * Returns the current settings, or undefined if the request was redirected to the leader. A follower may
-   * have missed the latest change, and must not reject a request based on a stale value.
+   * Returns the current settings or, on a follower, redirects the request to the leader and returns
+   * undefined. A follower's settings may be stale, so they must not be used to reject a request.
    */
   settings(): Settings | undefined {
     const notLeading = this.node.notLeading();
@@ -368,8 +369,8 @@ export class Exchange {
   }
 
   /**
-   * Sends a JSON response. `named` lists the live claims that appear in the response; from then on, the
-   * client is assumed to know about those claims.
+   * Sends a JSON response. `named` lists the live claims that the response mentions, which from then on count
+   * as reported to the client.
    */
   respond(status: number, body: object, named?: readonly string[]): void {
     if (this.#isOver) return;
@@ -444,9 +445,9 @@ export class Exchange {
   }
 
   /**
-   * Runs handler code inside a node callback. Such callbacks must not throw, so a bug results in a 500 and
-   * the node keeps running. An invariant violation is rethrown, because it must crash the process. If the
-   * client has too many unread responses, skips `work` and sends a short error instead.
+   * Runs handler code from within a node callback, which must not throw. An unexpected exception becomes a
+   * 500 response and the node keeps running, but an invariant violation is rethrown to crash the process. If
+   * the client has too many unread responses, sends a short error instead of running `work`.
    */
   guard(work: () => void): void {
     if (!this.#isOver && this.connection.unread >= this.context.limits.responseBytes)

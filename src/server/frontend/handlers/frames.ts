@@ -116,8 +116,8 @@ export class Frames {
   }
 
   /**
-   * Handles a lost connection to a client that may still be alive. The client's waiting claims keep their
-   * queue positions, with the same time limit as after a leader failure.
+   * Handles the loss of the connection to a client that may still be running. As after a leader failure, the
+   * client's waiting claims keep their queue positions for the reconnect grace period.
    */
   handleCut(): void {
     this.#isClosed = true;

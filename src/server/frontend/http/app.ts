@@ -109,8 +109,8 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
     noteRequest(request.raw, reply.raw);
     maybePrecompile(context);
     const { match } = targetOf(request);
-    // Health checks have priority. Otherwise a supervisor might get no response and kill the node at the
-    // worst possible time.
+    // Health checks have priority, so that a supervisor does not time out and kill a node that is merely
+    // overloaded.
     const isUrgent = isHealthCheck(match) || (match.kind === "route" && match.id === "keep-alive");
     context.inbox.take(isUrgent, {
       handle() {
@@ -251,9 +251,9 @@ const tooManyBytes: Problem = {
 };
 
 /**
- * Returns true if the request should open a WebSocket on this node. The request must be a valid upgrade
- * request for `GET /v1/connect`. In addition, either this node must be the leader or `mayStay` must allow the
- * client to stay on a follower. `mayStay` is called only after the other checks have passed.
+ * Returns true if the request should open a WebSocket on this node. It must be a valid upgrade request for
+ * `GET /v1/connect`, and either this node is the leader or `mayStay` allows the client to connect through a
+ * follower. `mayStay` is called only after the other checks have passed.
  */
 export function isConnecting(
   context: HttpContext,
@@ -298,9 +298,9 @@ function isHealthCheck(match: RouteMatch): boolean {
 }
 
 /**
- * The status page's static files contain no data, so any origin may load them. Without this exemption, module
- * scripts would fail behind a proxy that rewrites `Host`. Browsers send `Origin` for those scripts, and it
- * would not match `Host`.
+ * Returns true for the status page's static files, which any origin may load because they contain no data.
+ * This exemption is needed behind a proxy that rewrites `Host`: browsers send `Origin` for module scripts,
+ * and it would not match the rewritten header.
  */
 function isPageFile(match: RouteMatch): boolean {
   return match.kind === "route" && match.id === "get-page-file";
@@ -400,8 +400,8 @@ function serveNodeRoute(
 ): void {
   const { socket } = request.raw;
   const connection = connectionOf(context, socket);
-  // Check the limit here rather than in a hook. All pipelined requests in a packet pass through the hooks
-  // before the first request is handled.
+  // Check the limit here rather than in a hook, because all pipelined requests in a packet pass through the
+  // hooks before the first one is handled.
   if (connection.size >= context.limits.requestsPerConnection)
     return sendProblem(context, tooManyPending, request, reply);
   const isLong = longRoutes.has(id);

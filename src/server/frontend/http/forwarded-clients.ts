@@ -31,8 +31,8 @@ interface RemoteClient {
 }
 
 /**
- * Approximate maximum size of one message to a member. The limit keeps a short response from waiting behind
- * other clients' entire backlog of long responses.
+ * Approximate maximum size of one message to a member, so that one client's short response is not stuck
+ * behind other clients' backlog of long responses.
  */
 const messageCharacters = 1 << 18;
 
@@ -160,8 +160,8 @@ class LinkFrom {
   }
 
   /**
-   * Returns the total size of the client's unread responses. If the forwarding member itself is not reading,
-   * all of that member's clients count as over the limit.
+   * Returns the total size of the client's unread responses. If the member that forwards for this client has
+   * itself stopped reading, returns Infinity, so that all of its clients are throttled.
    */
   #unread({ responses, produced, read }: RemoteClient): number {
     if (this.#characters > 2 * this.#context.limits.responseBytes) return Infinity;

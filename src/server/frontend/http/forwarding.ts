@@ -20,8 +20,8 @@ export interface ForwardedCaller {
 }
 
 /**
- * A message from the leader to a forwarding member. `done` is the number of the client's frames that the
- * leader has fully responded to. It is 0 while the client has a pending request.
+ * A message from the leader to a forwarding member. `done` is the number of frames that the leader has
+ * received from the client if it has responded to all of them, and 0 if any request is still pending.
  */
 export interface ForwardedResponses {
   readonly link: number;
@@ -39,9 +39,9 @@ export interface ForwardedFrames {
   readonly link: number;
   readonly frames: readonly (readonly [client: number, text: string | null, who?: ForwardedCaller])[];
   /**
-   * How many response characters each client has read since the link was established. The leader stops
+   * Flow control: how many response characters each client has read over this link. The leader stops
    * producing responses for a client that is not reading them. The first message on a link always includes
-   * this list, to signal that reports will follow. Members running older versions omit it.
+   * this field, to announce that the member supports it. Older members omit it.
    */
   readonly read?: readonly (readonly [client: number, characters: number])[];
 }
@@ -151,9 +151,10 @@ export class Forwarding {
   }
 
   /**
-   * Returns false if this node should serve the client itself, which may mean redirecting the client to the
-   * leader. When another node is the leader, each call counts as one new client toward the redirect quota.
-   * `mustStay` is set for a client that cannot reach the leader, which is forwarded regardless of the quota.
+   * Returns true if a new client may stay connected to this node and be forwarded. Returns false if this node
+   * should handle the client itself, by serving it or redirecting it to the leader. On a follower, each call
+   * counts toward the redirect quota, unless `mustStay` is set. `mustStay` marks a client that cannot reach
+   * the leader and is always forwarded.
    */
   mayStay(mustStay = false): boolean {
     if (performance.now() - this.#polledMs > 2 * pollEveryMs) this.#poll();
@@ -178,8 +179,8 @@ export class Forwarding {
     );
     this.#clients.set(id, client);
     if (this.#clients.size === 1) this.#pollAfter(pollEveryMs);
-    // Defer the poll, because it may switch the client to local serving. The caller must receive the returned
-    // forwarder first.
+    // Defer the poll until the caller has the returned forwarder, because the poll may stop forwarding and
+    // serve the client locally.
     if (this.#link === undefined) setImmediate(() => this.#poll());
     return {
       take: (text) => client.take(text),
@@ -346,8 +347,8 @@ class ForwardedClient {
 
   #forward(text: string): boolean {
     const isResendable = isRenewal(text);
-    // Renewals can wait for the next poll, because the leader's own batching delay for renewals is longer
-    // than the poll interval. A renewal with `seen` may free a lock, so it is sent immediately.
+    // A renewal can wait for the next poll, because the leader delays renewals for longer than that to batch
+    // them. A renewal that acknowledges a notification (`seen`) may free a lock, so it is sent immediately.
     const isDeferrable = isResendable && !text.includes('"seen"');
     if (!this.#send(text, this.isKnown ? undefined : this.#connected.who, isDeferrable)) return false;
     this.isKnown = true;

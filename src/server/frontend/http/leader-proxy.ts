@@ -1,7 +1,8 @@
 /**
  * Proxies requests to the leader for clients that cannot follow a redirect, such as a web page restricted to
  * its own origin, or a holder that is partitioned from the leader. These clients send the `Holdfast-Pass-On`
- * header. Only routes that never long-poll are proxied: those of operators, and those that keep or end a hold.
+ * header. Only operator routes and routes that keep or release a lock are proxied, and none of them
+ * long-polls.
  */
 import type { FastifyReply } from "fastify";
 import { passOnHeader } from "../../../api/frames.ts";
@@ -42,7 +43,8 @@ export function proxyToLeader(
   reply: FastifyReply,
   redirect: { readonly status: number; readonly headers: Record<string, string>; readonly text: string },
 ): void {
-  // The revision is omitted, because this node may not have applied the entry that the response reports.
+  // Omit this node's revision header, because this node may not yet have applied the entry that the leader's
+  // response reflects.
   const { location: _, "holdfast-leader": __, "holdfast-revision": ___, ...headers } = redirect.headers;
   const onDisconnect = proxy.take(proxied, (response) => {
     const type = (response?.status ?? 0) < 400 ? jsonType : problemType;

@@ -1,7 +1,7 @@
 /**
- * Detects dead WebSockets. Each socket is checked once every `everyMs` milliseconds. A socket is pinged if it
- * has sent nothing since the last check. It is terminated if no pong arrives by the next check. Checks are
- * spread over the interval, because pinging many clients at once would block the node for too long.
+ * Detects dead WebSockets. Every `everyMs` milliseconds, a socket that has sent nothing since its last check
+ * is pinged, and it is terminated if no pong arrives by the next check. Checks are spread over the interval,
+ * because pinging many clients at once would block the node for too long.
  */
 import type { WebSocket } from "ws";
 

@@ -79,8 +79,8 @@ export function serveWebSocket(context: HttpContext, socket: WebSocket, opened: 
   const take = (text: string): void => {
     // The socket closed while this frame was queued.
     if (socket.readyState !== socket.OPEN) return;
-    // This node is no longer the leader. A client with no pending requests can be forwarded instead of
-    // reconnecting.
+    // If this node is no longer the leader and the client has no pending requests, switch to forwarding so
+    // that the client need not reconnect.
     if (
       forwarder === undefined &&
       isNotLeader() &&

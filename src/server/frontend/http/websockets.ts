@@ -25,8 +25,8 @@ export interface Sockets {
 }
 
 /**
- * Lower bound for the frame size limit, even if the node's body limit is lower. Frames need this much room
- * because clients batch requests into them.
+ * The minimum value of the frame size limit, which applies even if the HTTP body limit is lower, because
+ * clients batch several requests into one frame.
  */
 const frameBytesMin = 65_536;
 

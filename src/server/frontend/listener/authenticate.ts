@@ -61,8 +61,8 @@ export interface Sender {
 }
 
 /**
- * Stands in for the socket of a forwarded client. The forwarding member has already enforced the same TLS
- * rules.
+ * A placeholder for the socket of a client that another member forwards to this node. That member has already
+ * enforced the TLS requirements.
  */
 export class VouchedFor {
   readonly remoteAddress: string;
@@ -94,8 +94,8 @@ interface CachedIdentity {
   readonly basis: readonly unknown[];
   readonly identified: Identified;
   /**
-   * The time at which the cached result expires. Relevant only if the client sent the token's previous
-   * secret.
+   * The time at which the cached result expires. Matters only if the client authenticated with a secret that
+   * has been rotated out.
    */
   readonly untilWallMs: number;
 }

@@ -10,8 +10,8 @@ export function ownerOf({ realm, name }: Partial<Caller>): string {
 }
 
 /**
- * A pool of slots or bytes that always keeps some capacity for another caller. Each caller may take at most
- * 90% of what the other callers leave free.
+ * A pool of slots or bytes that no single caller can exhaust. Each caller may take at most 90% of the
+ * capacity that the other callers are not using.
  */
 export class FairShare {
   readonly #max: number;

@@ -93,7 +93,8 @@ export function createListener(
           return socket.destroySoon();
         }
         const activity = others.serve(socket);
-        // Assign the client a slot now. Its requests are proxied, so only the leader sees its token.
+        // Assign a connection slot now, because the requests are proxied to the leader and this node never
+        // sees the client's token.
         if (accepted !== undefined && activity().kind === "at-ease") slots.take(accepted);
         return connections.add(socket, { isHttp: false }, activity);
       }

@@ -8,7 +8,7 @@ import type { ListenerLimits } from "./limits.ts";
 export interface Activity {
   /**
    * - `at-ease`: no timeout applies.
-   * - `idle`: no request is in flight, and the client is not authorized to stay indefinitely.
+   * - `idle`: no request is in flight, and the client is not exempt from the idle timeout.
    * - `asking`: a request has been partially received.
    * - `unread`: the client is not reading its responses.
    * - `leaving`: this node is closing the connection.

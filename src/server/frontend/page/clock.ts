@@ -8,8 +8,8 @@ const growing: ReadonlySet<string> = new Set(["heldMs", "waitedMs"]);
 const left: ReadonlySet<string> = new Set(["expiresInMs", "availableInMs", "waitLeftMs", "leftMs"]);
 
 /**
- * Which countdowns advance: "nothing" if there is no leader, and "no leases" if clients may have renewed in
- * the meantime.
+ * Which countdowns to advance. "nothing" is used when there is no leader. "no leases" advances all but lease
+ * expiries, and is used when clients may have renewed since the data was loaded.
  */
 export type RunsOut = "all" | "no leases" | "nothing";
 

@@ -20,8 +20,8 @@ declare const document: DomDocument;
 
 const everyMs = 1_000;
 /**
- * Long-poll timeout for changes. On timeout, the page refreshes if the log has grown. This catches renewals,
- * which are not reported as changes.
+ * Timeout for the long poll on changes. After a timeout, the page refreshes if the log has grown, in order to
+ * pick up renewals, which are not reported as changes.
  */
 const changesPollMs = 10_000;
 /** Refresh interval for searches, which scan all names in the cluster. */
@@ -62,8 +62,8 @@ let timer: ReturnType<typeof setTimeout> | undefined;
 /** True from a link click until the target's content is shown. */
 let isNavigating = false;
 /**
- * How long the node had been out of contact with a leader, according to the node's last response. Cluster
- * time has been stopped for at least this long.
+ * How long the node had been without a leader when it last responded. Cluster time has been stopped for at
+ * least this long.
  */
 let quietMs = 0;
 /** Result of the last revoke attempt. */

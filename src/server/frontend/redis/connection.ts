@@ -73,8 +73,8 @@ const handshakeLimits: RequestLimits = { words: 16, wordBytes: 1_024, requestByt
 const handshakePendingMax = 16;
 
 /**
- * A pending reply. `text` is undefined until the reply is final. `bytes` is the size of the latest tentative
- * reply, which a retry may replace (`keys.ts`).
+ * A reply that has not been written yet. `text` is undefined until the reply is final. `bytes` is the size of
+ * the most recently computed reply, which may change if the batch is retried (`keys.ts`).
  */
 interface PendingReply {
   text: string | undefined;
@@ -107,8 +107,8 @@ export class RedisConnection {
   #owner = "";
   #isClosing = false;
   /**
-   * The client's identity, cached only while one chunk of input is processed. During that time, no other code
-   * can run and change the identity.
+   * The client's identity, cached while one chunk of input is processed. Processing is synchronous, so the
+   * identity cannot go stale in the meantime.
    */
   #identified: Identified | undefined;
   /** Number of requests received. */

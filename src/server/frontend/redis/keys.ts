@@ -48,8 +48,8 @@ const requestsMax = 1_000;
 /** Time limit for evaluating one batch, because evaluation blocks the leader. */
 const turnMs = 10;
 /**
- * Delay before the next batch starts. The delay gives clients time to send follow-up requests after a reply.
- * Those requests then share a log entry with the requests already queued.
+ * Delay before the next batch starts, so that clients that have just received a reply can send their next
+ * request in time to share a log entry with those already queued.
  */
 const gatherMs = 2;
 /**

@@ -40,8 +40,8 @@ export function compileScript(source: string): Script {
 
 const depthMax = 50;
 /**
- * Number of loop body tokens that count as one step; each iteration costs at least one step. For `unpack`,
- * the number of items that count as one step.
+ * Scales the cost of loops: each iteration is charged one step per this many tokens in the loop body, with a
+ * minimum of one. `unpack` is charged one step per this many items.
  */
 const stepTokens = 50;
 /** Number of bytes that count as one step when strings are compared or concatenated. */

@@ -33,10 +33,10 @@ export function lockNameOf(key: string, database: number): string {
 }
 
 /**
- * Returns the name of the lock that stores a key, given the result of `lockNameOf`. Whitespace around a
- * segment is escaped (`job ` becomes `job%20`), because lock names from non-Redis clients are trimmed. A key
- * stored by an earlier version keeps its unescaped name until the key is deleted. Otherwise the key could
- * have two holders.
+ * Returns the name of the lock that stores a key, given the result of `lockNameOf`. Leading and trailing
+ * whitespace in each path segment is escaped (`job ` becomes `job%20`), because lock names from non-Redis
+ * clients are trimmed. A key that an earlier version stored unescaped keeps that name until it is deleted,
+ * because it could otherwise have two holders.
  */
 export function storedNameOf(name: string, { version, resources }: ReadableState): string {
   if (trimName(name) === name || version < trimmedNamesVersion || resources.get(name) !== undefined)

@@ -24,8 +24,8 @@ export interface RedisRequester {
   readonly database: number;
   readonly caller: Caller;
   /**
-   * The values that appear in the request. A client with an expired token can access only keys that have one
-   * of these values.
+   * The values that appear in the request. A client with an expired token may access an existing key only if
+   * the key has one of these values, which proves ownership.
    */
   readonly values: readonly string[];
 }
@@ -108,7 +108,8 @@ export class BatchKeySpace implements KeySpace {
     const accessed = this.#find(key, "acquire");
     const { resource, change } = accessed;
     accessed.change = { ...change, fate: resource ? "freed" : "same", value: [], leaseMs: undefined };
-    // A waiting HTTP claim, if any, is granted the lock next.
+    // If a claim made through the HTTP API is waiting, it gets the lock next, so later requests in this batch
+    // see the key as locked.
     const isWanted = resource !== undefined && resource.queue.size > 0;
     accessed.entry = isWanted ? { kind: "locked", value: "", leftMs: 1 } : { kind: "free" };
   }
@@ -138,7 +139,7 @@ export class BatchKeySpace implements KeySpace {
 
   #load(name: string): AccessedKey {
     this.#use("keys", 1, "keys");
-    // The log entry also lists keys that were only read.
+    // Keys that are only read count toward the write limit, because the log entry lists them too.
     this.#write(name.length);
     const resource = this.#view.state.resources.get(name);
     const seen = resource?.revision ?? 0;

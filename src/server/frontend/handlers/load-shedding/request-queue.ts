@@ -42,8 +42,8 @@ export class Inbox {
   }
 
   /**
-   * Returns false if this iteration has used up its time slice. The slice may have started in an earlier
-   * iteration. Resetting the slice on every iteration would slow down all requests.
+   * Returns false if this event loop iteration has used up its time slice for requests. A slice can span
+   * several iterations, because resetting it on every iteration would add overhead to all requests.
    */
   #hasTime(nowMs: number): boolean {
     if (nowMs - this.#sinceMs < turnMs) return true;

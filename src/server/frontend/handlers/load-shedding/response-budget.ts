@@ -1,8 +1,8 @@
 /**
  * Limits the size of a response. Clients control the strings in a response, and serializing hundreds of
  * megabytes would starve the leader's other clients. All claims in a response share one character budget.
- * Once the budget is exhausted, lists are truncated. Required claims are then rendered without metadata,
- * their only large field.
+ * Once the budget is exhausted, lists are truncated, and any claim that must still be included is rendered
+ * without its metadata, the only large field.
  */
 import type { Metadata } from "../../../../core/locks/commands.ts";
 
@@ -10,8 +10,8 @@ const budgetCharacters = 800_000;
 /** Approximate serialized length of a claim or session, excluding its label and metadata. */
 const overheadCharacters = 200;
 /**
- * Strings up to this length are not measured exactly, so their JSON escaping (up to six characters per
- * character) is ignored.
+ * A label and metadata up to this total length are charged by raw length, without serializing them. This
+ * ignores JSON escaping, which can make a string up to six times longer.
  */
 const shortCharacters = 100;
 

@@ -1,7 +1,7 @@
 /**
- * Runs full scans of locks or sessions one at a time. Listing uses at most half of the leader's time,
- * regardless of the number of clients. To ensure this, each scan is followed by a pause of equal length.
- * Callers are served round-robin.
+ * Runs full scans of locks or sessions one at a time. Each scan is followed by a pause of equal length, so
+ * listing uses at most half of the leader's time regardless of the number of clients. Callers are served
+ * round-robin.
  */
 
 import type { View } from "../../../node/contract.ts";
@@ -50,8 +50,8 @@ export class ScanScheduler {
 const schedulers = new WeakMap<HttpContext["connections"], ScanScheduler>();
 
 /**
- * Runs `scan` after a read. An immediate scan receives `view`, the result of that read. A queued scan
- * receives the state as of the time it runs. That state includes everything that the read confirmed.
+ * Schedules `scan` after a read that produced `view`. If the scan runs immediately, it receives `view`. If it
+ * is queued, it receives the state at the time it runs, which is at least as recent.
  */
 export function scheduleScan(exchange: Exchange, view: View, scan: (view: View) => void): void {
   const { connection, context, node, request } = exchange;

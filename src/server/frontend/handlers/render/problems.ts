@@ -77,8 +77,8 @@ export const tooManyPending: Problem = {
 };
 
 /**
- * Returns the error for a client that is not reading its responses. `generatedIds` is present if a proposal
- * was submitted for the request. The proposal's outcome is withheld, because reporting it could require a
+ * Returns the error for a client that is not reading its responses. If the request submitted a proposal,
+ * `generatedIds` is set and the outcome is reported as indeterminate, because the real outcome could need a
  * large response.
  */
 export function unreadProblem(generatedIds: ProblemFields | undefined): Problem {

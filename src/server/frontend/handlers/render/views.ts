@@ -68,9 +68,9 @@ export function wallTime(wallMs: number): string {
 // ---- sessions ---------------------------------------------------------------------------------------------
 
 /**
- * Upper bound on the renewal interval. One client of a named holder may close and reopen the session. The
- * other clients must notice before the cluster forgets the ended session. By default, ended sessions are
- * forgotten after one hour.
+ * Upper bound on the renewal interval. When several clients share a named holder's session, one of them may
+ * close and reopen it. The others must renew, and so notice the change, before the cluster discards its
+ * record of the ended session (after one hour by default).
  */
 const renewalMsMax = 20 * 60_000;
 
@@ -164,9 +164,9 @@ export function revokesOf(session: Session, view: View): KeepAliveView["revokes"
 }
 
 /**
- * Lists a named holder's revoked holds that one of its processes has already acknowledged. The other
- * processes may still be relying on the lease. These holds are therefore reported to those processes until
- * that lease has expired.
+ * Lists the revoked holds of a named holder's session whose revocation one process has already acknowledged.
+ * Other processes that share the session may still rely on those holds, so renewal responses keep reporting
+ * them until the lease has expired.
  */
 function revokedFromNamedHolder(session: Session, { state, clusterTimeMs }: View): KeepAliveView["revokes"] {
   if (!session.id.startsWith("as.") || state.barriers.size === 0) return [];
@@ -321,16 +321,16 @@ export function ownerView(owner: string | undefined): { readonly owner: string }
 }
 
 /**
- * Returns the claim's highest position across its queues. This is an upper bound on the number of grants
- * needed to reach this claim, including its own.
+ * Returns the claim's queue position or, if it waits for several resources, the position furthest back. This
+ * is an upper bound on the number of grants until this claim is granted, including its own.
  */
 function positionOf(claim: Claim): number {
   return Math.max(1, ...claim.resources.map(({ resource }) => resource.queue.position(claim) ?? 1));
 }
 
 /**
- * Returns a fallback reason for a waiting claim that nothing blocks. Such a claim has expired, but the state
- * machine has not handled the expiry yet.
+ * Returns a fallback reason for a claim that is waiting although nothing blocks it. This happens when the
+ * claim has expired but the state machine has not processed the expiry yet.
  */
 function overdueReason({ resources }: Claim): ClaimRejection {
   const queueLength = resources[0]?.resource.queue.size ?? 0;
@@ -364,9 +364,9 @@ export function obstacleView(
 }
 
 /**
- * Caches the last hold of each lock in lock-delay, keyed by the hold's barrier. A barrier restored from a
- * snapshot does not record its claim ID. Searching for that claim is slow, and many clients may request the
- * same lock.
+ * Caches the hold that put each lock in lock-delay, keyed by its lock-delay record (`Barrier`). A record
+ * restored from a snapshot may lack the claim ID, and the search for the claim is too slow to repeat for
+ * every request.
  */
 const lastHolds = new WeakMap<Barrier, { readonly delayedBy?: EndedHolderView }>();
 
@@ -395,7 +395,10 @@ function endedHolderView({ id, session, terms }: Claim, reason: string): EndedHo
   return { claimId: id, sessionRef, ...ownerView(terms.owner), label, reason, ...noteField };
 }
 
-/** `wanted` is the resource on which the blocker conflicts, if the waiting claim requests several. */
+/**
+ * Renders a claim that blocks a waiter. If the waiter requests several resources, `wanted` is the one on
+ * which the two conflict.
+ */
 function blockerView(blocker: Blocker, view: View, budget: ResponseBudget, wanted?: string): BlockerView {
   const { state, clusterTimeMs } = view;
   const { name = wanted } = blocker;
@@ -403,7 +406,8 @@ function blockerView(blocker: Blocker, view: View, budget: ResponseBudget, wante
   // A wait-for cycle may include resources that the caller is not allowed to read.
   if (blocker.name !== undefined && !budget.mayRead(blocker.name))
     return { claimId, sessionRef, label: "", metadata: {} };
-  // A remembered rejection does not store its blockers' metadata (`locks/memory-usage.ts`).
+  // To save memory, a stored rejection omits its blockers' metadata (`locks/memory-usage.ts`), so look it up
+  // in the blocking claim.
   const claim = blocker.metadata.length > 0 ? undefined : state.claims.get(claimId);
   const metadata = claim?.session.ref === sessionRef ? claim.terms.metadata : blocker.metadata;
   const fitsBudget = budget.take(label, metadata);
@@ -422,8 +426,8 @@ function blockerView(blocker: Blocker, view: View, budget: ResponseBudget, wante
 }
 
 /**
- * Describes what a holder is itself waiting for. Includes the blocking claims and, in turn, what those claims
- * are waiting for. Returns undefined if the holder's `owner` is not waiting.
+ * Describes what a holder is itself waiting for: the claims that block it and, transitively, the claims that
+ * block those. Returns undefined if the holder's `owner` has no waiting claim.
  */
 export function waitsForView(
   session: Session | undefined,

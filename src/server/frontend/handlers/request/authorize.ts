@@ -28,8 +28,8 @@ export interface Authorization {
   /** The reason why the caller is denied access to this route, if any. */
   readonly problem: Problem | undefined;
   /**
-   * True if the caller appears to lack a permission. The request is rejected only after a confirmed read
-   * (`rejectAfterConfirmedRead`).
+   * True if the caller lacks a permission according to this node's token data, which may be stale. The
+   * request is rejected only after a linearizable read (`rejectAfterConfirmedRead`).
    */
   readonly isDoubtful: boolean;
 }
@@ -66,9 +66,9 @@ export function routeRejectionOf(
 }
 
 /**
- * Resolves a rejection that may be based on stale token data. Only the leader is sure to know all tokens. The
- * rejection therefore becomes final once a quorum confirms this node's leadership. If this node is not the
- * leader, the request is redirected.
+ * Rejects a request that failed authorization against possibly stale token data. Only the leader is sure to
+ * have the latest tokens, so this rechecks the caller after a quorum has confirmed this node's leadership. On
+ * a follower, the request is redirected instead.
  */
 export function rejectAfterConfirmedRead(
   exchange: Exchange,
@@ -151,8 +151,8 @@ export function demandOfHolder(caller: Caller, name: string): void {
 }
 
 /**
- * Throws a ProblemError unless the caller has the role (for `name`, if given). A request with a `name` starts
- * a new operation, so it is also rejected for an expired token.
+ * Throws a ProblemError unless the caller has the required role, for the resource `name` if one is given.
+ * With a `name`, an expired token is rejected too, because such a request starts a new operation.
  */
 export function demandRole(caller: Caller, needed: AccessRole, name?: string): void {
   const lacking =

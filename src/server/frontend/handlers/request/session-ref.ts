@@ -45,7 +45,8 @@ export function keptClaimId(
 ): string {
   if (generatedIdPattern.test(claimId)) return claimId;
   const known = find(claimId);
-  // If the caller owns the claim with the untagged ID, the caller has no claim with the tagged ID.
+  // A caller never has both a tagged and an untagged claim for one ID, so if it owns the untagged claim, use
+  // that one.
   if (known !== undefined && known.session.realm === realm) return claimId;
   const tag = tagOf(realm);
   if (claimId.endsWith(tag)) return claimId;
@@ -53,7 +54,8 @@ export function keptClaimId(
   // the maximum length.
   const isShort = claimId.length + tagLength < claimIdLength;
   const own = (isShort ? claimId : hexOf(claimId).slice(0, claimIdLength - tagLength)) + tag;
-  // Tagging an ID that already looks tagged prevents a caller from taking another token's tagged ID.
+  // Always tag an ID that already looks tagged, so that a caller cannot take an ID that belongs to another
+  // token.
   if (tagged.test(claimId) || find(own) !== undefined) return own;
   return known !== undefined && belongsToOtherRealm(known.session, realm) ? own : claimId;
 }

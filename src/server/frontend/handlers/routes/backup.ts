@@ -50,8 +50,8 @@ async function* readChunks(
     const piece = await new Promise<Uint8Array | undefined>((resolve) =>
       node.snapshotPart(index, offset, chunkBytes, (part) => resolve(part?.bytes)),
     );
-    // A newer snapshot has replaced this one, or the node is stopping. The client detects the truncation from
-    // the content length.
+    // The snapshot was replaced by a newer one, or the node is stopping. The client detects the truncated
+    // body by comparing it with Content-Length.
     if (piece === undefined || piece.length === 0) throw new Error("the snapshot is no longer available");
     yield piece;
     offset += piece.length;

@@ -77,8 +77,8 @@ class RunningBatch {
   #characters = 0;
   readonly #budget: ResponseBudget;
   /**
-   * True as long as every completed operation has resulted in a redirect. If all of them do, the whole batch
-   * may be redirected.
+   * True while every completed operation has returned a redirect. If that still holds at the end, the whole
+   * batch is redirected.
    */
   #isRedirected = true;
 
@@ -151,8 +151,8 @@ class RunningBatch {
       connection: this.#inFlight,
       respond: (status, _headers, text) => {
         const body = String(text);
-        // A renewal's result is safe to drop. Its notifications are resent until the client acknowledges
-        // them.
+        // A renewal's result is safe to drop, because its notifications are resent until the client
+        // acknowledges them.
         const isRepeatable = op === "get" || op === "keepalive";
         const isLong = this.#characters > 0 && this.#characters + body.length > resultsCharacters;
         if (isRepeatable && isLong && status === 200) this.#reject(i, tooLong);

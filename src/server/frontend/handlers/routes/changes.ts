@@ -21,8 +21,8 @@ import { type Watcher, type WatcherProgress, watchersMax, watchersOf } from "../
 
 const lastMax = 1_000;
 /**
- * Estimated costs: `responseWork` for one response plus the follow-up request, and `nameWork` for checking
- * one name. The unit is the time it takes to write one character.
+ * Estimated CPU costs, in units of the time it takes to write one response character. `responseWork` covers
+ * one response and the client's next request, and `nameWork` covers checking one name.
  */
 const responseWork = 16_000;
 const nameWork = 8;
@@ -32,8 +32,8 @@ export function getChanges(exchange: Exchange, _: Dispatch, incoming: HandlerReq
   if (!isAhead(exchange.node, query.since) || exchange.node.notLeading() !== undefined)
     return follow(exchange, incoming, query);
   exchange.readConfirmed(({ revision }) => {
-    // The leader knows every revision of its cluster, so a higher revision must come from before a restore.
-    // The watcher then restarts from revision 0.
+    // If `since` is ahead of even the leader's revision, it must date from before a restore from backup, so
+    // restart the watch from revision 0.
     const predatesRestore = Number(query.since) > revision;
     follow(exchange, incoming, predatesRestore ? { ...query, since: "0" } : query);
   });
@@ -52,7 +52,8 @@ function follow(exchange: Exchange, incoming: HandlerRequest, query: ChangesQuer
   if (name !== undefined) demandRole(caller, "read", name);
   const count = last === undefined ? undefined : parseLast(last, since !== undefined || pollMs > 0);
   const leaderless = withoutLeader(node);
-  // Without a leader this node may be behind, and the watcher would mistake old changes for new ones.
+  // Do not start a new watch on a node without a leader. The node may be behind, and the watcher would
+  // mistake old changes for new ones.
   if (since === undefined && leaderless !== undefined) return exchange.sendToLeader(leaderless);
   // This request only fetches the starting revision, so it need not queue behind other watchers.
   if (since === undefined && last === undefined && pollMs === 0)

@@ -70,7 +70,8 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
   const generatedIds = body.claimId === undefined ? { claimId } : undefined;
   attach(exchange, sessionId, claimId);
   const onApplied = ({ outcome, view }: AppliedProposal): void => {
-    // This client now relies on the existing hold, regardless of which client acquired it.
+    // The client now relies on the existing hold, even if another client acquired it, so mark the claim as
+    // reported.
     if (outcome.kind === "already-held") node.noteResponded(outcome.claim.id);
     if (outcome.kind !== "claim")
       return exchange.problem(problemForOutcome(outcome, view, exchange.budget()));
@@ -85,9 +86,9 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
       movedKeepsId: generatedIds !== undefined,
     });
   };
-  // Called if the client disconnected before the acquire was applied. The claim cannot be abandoned any
-  // earlier, because another session may be using the same claim ID. Only the outcome shows that the claim
-  // belongs to this client.
+  // Called with the outcome if the client disconnected before the acquire was applied. The claim cannot be
+  // abandoned any earlier, because its ID might belong to another session, and only the outcome rules that
+  // out.
   const onDisconnected = (outcome: Outcome): void => {
     if (outcome.kind === "claim") node.abandon(claimId);
   };
@@ -124,8 +125,8 @@ export function getClaim(exchange: Exchange): void {
     (view) => {
       const found = findReadableClaim(exchange, requestedId, view);
       if (found === undefined) return exchange.problem(claimUnknown);
-      // A stale read neither long-polls nor counts as notifying the client of its claim. A client must not
-      // act on a stale response.
+      // Clients must not act on a stale response, so a stale read neither long-polls nor marks the claim as
+      // reported.
       if (consistency === "stale") return exchange.respond(200, claimView(found, view, exchange.budget()));
       if (found.state !== "waiting" || pollMs === 0) return respondToPoll(exchange, found, view);
       exchange.onHangUp(() => leavePoll(exchange, found));
@@ -177,8 +178,8 @@ interface LongPollOptions {
   /** Responds with the claim's current state: granted, ended, or still waiting when the poll times out. */
   readonly respond: (claim: Claim, view: View) => void;
   /**
-   * Selects the response when leadership is lost. If true, reports that the claim is still waiting. If false,
-   * redirects to the new leader.
+   * What to do if leadership is lost during the poll. If true, respond that the claim is still waiting, so
+   * that the client learns its ID. If false, redirect to the new leader.
    */
   readonly movedKeepsId: boolean;
 }
@@ -223,9 +224,9 @@ function attach(exchange: Exchange, sessionId: string, claimId: string): void {
 }
 
 /**
- * Handles a disconnect during a poll. The claim is abandoned only if the poll presented the claim's own
- * session. Reads require no session, so the poller could be any client. After any other poll, the claim is
- * cancelled only if no client polls it for a while.
+ * Handles a disconnect during a poll. The claim is abandoned only if the poll was made with the claim's own
+ * session, because reads require no session and any client may poll. Otherwise the claim is cancelled only
+ * once it has gone unpolled for the grace period.
  */
 function leavePoll(exchange: Exchange, { id, session }: Claim): void {
   if (pollingSession(exchange) === session.id) exchange.node.abandon(id);

@@ -114,8 +114,8 @@ function joinerView({ member, peer, http }: NodeStatus["joiners"][number]): Join
 
 /**
  * Starts a leadership transfer and responds with its target. `GET /v1/cluster` shows the new leader once the
- * transfer completes. Runs after a confirmed read. Otherwise a deposed leader might reject a request that the
- * new leader would accept.
+ * transfer completes. Leadership is first confirmed with a quorum, so that a deposed leader does not reject a
+ * request that the new leader would accept.
  */
 export function transferLeadership(exchange: Exchange): void {
   const { to } = exchange.request.body as TransferLeadershipBody;

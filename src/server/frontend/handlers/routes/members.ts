@@ -1,7 +1,7 @@
 /**
  * /v1/cluster/members: membership changes requested by an operator. Responds as soon as the change is in the
- * leader's log; `GET /v1/cluster` shows the change's progress. Runs after a confirmed read. Otherwise a
- * deposed leader might reject a request that the new leader would accept.
+ * leader's log; `GET /v1/cluster` shows the change's progress. Leadership is first confirmed with a quorum,
+ * so that a deposed leader does not reject a request that the new leader would accept.
  */
 import type { MembersBody, RemoveMemberBody } from "../../../../api/schemas.ts";
 import type { MembersChange } from "../../../../api/types.ts";

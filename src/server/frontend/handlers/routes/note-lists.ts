@@ -67,7 +67,8 @@ function matcherOf({
     (wanted === undefined || name === wanted) &&
     name.startsWith(prefix) &&
     wallMs <= writtenBy &&
-    // Sessions opened with the initial admin token are not distinguished from those opened without a token.
+    // A note written without a token is attributed to the initial admin token, because their sessions are
+    // indistinguishable.
     (token === undefined || token === (realm === undefined ? firstToken : tokenNameIn(realm)));
 }
 

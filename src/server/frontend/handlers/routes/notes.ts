@@ -27,8 +27,8 @@ export function writeNote(exchange: Exchange): void {
   const view = exchange.node.staleView();
   const { noteBytesMax: bytesMax } = exchange.context.options;
   const isOlder = view.state.version < onceVersion;
-  // Members running an older version do not support the note memory budget. During an upgrade, the leader
-  // therefore checks the budget alone, and only approximately.
+  // Older members cannot enforce the note memory budget when they apply an entry. Until the upgrade
+  // completes, the leader checks it approximately before proposing.
   if (isOlder && bytesMax !== undefined && fields.text !== "" && view.state.noteBytes > bytesMax)
     return reject(exchange, { kind: "quota", limit: "noteBytes", max: bytesMax }, view);
   const newer = isOlder ? undefined : { bytesMax, isKey: once || undefined, replaces };

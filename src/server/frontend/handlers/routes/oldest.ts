@@ -87,8 +87,8 @@ function oldestOf(view: View, wanted: ClaimSelector): OldestView {
 }
 
 /**
- * Maps each claim to the resource that it is waiting for, falling back to the claim's first resource. Each
- * resource appears once, at the position of its oldest claim.
+ * Returns one resource per claim: the one that the claim is waiting for, or else its first. Duplicates are
+ * removed, so each resource is listed at the position of its oldest claim.
  */
 function resourcesOf(claims: readonly Claim[], { isWanted }: ClaimSelector): readonly Resource[] {
   const resources = claims.map((claim) => {

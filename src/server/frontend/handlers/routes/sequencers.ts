@@ -1,7 +1,7 @@
 /**
  * Signs sequencers on behalf of their holder, and checks them on behalf of the protected resource. Both
  * operations use a quorum-confirmed read. A resource must reject a sequencer with any status other than
- * `current`. A client must not derive its lease validity from these responses. The hold may end before the
+ * `current`. A client must not use these responses to extend its lease, because the hold may end before the
  * response arrives.
  */
 import { type Caller, hasRole } from "../../../../api/access.ts";

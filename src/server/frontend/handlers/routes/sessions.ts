@@ -144,8 +144,8 @@ export function killSession(exchange: Exchange): void {
 }
 
 /**
- * Responds to a close or kill request. `end` specifies which of the two was requested. A session may already
- * have ended in a different way. The response is then an error that reports how the session ended.
+ * Responds to a request to close or kill a session, as specified by `end`. If the session had already ended
+ * in a different way, responds with an error that reports how.
  */
 function respondToEnd(
   exchange: Exchange,

@@ -1,7 +1,7 @@
 /**
- * /v1/cluster/settings: gets the replicated settings, or changes several of them atomically. Existing
- * sessions and claims keep the terms on which they were granted, even if those terms were derived from the
- * old settings.
+ * /v1/cluster/settings: gets the replicated settings, or changes several of them atomically. A change does
+ * not affect existing sessions and claims, which keep the values that they were granted under the old
+ * settings.
  */
 import type { SettingsBody } from "../../../../api/schemas.ts";
 import { isSettingName, settingBounds, settingNames } from "../../../../core/locks/settings.ts";

@@ -52,8 +52,8 @@ export function setToken(exchange: Exchange): void {
     if (grants === undefined) throw invalid("/grants", "is required for a new token");
     const secret = tokenOf(Buffer.from(exchange.context.host.randomHex(tokenBytes), "hex"));
     const hash = createHash("sha256").update(secret).digest("hex");
-    // An old secret that is still accepted keeps its expiry, unless the request rotates the secret or sets
-    // `oldSecretMs`.
+    // If the token's previous secret is still valid, keep its expiry time, unless this request rotates the
+    // secret or sets `oldSecretMs`.
     const isKept = !newSecret && body.oldSecretMs === undefined;
     const oldSecretUntilWallMs = isKept
       ? known?.oldSecret?.untilWallMs

@@ -118,8 +118,8 @@ export class LatestChangesScan {
   readonly #count: number;
   readonly #now: number;
   /**
-   * Matching changes, newest first. Their JSON is collected only in the final scan, to save memory when many
-   * requests are mid-scan at the same time.
+   * Matching changes, newest first. They are serialized only when the search finishes, to save memory when
+   * many searches are in progress.
    */
   readonly #found: Change[] = [];
   /** Total serialized length of `#found`. */

@@ -1,19 +1,22 @@
 /**
  * Holds `GET /v1/cluster?afterTerm=…` open until this node knows the leader of a later term, or until a given
- * follower goes silent. Clients use it to leave a dead node, which refuses nothing. One timer serves all polls,
- * and runs only while there are any.
+ * follower stops responding. Clients use this long poll to fail over from a dead node, whose connections hang
+ * instead of being refused. One timer serves all polls, and runs only while any are pending.
  */
 import { isSilentFollower } from "../../../../api/silence.ts";
 import type { HoldfastNode, NodeStatus } from "../../../node/contract.ts";
 import { FairShare } from "../../listener/fair-share.ts";
 
-/** Each poll occupies a connection. Most of `node.connections` must stay free for the clients of a failed node. */
+/**
+ * The fraction of `node.connections` that these polls may occupy. Most connections must stay free for clients
+ * that fail over from another node.
+ */
 const connectionsShare = 0.1;
 const checkEveryMs = 25;
 
 export interface FailoverQuery {
   readonly afterTerm: number;
-  /** The name of the node that the client uses. */
+  /** The name of the node that the client is connected to and wants monitored. */
   readonly member: string | undefined;
   readonly pollMs: number;
 }
@@ -70,7 +73,7 @@ export function shouldFailOver(
   { leader, term, members }: NodeStatus,
   { afterTerm, member }: FailoverQuery,
 ): boolean {
-  // A node without a leader may itself be the one that is cut off.
+  // A node without a leader may itself be partitioned, so its view of the other members cannot be trusted.
   if (leader === undefined) return false;
   return term > afterTerm || members.some((one) => one.name === member && isSilentFollower(one));
 }

@@ -18,7 +18,10 @@ export interface Watcher {
   readonly prefix: string;
   /** The watcher needs only changes after this revision. */
   since: number;
-  /** True if the watcher does not wait for `gatherMs`. The limit on work still applies. */
+  /**
+   * True if changes are delivered without the `gatherMs` batching delay. The rate limit on scanning still
+   * applies.
+   */
   readonly isEager?: boolean;
   /** Scans the changes after `since`, and responds if any match. */
   scan(): WatcherProgress;
@@ -37,8 +40,8 @@ export interface WatcherProgress {
 }
 
 /**
- * Maximum number of long-polling watch requests per node. The same limit applies separately to watch requests
- * that do not wait.
+ * Maximum number of long-polling watch requests per node. Non-blocking watch requests have a separate limit
+ * of the same size.
  */
 export const watchersMax = 1_000;
 
@@ -66,15 +69,15 @@ export class Watchers {
   readonly #due = new RoundRobinQueue<Watcher>();
   /** Watchers waiting for a change after revision `#seen`. */
   readonly #idle = new ByPrefix<Watcher>();
-  /** The idle watchers that scan again right after the next change. */
+  /** The idle watchers that skip the batching delay and scan as soon as the next change arrives. */
   readonly #eager = new Set<Watcher>();
   #isListeningEagerly = false;
   #seen = 0;
   #isListening = false;
   #isPausing = false;
   /**
-   * Returns a summary of the leader and members. A change in the summary triggers a response to idle
-   * watchers, which lets them switch to another node.
+   * Returns a summary of the leader and the members' states. When it changes, idle watchers get a response,
+   * so that their clients can switch to another node.
    */
   readonly #summarizeCluster: () => string;
   #clusterSummary: string | undefined;
