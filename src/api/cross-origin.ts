@@ -81,5 +81,5 @@ function isOriginAt(origin: string, { host, port }: Authority): boolean {
 function formatUnknownHost(authority: string | undefined, target: Authority | undefined): string {
   if (target === undefined && (authority ?? "") === "") return "The request has no Host header.";
   const shown = JSON.stringify((target?.host ?? authority ?? "").slice(0, 100));
-  return `Host name ${shown} is not allowed. If the name is yours, add it to ${hostsKey} in the cluster file of each node.`;
+  return `Host name ${shown} is not allowed. To allow it, add it to ${hostsKey} in the cluster file of each node.`;
 }

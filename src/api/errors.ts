@@ -66,7 +66,8 @@ export const errorCatalog = {
     status: 404,
     title: "Not found",
     retryable: false,
-    cause: "The route or object does not exist, or the session or claim ended too long ago.",
+    cause:
+      "The route or object does not exist. Ended sessions and claims are retained only for a limited time.",
     remedy: "Check the path and the ID.",
   },
   "method-not-allowed": {
@@ -94,7 +95,8 @@ export const errorCatalog = {
     status: 409,
     title: "Claim ID in use",
     retryable: false,
-    cause: "The ID was used for a different session or resource, or is too old to check (`forgotten`).",
+    cause:
+      "The ID was used for a different session or resource, or by a claim that is no longer retained (`forgotten`).",
     remedy: "Use a new ID.",
   },
   "claim-ended": {
@@ -144,7 +146,7 @@ export const errorCatalog = {
     title: "Deadlock detected",
     retryable: false,
     cause: "Waiting would create the wait-for cycle listed in `blockedBy`. Existing holds are unaffected.",
-    remedy: "Release the last claim listed, which is yours, and acquire again.",
+    remedy: "Release your own claim (the last one in `blockedBy`), then retry.",
   },
   superseded: {
     status: 409,
@@ -186,7 +188,7 @@ export const errorCatalog = {
     status: 410,
     title: "Session ended",
     retryable: false,
-    cause: "The session has ended (see `ended`), and so have its claims.",
+    cause: "The session and all its claims have ended; see `ended`.",
     remedy: "Open a new session.",
   },
   "too-large": {
@@ -265,7 +267,7 @@ export const errorCatalog = {
     title: "Quota exceeded",
     retryable: true,
     retryAfterMs: 1_000,
-    cause: "The limit named in `limit` was reached; `max` is its value.",
+    cause: "A quota was reached; `limit` is its name and `max` its value.",
     remedy: "Release claims or sessions, or raise the limit.",
   },
   "headers-too-large": {

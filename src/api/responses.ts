@@ -106,11 +106,11 @@ const resources = listOf(ref("Resource"));
 
 const delayedBy = {
   ...shape({ claimId: text, sessionRef, label: text, reason: text }, { owner: text, note: text }),
-  description: "The previous hold that keeps the lock unavailable, and why that hold ended.",
+  description: "The ended hold that is delaying the next grant, and the reason it ended.",
 } as const;
 const waitsFor = {
   ...ref("Wait"),
-  description: "What this holder's `owner` is itself waiting for.",
+  description: "What this holder's `owner` is waiting for in turn: the next link in the wait-for chain.",
 } as const;
 const waitedMs = { ...count, description: "How long the first claim in the queue has waited." } as const;
 const inUse = listOf({ oneOf: [ref("Lock"), ref("Semaphore")] });
@@ -263,7 +263,7 @@ export const responseSchemas = {
     claimId: text,
     done: {
       type: "boolean",
-      description: "True if the work is already recorded, in which case nothing was reserved.",
+      description: "True if the job is already recorded as done. No space is reserved in that case.",
     },
     note: { ...text, description: "The current note, or an empty string if there is none." },
   }),
@@ -273,7 +273,7 @@ export const responseSchemas = {
       note: text,
       noteAt: wallTime,
       keys: { ...count, description: "Number of retained `--once` keys." },
-      bytes: { ...count, description: "Size charged against the memory budget for notes." },
+      bytes: { ...count, description: "Size that counts toward the memory budget for notes." },
     },
     { token: { ...text, description: "Name of the access token that last wrote the note." } },
   ),
@@ -437,7 +437,8 @@ export const responseSchemas = {
       },
       unchanged: {
         type: "boolean",
-        description: "Nothing was written after `since`, not even a renewal, and every member is up.",
+        description:
+          "True if the revision still equals `since` (no writes, including renewals) and all members are up.",
       },
     },
   ),
@@ -459,7 +460,10 @@ export const responseSchemas = {
       fence,
       waitedMs: count,
       heldMs: count,
-      value: { ...text, description: "With `values`: a Redis key's new string, one character per byte." },
+      value: {
+        ...text,
+        description: "The new value of a Redis string, one character per byte. Requires `values=true`.",
+      },
     },
   ),
   Revoked: shape(

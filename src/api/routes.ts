@@ -120,7 +120,7 @@ export const routes = {
     verb: "kill",
     query: noQuery,
     body: killSessionBody,
-    summary: "Kill a session by ref, ending it uncleanly with a hand-back period",
+    summary: "Kill a session by ref; its locks become available after hand-back and lock-delay",
   },
   "get-session-claims": {
     method: "GET",
@@ -253,8 +253,7 @@ export const routes = {
     verb: "reserve-note",
     query: noQuery,
     body: reserveNoteBody,
-    summary:
-      "Check whether a job is done; if not, reserve space for the note that will record its completion",
+    summary: "Check whether a job is already done, and if not, reserve space for its completion note",
   },
   "list-notes": {
     method: "GET",

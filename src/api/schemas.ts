@@ -94,7 +94,7 @@ export const closeSessionBody = object({
   sessionId: presentedSessionId,
   createdAt: {
     type: "string",
-    description: "For a named holder: closes the session only if it was created at this time.",
+    description: "Precondition for named holders: closes the session only if its `createdAt` matches.",
   },
 });
 
@@ -126,12 +126,12 @@ export const noteBody = object(
 export const reserveNoteBody = object(
   {
     sessionId: presentedSessionId,
-    note: { type: "string", minLength: 1, description: "The note that will record the work." },
+    note: { type: "string", minLength: 1, description: "The note to be written when the job completes." },
     lock: { ...name, description: "Selects the lock if the claim holds several." },
     once: {
       type: "boolean",
       description:
-        "Treats the note as a job key: the work also counts as done if the same key was recorded earlier.",
+        "Treats the note as a job key, and checks it against the retained job keys as well as the current note.",
     },
   },
   ["note"],
@@ -217,7 +217,7 @@ export const setTokenBody = object({
           type: "string",
           enum: roles.slice(1),
           description:
-            "Each role up to `admin` includes those before it. `backup` is `monitor` plus backups.",
+            "Roles are cumulative, in the order listed, up to `admin`. `backup` allows only monitoring and backups.",
         },
         names: { ...name, description: "`*` for all names, a prefix such as `billing/`, or a single name." },
       },
@@ -294,7 +294,7 @@ const acquireFields = {
     maximum: yearMs,
   }),
   minHoldMs: duration(
-    "Keeps the resource unavailable for this long after the grant, even if it is released sooner.",
+    "Minimum hold time: the resource is not granted again until this long after the grant, even if it is released sooner.",
     {
       minimum: 1,
       maximum: dayMs,
@@ -527,12 +527,12 @@ export const changesQuery = object({
   values: {
     type: "string",
     enum: ["true", "false"],
-    description: "Adds the `value` of Redis strings, and reports each new value as `held`.",
+    description: "Includes the `value` of Redis strings, and reports each new value as a `held` change.",
   },
   eager: {
     type: "string",
     enum: ["true", "false"],
-    description: "Responds at the first change, instead of collecting changes for 20 ms.",
+    description: "Responds as soon as a change occurs, instead of batching changes for 20 ms.",
   },
 });
 
@@ -540,7 +540,7 @@ export const clusterQuery = object({
   afterTerm: {
     type: "string",
     pattern: "^[0-9]{1,15}$",
-    description: "Holds the request open until this node knows the leader of a later term.",
+    description: "Long-polls until this node learns of a leader in a term greater than this value.",
   },
   member: {
     type: "string",
@@ -551,7 +551,7 @@ export const clusterQuery = object({
   pollMs: {
     type: "string",
     pattern: "^[0-9]{1,5}$",
-    description: `With \`afterTerm\`: how long to wait, 0 to ${pollMsMax}, which is the default.`,
+    description: `With \`afterTerm\`: how long to wait, 0 to ${pollMsMax}. Default: ${pollMsMax}.`,
   },
 });
 

@@ -12,7 +12,7 @@ export const logEvents = {
   reloaded: "Certificates and security settings were reloaded.",
   "reload-failed": "The cluster file could not be reloaded.",
   "restart-needed": "A changed setting takes effect only after a restart.",
-  warning: "The configuration has a likely mistake.",
+  warning: "The configuration is valid but may contain a mistake.",
   stopping: "The node is shutting down.",
   "handed-over": "Leadership was transferred before shutdown.",
   "no-hand-over": "Leadership could not be transferred before shutdown.",
@@ -23,10 +23,10 @@ export const logEvents = {
 
   role: "The node's Raft role or leader changed. `withoutLeaderMs` is the time without a leader.",
   campaign: "The node started an election. `quietMs` is the time since the leader's last message.",
-  "leader-lost": "The leader's process is gone.",
+  "leader-lost": "The leader's process has exited.",
   "leader-silent": "The leader has missed several heartbeats.",
-  transfer: "A leadership transfer started, was sent or was aborted.",
-  "no-leader": "The node has known no leader for five seconds.",
+  transfer: "A leadership transfer started, sent TimeoutNow to its target, or was aborted.",
+  "no-leader": "The node has had no leader for five seconds.",
   "member-unreachable": "A member has been unreachable for five seconds.",
   "member-reachable": "A member is reachable again.",
   configuration: "The membership changed.",
@@ -46,7 +46,7 @@ export const logEvents = {
   "fetch-dropped": "A snapshot transfer failed and will be retried.",
   install: "A snapshot from another member was installed.",
 
-  late: "The process stalled: garbage collection (`gc`), its own work (`cpu`), or a busy or paused machine (`not-run`).",
+  late: "The process stalled because of garbage collection (`gc`), CPU-bound work (`cpu`), or an overloaded or paused host (`not-run`).",
   "slow-disk": "An fsync took longer than half an election timeout.",
 
   "session-expired": "A session expired while it had claims.",

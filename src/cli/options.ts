@@ -143,7 +143,7 @@ export const connection = grouped("Connection:", {
       }),
   ],
   "--timeout <duration>": [
-    "how long to keep retrying until the cluster responds",
+    "how long to retry if the cluster does not respond",
     (option) => option.argParser(timeoutArgument).default(30_000, "30s"),
   ],
 });

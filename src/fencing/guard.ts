@@ -99,7 +99,7 @@ export function createFenceGuard(options: FenceGuardOptions = {}): FenceGuard {
           const highest = Math.max(marks?.exclusive ?? 0, marks?.shared ?? 0);
           throw new FenceError(
             "stale",
-            `${name}: fencing token ${fence} is stale, because ${highest} has already been used`,
+            `${name}: fencing token ${fence} is stale; the highest token seen is ${highest}`,
           );
         }
         if (next.exclusive !== marks?.exclusive || next.shared !== marks.shared)

@@ -43,7 +43,7 @@ export function fenced<Request extends IncomingMessage>(
           response,
           503,
           "unknown",
-          "Cannot check the fencing token, because the stored marks are unavailable. Retry later.",
+          "Cannot check the fencing token, because the store of high-water marks is unavailable. Retry later.",
         );
     });
   };

@@ -36,7 +36,7 @@ export function newerVersionFailure(path: string, { message }: Error): ServerFai
 
 export function divergedFailure(id: string, index: number): ServerFailure {
   const text =
-    `the state of ${id} at entry ${index} differs from that of a quorum that applied the same entries: its memory or its build is faulty.\n` +
+    `the state of ${id} at entry ${index} differs from that of a quorum that applied the same entries, which indicates faulty memory or a faulty build.\n` +
     "The node stopped immediately to avoid serving incorrect data; the other members keep running. Its log is intact. Check that all members run the same " +
     "version and test this host's memory, then restart the node to rebuild its state.";
   return { exitCode: 70, text };

@@ -259,7 +259,7 @@ class RunningServer implements Server {
     this.#addresses.reload(config);
     this.#certificates?.reload();
     this.#options.log("info", "reloaded", {
-      text: "reloaded the certificates and the security settings of the cluster file",
+      text: "reloaded the certificates and the cluster file's security settings",
     });
     if (config.security.tls !== tls) {
       const text = "security.tls changed in the cluster file: restart the node to apply it";

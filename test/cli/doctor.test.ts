@@ -435,7 +435,7 @@ describe("doctor", () => {
 
     expect(server.code).toBe(70);
     expect(report.verdict).toMatchObject({ kind: "damaged", exitCode: 70 });
-    expect(report.verdict.text).toContain("was rejected by an earlier startup");
+    expect(report.verdict.text).toContain("failed validation during an earlier startup");
     expect(report.refused?.text).toMatch(/^damaged: .* is unreadable at byte/);
     expect(report.refused?.without.kind).toBe("sound");
     expect(text.stdout).toMatch(/^REFUSED\n {2}damaged: .*\n {2}The problem is no longer detectable/m);
@@ -554,7 +554,7 @@ describe("doctor", () => {
     const result = await run(["recover", data, "--to", join(temporary.path, "gone.backup")]);
 
     expect(result.code, result.stderr).toBe(0);
-    expect(result.stdout).toContain("That directory belongs to a removed member");
+    expect(result.stdout).toContain("The source directory belongs to a removed member");
     expect(result.stdout).not.toMatch(/damaged|corrupt/);
   });
 
@@ -681,7 +681,7 @@ describe("given a sample of corrupted directories, doctor", () => {
       // `doctor` also checks data that is not read at startup. The location of that data in LevelDB varies
       // between runs.
       const comparable = warnings.filter(
-        (one) => !one.startsWith("the log is corrupt in a section that is read only if"),
+        (one) => !one.startsWith("the log has corrupt entries, which are needed only if"),
       );
       verdicts.push(verdict.exitCode === 0 ? { ...bare, warnings: comparable } : { ...bare, text });
     }

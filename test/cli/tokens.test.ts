@@ -94,9 +94,9 @@ it("token set warns that a role without a name pattern applies to all names", as
     run(["token", "set", "ci", ...grants, "--endpoint", node.origin]);
 
   expect((await set("acquire")).stderr).toMatch(
-    /^acquire without a name or prefix applies to all names: use acquire:billing\//,
+    /^role acquire was granted for all names: use acquire:billing\//,
   );
-  expect((await set("acquire:ci/", "read:*")).stderr).not.toMatch(/applies to all/);
+  expect((await set("acquire:ci/", "read:*")).stderr).not.toMatch(/granted for all/);
 });
 
 it("token delete rejects the initial admin token and explains how to replace it", async () => {

@@ -232,7 +232,7 @@ describe("`holdfast top` without a terminal", () => {
     const { stdout } = await top(stub);
 
     expect(stub.requests.filter(({ url }) => url.startsWith("/v1/locks"))).toHaveLength(5);
-    expect(stdout).toContain("scanned 5 of 3: first pages by name only; pass a prefix to narrow the scan");
+    expect(stdout).toContain("scanned 5 of 3: truncated in name order; pass a prefix to narrow the scan");
   });
 
   test("exits with 69 if no node is reachable, and with 64 if --interval is too short", async () => {

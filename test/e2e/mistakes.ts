@@ -599,7 +599,7 @@ const alone: readonly Mistake[] = [
     code: 73,
     wrong: "is not a data directory: it has no identity.json",
     where: "$folder",
-    remedy: "Find the original one (is a disk unmounted?)",
+    remedy: "Find the original directory (is a disk unmounted?)",
   },
   {
     mistake: "a file as the data directory",
@@ -982,7 +982,7 @@ const withoutN3: readonly Mistake[] = [
     code: 70,
     wrong: "is damaged",
     where: "$damaged",
-    remedy: "Never just delete it: an empty node is a different member.",
+    remedy: "Never just delete it: an empty directory gives the node a new identity.",
   },
   {
     mistake: "`doctor` on damaged data",

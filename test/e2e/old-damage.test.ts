@@ -110,7 +110,7 @@ it("corruption in entries much older than the newest snapshot does not block sta
   expect(doctor.code).toBe(0);
   expect(JSON.parse(doctor.stdout) as DoctorReport).toMatchObject({
     verdict: { kind: "sound" },
-    warnings: [expect.stringContaining("only if the latest snapshot is unusable")],
+    warnings: [expect.stringContaining("only if the latest snapshot becomes unusable")],
     store: { faults: ["entries 100 to 100 are missing"] },
   });
   expect(recover).toMatchObject({
@@ -151,7 +151,7 @@ it("`recover` salvages a log corrupted after the newest snapshot, in preference 
   );
   expect(JSON.parse(recover.stdout)).toMatchObject({ from: data, revision: lost - 1, isWhole: true });
   expect(text.stdout).toContain(`(log index ${lost - 1},`);
-  expect(text.stdout).toContain("is corrupt: its entries after that index are lost");
+  expect(text.stdout).toContain("is corrupt: its later entries are lost");
   expect(text.stdout).toContain("These directories do not cover a quorum of the voters");
   expect(loaded.last.index).toBe(lost - 1);
   expect(loaded.state.heldCount).toBeGreaterThanOrEqual(15);

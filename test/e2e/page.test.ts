@@ -142,7 +142,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       const chain = page.getByRole("region", { name: "Wait chain" });
       const links = chain.getByRole("link");
       await expect.poll(() => links.allTextContents()).toEqual(["first", "a/2", "second", "a/3", "worker"]);
-      await chain.getByText("is not blocked: check this holder").waitFor();
+      await chain.getByText("is the root blocker: check this holder").waitFor();
       expect(page.url()).toBe(`${follower.url}/#lock=a%2F1`);
       await fetch(`${leader.url}/v1/sessions/${worker}`, { method: "DELETE" });
       await expect.poll(() => links.allTextContents()).toEqual(["first", "a/2", "second"]);

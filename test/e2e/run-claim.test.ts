@@ -452,7 +452,7 @@ describe("a run with several resources (--also)", () => {
     ]).ended;
 
     expect(ran.stdout).toMatch(
-      /^ran\n.*the same owner already holds \S+, \S+, but not the other resources: request only those/s,
+      /^ran\n.*the same owner already holds \S+, \S+, but not the other resources: request only the missing ones/s,
     );
     expect(ran.code).toBe(75);
   });

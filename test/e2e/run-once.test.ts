@@ -68,7 +68,9 @@ test("a skipped run prints the reason even without a terminal, unless its --once
     "",
     "holdfast: skipped: monday is already done (the note is now tuesday)\n",
     "holdfast: skipped: 1091 is already done\n",
-    expect.stringMatching(/skipped: 1 was not run, because 1091 has already succeeded.*holdfast note ''/),
+    expect.stringMatching(
+      /skipped: run 1 is older than run 1091, which has already succeeded.*holdfast note ''/,
+    ),
     expect.stringContaining("looks like an unexpanded command substitution"),
   ]);
 });

@@ -119,7 +119,7 @@ function checkOptions(options: AcquireOptions): void {
   if (session !== undefined && (ttl !== undefined || label !== undefined))
     throw usageError("--ttl and --label apply only to a new session and cannot be combined with --session");
   if (keep === true && claimFile !== undefined)
-    throw usageError("--keep cannot be combined with --claim-file: --keep releases the claim itself");
+    throw usageError("--keep cannot be combined with --claim-file: --keep releases the claim on exit");
   if (session !== undefined) sessionIdOf(session, "pass it with --session");
 }
 

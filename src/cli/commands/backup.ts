@@ -142,7 +142,7 @@ function checkClock(backupMs: number, ignoresClock: boolean): void {
   if (ignoresClock || Date.now() >= backupMs) return;
   const [now, then] = [Date.now(), backupMs].map((ms) => new Date(ms).toISOString());
   const detail =
-    `this host's clock (${now}) is behind the backup's (${then}), so fencing tokens could be reused\n` +
+    `this host's clock (${now}) is behind the backup's timestamp (${then}), so fencing tokens could be reused\n` +
     "Correct the clock on all hosts of the new cluster. If the old cluster's clock was ahead, pass --despite-clock, and never restore the same file twice.";
   throw new CliError({ exitCode: exitCodes.cannotCreate, code: "clock-behind", detail });
 }
@@ -241,7 +241,7 @@ export async function recover({
         `Wrote ${to} from ${best.report.path} (log index ${last.index}, term ${last.term}).`,
         ...(best.remains === undefined ? [] : [formatUnusableSource(best)]),
         formatDataLoss(missing, isWhole),
-        "Restore it on every initial member of the new cluster, and never start a node on the old directories again:",
+        "Restore the backup on every initial member of the new cluster, and never start a node on the old directories again:",
         `  holdfast cluster restore ${to} --config FILE --id NAME --data NEW-DIR`,
       ].join("\n"),
     );
@@ -253,8 +253,8 @@ export async function recover({
 /** Explains why no node can start from this directory. */
 function formatUnusableSource({ report: { verdict } }: RecoverySource): string {
   return verdict.kind === "removed"
-    ? "That directory belongs to a removed member: it lacks everything committed after the removal."
-    : "That directory is corrupt: its entries after that index are lost.";
+    ? "The source directory belongs to a removed member: it lacks everything committed after the removal."
+    : "The source directory is corrupt: its later entries are lost.";
 }
 
 function directoryOf({ report, last: { term, index } = { term: 0, index: 0 } }: RecoverySource) {
@@ -296,7 +296,7 @@ function formatDataLoss(missing: readonly string[], isWhole: boolean): string {
   if (isWhole)
     return "These directories cover a quorum of the voters: no acknowledged write is missing, unless one of them is an outdated copy.";
   return (
-    `These directories do not cover a quorum of the voters (missing: ${missing.join(", ")}): acknowledged writes after that index may be lost. ` +
+    `These directories do not cover a quorum of the voters (missing: ${missing.join(", ")}): acknowledged writes after the recovered log index may be lost. ` +
     "If the missing directories can still be retrieved, include them and run this again."
   );
 }

@@ -32,7 +32,7 @@ export async function zookeeper({ operands, options, output }: Online): Promise<
     log: (text) => output.note("bridge", text),
   }).catch((error: unknown) => Promise.reject(startFailure(error)));
   const bound = await listen(server, address);
-  output.line({ event: "listening", address: bound }, `clients of ZooKeeper can connect to ${bound}`);
+  output.line({ event: "listening", address: bound }, `listening for ZooKeeper clients on ${bound}`);
   return untilStopped(signal);
 }
 
@@ -43,7 +43,7 @@ export async function opentofu({
 }: Online<{ readonly port: number }>): Promise<number> {
   const directory = resolve(operands[0] ?? "");
   if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() !== true) {
-    const detail = `${directory} is not a directory. Check the path, or create it if there are no states yet.`;
+    const detail = `${directory} is not a directory. Check the path, or create the directory if this is a new backend.`;
     throw new CliError({ exitCode: exitCodes.cannotCreate, code: "no-directory", detail });
   }
   const { plain: requests, timeoutMs } = connect(options);
@@ -54,7 +54,7 @@ export async function opentofu({
   const bound = await listen(server, { host: "127.0.0.1", port: options.port });
   output.line(
     { event: "listening", address: bound },
-    `serving the states in ${directory} at http://${bound}`,
+    `serving state files from ${directory} at http://${bound}`,
   );
   const exitCode = await untilStopped(signal);
   // Lets writes in flight finish.
@@ -66,7 +66,7 @@ export async function opentofu({
 function parseListenAddress(text: string): ListenAddress {
   const [, host, port] = /^(?:\[?(.*?)\]?:)?(\d+)$/.exec(text) ?? [];
   if (port === undefined || Number(port) > 65_535)
-    throw usageError(`"${text}" is not an address to listen on: expected PORT or HOST:PORT.`);
+    throw usageError(`invalid listen address "${text}": expected PORT or HOST:PORT`);
   return { host: host || "127.0.0.1", port: Number(port) };
 }
 

@@ -90,7 +90,8 @@ const rotationMessages: Readonly<Record<Rotation, string>> = {
     "Step 1 of 3: the new CA is trusted alongside the old one. Once all nodes and clients have the new ca.crt, run this command again.",
   "new-signs":
     "Step 2 of 3: the new CA has signed new certificates. Once every node has its certificate, run this command again.",
-  "old-gone": "Step 3 of 3: the old CA is no longer trusted once each node has its updated directory.",
+  "old-gone":
+    "Step 3 of 3: the old CA has been removed from ca.crt. Each node stops trusting it once its directory is updated.",
 };
 
 /** Returns every host name and address at which the member may be reached. */

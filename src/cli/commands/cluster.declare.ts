@@ -50,16 +50,19 @@ export const accessCommands: CommandTable = {
       grant: "ROLE:NAMES, such as acquire:billing/ (default: keep the current grants)",
     },
     options: {
-      "--to <file>": "write a new secret to this owner-only file (default: stdout)",
+      "--to <file>": "write a new secret to this file, with mode 0600 (default: stdout)",
       "--expires <duration>":
-        "expire after this long, such as 30d; an expired token can release but not acquire (0: never)",
+        "token lifetime, such as 30d, or 0 for no expiry; an expired token can release but not acquire",
       "--new-secret": "rotate the secret; the old one stays valid for 10 minutes",
       "--now": "invalidate the old secret immediately, for example after a leak",
       "--sessions-max <count>": [
         "maximum number of live sessions (default 0: 90% of the cluster's limit)",
         limit,
       ],
-      "--claims-max <count>": ["maximum number of held and waiting claims (same default)", limit],
+      "--claims-max <count>": [
+        "maximum number of live claims (default 0: 90% of the cluster's limit)",
+        limit,
+      ],
     },
     examples: {
       "holdfast token set ci acquire:ci/ read:*": "allow locking under ci/ and read access to all names",
@@ -187,7 +190,7 @@ export const clusterCommands: CommandTable = {
     summary: "write an online backup of the cluster state to a file",
     details: [
       "The backup contains every write acknowledged before the request: sessions, claims, locks, semaphores, settings and fencing tokens.",
-      "It is verified as it downloads and renamed into place only when complete. Its only secrets are session IDs; protect it",
+      "It is verified as it downloads and renamed into place only when complete. It contains secret session IDs, so protect it",
       "as you would a data directory. Needs the backup or admin role.",
     ],
     operands: { file: "output file" },
@@ -203,14 +206,14 @@ export const clusterCommands: CommandTable = {
     details: [
       "Run this for each initial member with the same file, then start them all. The result is a new cluster with a new ID. The old",
       "sessions end, their locks become available once their leases and lock-delays expire, and fencing tokens resume far above",
-      "those in the backup. Never run the old and new clusters at once for the same resources: they do not exclude each other.",
+      "those in the backup. Never run the old and new clusters at once for the same resources: both could grant the same lock.",
     ],
     operands: { file: "a file written by `cluster backup`" },
     options: {
       ...clusterFile,
       ...ownNode,
       ...overrides,
-      "--despite-clock": "restore even if this host's clock is behind the backup's",
+      "--despite-clock": "restore even if the backup's timestamp is in the future",
     },
     examples: {
       "holdfast cluster restore monday.backup --config cluster.yaml --id n1 --data /var/lib/holdfast":

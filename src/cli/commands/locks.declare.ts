@@ -70,7 +70,7 @@ export const lockCommands: CommandTable = {
           integerRange(0, 255),
         ],
         "--if-held <what>": [
-          "do not wait: skip exits with 0, fail exits with 75",
+          "if the lock is held, exit immediately: with 0 (skip) or 75 (fail)",
           (option) => option.choices(["fail", "skip"]),
         ],
       }),
@@ -82,7 +82,7 @@ export const lockCommands: CommandTable = {
         "--once <key>":
           "skip the command and exit with 0 if one of the last 400 successful runs, on any host, used this key",
         "--newer <number>": [
-          "run only if no run with this or a higher number (such as a build number) has succeeded; with --latest, the waiter with the highest number is kept",
+          "run only if this number (such as a build number) is higher than that of the last successful run; with --latest, keep the highest-numbered waiter",
           integerRange(0, Number.MAX_SAFE_INTEGER),
         ],
         ...lossOptions,
@@ -224,9 +224,9 @@ export const lockCommands: CommandTable = {
     summary: "validate sequencers (fencing tokens): exit 0 if all are current, 1 if not",
     details: [
       "For scripts that receive a holder's sequencer ($HOLDFAST_SEQUENCER). Treat any status other than `current` as invalid. The",
-      "hold may end before the response arrives, so where possible have the resource that you write to compare fencing tokens.",
+      "hold may end before the response arrives, so where possible, also check fencing tokens at the protected resource.",
     ],
-    operands: { sequencer: "from acquire or $HOLDFAST_SEQUENCER; up to 64" },
+    operands: { sequencer: "up to 64 sequencers, from acquire or $HOLDFAST_SEQUENCER" },
     examples: {
       'holdfast check "$HOLDFAST_SEQUENCER" && ./write-the-report': "run only if the lock is still held",
     },
@@ -236,7 +236,7 @@ export const lockCommands: CommandTable = {
     summary: "force-unlock one lock, now or after a grace period",
     details: [
       "The holder keeps its other locks and is notified on its next renewal. `holdfast run` and the Holdfast client libraries stop",
-      "in time, and the lock becomes available once they have stopped. Without --in, the hold ends immediately, but the lock is not",
+      "before the deadline, and the lock then becomes available. Without --in, the hold ends immediately, but the lock is not",
       "granted again until the holder has been notified or its lease has expired. With --holder-is-gone, it becomes available after",
       "its lock-delay. If the holder is in fact alive, two clients run concurrently until it is notified, and only fencing tokens",
       "protect their writes.",

@@ -72,7 +72,7 @@ export const nodeCommands: CommandTable = {
       ...ownNode,
       ...overrides,
       "--until-stdin-ends": [
-        "exit when stdin is closed, and let the parent process handle INT",
+        "exit when stdin is closed, and leave SIGINT to the parent process",
         (option) => option.hideHelp(),
       ],
     },
@@ -95,7 +95,7 @@ export const nodeCommands: CommandTable = {
       "--renew": "renew all member certificates, even if they are not due",
       "--rotate": "rotate the CA without downtime: run three times, copying the directories after each run",
       "--new-admin":
-        "replace the initial admin token; a node rejects the old token once its updated directory has been copied to it",
+        "replace the initial admin token; takes effect on each node when you copy its updated directory to it",
       ...overrides,
     },
     examples: {
@@ -108,7 +108,7 @@ export const nodeCommands: CommandTable = {
     summary: "check the data directory of a stopped node for corruption",
     details: [
       "Reports whether the node would start, and the contents of its identity, anchor, store and snapshots. Read-only:",
-      "it works on a copy in TMPDIR, which needs twice the size of the store. Exits with the same code as the",
+      "works on a copy in TMPDIR, which needs free space of twice the store's size. Exits with the same code as the",
       "server would: 0 if healthy or new, 70 if corrupt or data is lost, 73 if it is not a data directory or is in use.",
     ],
     operands: { data: "data directory" },
@@ -144,7 +144,7 @@ export const nodeCommands: CommandTable = {
   "log dump <data>": {
     summary: "print a stopped node's log entries, one JSON object per line",
     details: [
-      "The first line shows where the log starts and its latest snapshot. Works on a copy and uses the same exit codes as `doctor`; also exits",
+      "The first line shows the start of the log and the latest snapshot. Works on a copy and uses the same exit codes as `doctor`; also exits",
       "with 70 if an entry cannot be decoded. Sessions are shown by ref, because their IDs are secrets.",
     ],
     operands: { data: "data directory" },

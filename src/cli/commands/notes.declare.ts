@@ -43,7 +43,7 @@ export const noteCommands: CommandTable = {
   "notes remove [prefix]": {
     summary: "remove notes and their recorded --once keys to free memory",
     details: [
-      "Removes the notes that match all given filters, even if their locks are held. Jobs recorded in them will run again.",
+      "Removes the notes that match all given filters, even if their locks are held. Jobs recorded as done can run again.",
       "`holdfast notes ls` with the same filters shows what would be removed.",
     ],
     operands: { prefix: "match only locks whose names start with this prefix" },

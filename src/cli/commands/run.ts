@@ -303,7 +303,7 @@ class Run {
     );
     if (written.kind === "done") return exitCodes.ok;
     if (written.kind === "lost") return { lost: written.detail };
-    const text = `${name}: the command succeeded, but that could not be recorded, so it may run again: ${written.detail}`;
+    const text = `${name}: the command succeeded, but its completion could not be recorded, so it may run again: ${written.detail}`;
     report.warn("unnoted", text, { lock: name });
     return exitCodes.unavailable;
   }

@@ -58,7 +58,7 @@ export async function setToken({
   if (bare !== undefined)
     output.note(
       "all-names",
-      `${bare} without a name or prefix applies to all names: use ${bare}:billing/ to limit it to a prefix`,
+      `role ${bare} was granted for all names: use ${bare}:billing/ to limit it to a prefix`,
     );
   const { oldSecretUntil } = response.body;
   const old =

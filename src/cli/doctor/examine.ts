@@ -208,7 +208,7 @@ function unwritable(path: string): readonly string[] {
 function latentCorruption({ kind }: DoctorVerdict, survey: Survey | undefined): readonly string[] {
   if (kind !== "sound" || survey === undefined || survey.summary.faults.length === 0) return [];
   return [
-    "the log is corrupt in a section that is read only if the latest snapshot is unusable: check the disk",
+    "the log has corrupt entries, which are needed only if the latest snapshot becomes unusable: check the disk",
   ];
 }
 

@@ -58,7 +58,7 @@ export interface HolderLookupOptions {
 }
 
 /** Shown as the holder if the lock is still held by a session that this agent has lost. */
-const formerSelf = "your own lost session (it expires within seconds)";
+const formerSelf = "your previous session, which will expire within seconds";
 
 /** Shown as the holder if the calling agent locked the resource by editing it. */
 const ownEdit = "your own edit";

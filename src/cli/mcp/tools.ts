@@ -86,7 +86,7 @@ const agentArgument = {
   agent: {
     type: "string",
     description:
-      "Your agent name. The result of your first lock assigns you a name; pass it in every later call. Alternatively, choose your own and pass it from the first call on.",
+      "Your agent name. Your first lock call returns one; pass it in every later call. Alternatively, choose your own and pass it in every call.",
   },
 };
 
@@ -314,7 +314,7 @@ function formatAlreadyHeld(
 ): string {
   const since = `for ${formatDuration(Math.floor((performance.now() - sinceMs) / 1000) * 1000)}: ${JSON.stringify(task)}`;
   return lock === resource.lock
-    ? `You already hold the lock on ${shown}, and have held it ${since}. If you did not acquire it yourself, another agent of your client did and is working on it: agents that share a client must pass different \`agent\` names.`
+    ? `You already hold the lock on ${shown}, and have held it ${since}. If you did not acquire it yourself, another agent that shares your client is using it: agents that share a client must pass different \`agent\` names.`
     : `${shown} is already covered by your lock on ${resource.shown}, held ${since}.`;
 }
 
@@ -338,7 +338,7 @@ function ownEditResult({ shown }: AgentResource, others: readonly OtherHolder[])
     const text = `You already hold the lock on ${shown}, because you edited it. You keep it until you finish.`;
     return { text, fields: { state: "yours", what: shown } };
   }
-  const text = `You do NOT hold the lock on all of ${shown}, because you already locked files in it by editing them: ${files.slice(0, namedMax).join(", ")}. You do not need it: each edit locks its file automatically.`;
+  const text = `You do NOT hold the lock on all of ${shown}, because you already locked files in it by editing them: ${files.slice(0, namedMax).join(", ")}. You do not need a directory lock: each edit locks its file automatically.`;
   return { text, fields: { state: "refused", what: shown } };
 }
 

@@ -235,7 +235,7 @@ export class Acquisition {
     const [event, text] = isCovered
       ? [
           "covered",
-          `${name} is already held by ${holder} (fence ${fence}); running under that hold without releasing it`,
+          `${name} is already held by ${holder} (fence ${fence}); reusing that hold, which stays in place when the command exits`,
         ]
       : ["acquired", `acquired ${name} after ${age(waitedMs)} (fence ${fence})`];
     this.#parts.report.info(event, text, fields);

@@ -55,7 +55,7 @@ export async function isDue(check: {
     throw new CliError({ exitCode: exitCodes.usage, code: "invalid", detail });
   }
   if (kind === "superseded") {
-    const detail = `${job.note} was not run, because ${note} has already succeeded\nIf the numbering has restarted, reset it: ${reset}`;
+    const detail = `run ${job.note} is older than run ${note}, which has already succeeded\nIf the numbering has restarted, reset it: ${reset}`;
     throw new CliError({ exitCode: exitCodes.notAcquired, code: "superseded", detail });
   }
   const isUsual = note === job.note && job.number === undefined && !isShared;
@@ -74,6 +74,6 @@ export async function isDue(check: {
 function notStarted(error: CliError): CliError {
   const { failure } = error;
   if (failure.code !== "quota") return error;
-  const why = "The command was not started, because it would not be possible to record its success.";
+  const why = "The command was not started, because there is no quota left to record its completion.";
   return new CliError({ ...failure, detail: `${failure.detail}\n${why}` }, error);
 }

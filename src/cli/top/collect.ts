@@ -176,7 +176,7 @@ async function contention(lists: Lists, { counts }: ClusterView): Promise<Conten
     const why =
       locks.isAll && semaphores.isAll
         ? undefined
-        : "first pages by name only; pass a prefix to narrow the scan";
+        : "truncated in name order; pass a prefix to narrow the scan";
     return { items: busiest, looked: items.length, known, why };
   } catch (error) {
     if (!(error instanceof CliError)) throw error;

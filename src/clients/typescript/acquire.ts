@@ -192,6 +192,6 @@ export function holdOfOwner(
   }
   const all = held.join(", ");
   throw new AlreadyHeldError(
-    `the same owner already holds ${all}, but not the other resources: request only those, or acquire all of them together`,
+    `the same owner already holds ${all}, but not the other resources: request only the missing ones, or acquire all of them together`,
   );
 }

@@ -259,7 +259,7 @@ function formatConnectionError(origin: string, code: string, message: string): s
   if (untrustedCodes.has(code))
     return `the certificate of ${origin} is not trusted (${code}): set HOLDFAST_CA to the cluster's ca.crt`;
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID")
-    return `the certificate of ${origin} is valid only for other names: ${message.replace(/^.*altnames: /, "").replace(/\s+/g, " ")}: use the node's address from the cluster file`;
+    return `the certificate of ${origin} does not match its host name (valid for ${message.replace(/^.*altnames: /, "").replace(/\s+/g, " ")}): use the node's address from the cluster file`;
   if (message.includes("wrong version number"))
     return `${origin} does not use TLS: use http:// instead of https://`;
   if (message === "socket hang up")

@@ -498,7 +498,7 @@ class Client implements Holdfast {
     const [options, lead] = workIn("elect", rest);
     if (this.#options.as !== undefined)
       throw new TypeError(
-        "elect: all processes that share a named holder would be the leader at the same time: use a client without `as`",
+        "elect: cannot be used with a named holder, because every process that shares the name would become leader; use a client without `as`",
       );
     checkOptions("elect", options, electOptions);
     return elect(this.#elections(), normalizeName(name), options, lead);

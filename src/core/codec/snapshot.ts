@@ -272,7 +272,7 @@ function decodeVerified(source: Source, number: number): ImageRecord {
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     throw new NewerFormatError(
-      `snapshot record ${number} has a valid checksum and an unknown layout (${error.message})`,
+      `snapshot record ${number} has a valid checksum but an unknown layout (${error.message})`,
     );
   }
 }

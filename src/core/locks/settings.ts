@@ -35,7 +35,7 @@ export const settingBounds = {
     15_000,
     1,
     dayMs,
-    "TTL of a session that does not request one; raised to 8 election timeouts if smaller.",
+    "Default session TTL. The effective value is at least 8 election timeouts.",
   ),
   // Client timers do not support delays much longer than this.
   ttlMsMax: bounds(21 * dayMs, 1, 21 * dayMs, "Maximum session TTL."),
@@ -43,7 +43,7 @@ export const settingBounds = {
     5_000,
     0,
     60_000,
-    "Lock-delay of a claim if neither the claim nor its session sets one.",
+    "Default lock-delay, used if neither the claim nor its session sets one.",
   ),
   lockDelayMsMax: bounds(60_000, 0, 60_000, "Maximum lock-delay that a client may request."),
   waitMsMax: bounds(dayMs, 0, dayMs, "Maximum time that a claim may wait."),
@@ -54,7 +54,7 @@ export const settingBounds = {
     10_000,
     1,
     1_000_000,
-    "Maximum number of live claims per session, including unacknowledged ends.",
+    "Maximum number of claims per session, including ended claims that the client has not acknowledged.",
   ),
   waitersPerName: bounds(10_000, 1, 1_000_000, "Maximum number of waiting claims per lock or semaphore."),
   semaphores: bounds(100_000, 0, 10_000_000, "Maximum number of persistent semaphores."),
@@ -77,7 +77,7 @@ export const settingBounds = {
     2_000,
     1,
     1_000_000,
-    "Maximum number of claims that due deadlines may affect in one log entry; the rest is deferred to the next entry.",
+    "Maximum number of claims processed per log entry when deadlines expire; the rest are deferred to the next entry.",
   ),
 } as const satisfies Readonly<Record<string, SettingBounds>>;
 
@@ -116,10 +116,11 @@ export function settingErrorsOf(settings: Settings, version = namesVersion): rea
     const { min } = settingBounds[name];
     const max = name === "ttlMsMax" && version < namesVersion ? dayMs : settingBounds[name].max;
     const value = settings[name];
-    if (value < min || value > max) errors.push({ name, what: `must be from ${min} to ${max}, is ${value}` });
+    if (value < min || value > max)
+      errors.push({ name, what: `must be from ${min} to ${max}, got ${value}` });
   }
   for (const [low, high] of settingOrder) {
-    const what = `is ${settings[low]} and must not exceed ${high}, which is ${settings[high]}`;
+    const what = `must not exceed ${high} (${settings[high]}), got ${settings[low]}`;
     if (settings[low] > settings[high]) errors.push({ name: low, what });
   }
   return errors;

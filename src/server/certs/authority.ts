@@ -141,7 +141,7 @@ function openAuthority(
     const missing = key === undefined ? keyFile : certificateFile;
     const remedy =
       "Run this command on the host where the CA was created, or pass another directory with --to to create a new CA";
-    throw new CertificateError(missing, "is missing, but the other file of the CA key pair exists", remedy);
+    throw new CertificateError(missing, "is missing, but the CA needs both ca.crt and ca.key", remedy);
   }
   // This host may be a node that has only its own certificate directory. If a new CA were created here, the
   // other members would reject the node.
@@ -234,7 +234,7 @@ function reasonToRenew(
   if (!before.verify(new X509Certificate(authority.certificate).publicKey)) return "issued by another CA";
   const from = new Date(before.validFrom).getTime();
   const to = new Date(before.validTo).getTime();
-  if (now.getTime() > to - (to - from) / 3) return "in the last third of its lifetime";
+  if (now.getTime() > to - (to - from) / 3) return "less than a third of its lifetime remains";
   const names = before.subjectAltName ?? "";
   const isNamed = names.split(", ").includes(`URI:${memberUri(member)}`);
   const coversHosts = member.hosts.every((host) => coversHost(before, host));

@@ -100,7 +100,7 @@ export class CertificateReloader {
     throw new CertificateError(
       join(folder, "http.crt"),
       `is valid for ${names}, but clients connect to ${host}`,
-      `Get a certificate that also covers ${host}. If all clients use a different name, restart the node to load this one`,
+      `Get a certificate that also covers ${host}. If no client connects by that name, restart the node to load the new certificate anyway`,
     );
   }
 

@@ -76,7 +76,7 @@ function readText(path: string): string {
   try {
     const bytes = readFileSync(path);
     if (bytes.length > fileBytesMax)
-      throw new Error(`its size of ${bytes.length} bytes exceeds the limit of ${fileBytesMax}`);
+      throw new Error(`file size of ${bytes.length} bytes exceeds the limit of ${fileBytesMax}`);
     return decodeConfigFile(bytes);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;

@@ -60,7 +60,7 @@ function checkLimits({ settings, node }: ClusterConfig, report: Report): void {
   for (const [low, lowValue, high, highValue] of pairs) {
     if (lowValue <= highValue) continue;
     const what = `must not exceed ${high} (${highValue}), got ${lowValue}`;
-    report([low, high], what, "lower this value or raise the other");
+    report([low, high], what, `lower ${low} or raise ${high}`);
   }
 }
 
@@ -129,7 +129,7 @@ function warningsOf(config: ClusterConfig): readonly string[] {
   const count = config.members.length;
   if (count % 2 === 0) {
     warnings.push(
-      `${count} members tolerate the loss of ${count / 2 - 1}, the same as ${count - 1} ${count === 2 ? "member" : "members"}: use an odd number`,
+      `a ${count}-member cluster tolerates no more failures (${count / 2 - 1}) than a ${count - 1}-member cluster: use an odd number of members`,
     );
   }
   return warnings;

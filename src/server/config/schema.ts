@@ -92,7 +92,7 @@ export const fields: readonly Field[] = [
   {
     path: "timing.earlySuspicion",
     type: { kind: "boolean", fallback: defaultTiming.earlySuspicion },
-    doc: "Replace a leader that has missed three heartbeats without waiting for the election timeout. Defaults to false if you change `electionTimeoutMs`.",
+    doc: "Start an election after three missed heartbeats, instead of waiting for the election timeout. Defaults to false if you change `electionTimeoutMs`.",
   },
   ...settingFields,
   ...group(

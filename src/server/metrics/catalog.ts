@@ -61,7 +61,7 @@ export const metricCatalog = {
   ),
   raft_leaders_lost_total: counter("number of times this node detected that the leader's process had exited"),
   raft_leaders_suspected_total: counter(
-    "number of times this node suspected a silent leader before the election timeout",
+    "number of times this node suspected a leader failure from missed heartbeats, before the election timeout",
   ),
   raft_truncations_total: counter(
     "number of times conflicting log entries from an earlier leader were truncated",
@@ -72,13 +72,13 @@ export const metricCatalog = {
   ),
   raft_changing_members: gauge("1 if a membership change is in progress"),
   raft_members: gauge(
-    "members in the latest configuration: remaining voters, outgoing voters and learners",
+    "members in the latest configuration, by part: `voter`, `leaving` (being removed) or `learner`",
     "part",
   ),
   raft_joiners: gauge("nodes that are connected to this node and waiting to join"),
   raft_last_index: gauge("index of the last log entry"),
   raft_commit_index: gauge("index of the last entry known to be committed"),
-  raft_applied_index: gauge("index of the last applied entry, which is the revision"),
+  raft_applied_index: gauge("index of the last applied entry (the current revision)"),
   raft_log_bytes: gauge("size of the retained log entries"),
   raft_quiet_seconds: gauge(
     "time since the last contact with the leader or, on the leader, with a quorum; absent before the first contact",
@@ -156,7 +156,7 @@ export const metricCatalog = {
   claim_hold_seconds: histogram("cluster time from grant to the end of the hold", claimSeconds),
   holds_ended_total: counter("holds ended, by reason", "reason"),
   waits_ended_total: counter(
-    "claims that ended without a grant, by reason; `refused` claims never waited",
+    "claims that ended without a grant, by reason; `refused` means rejected without queuing",
     "reason",
   ),
 

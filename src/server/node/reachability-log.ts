@@ -54,7 +54,7 @@ export class ReachabilityLog {
       this.#leaderless ??= { sinceMs: nowMs, isReported: false };
       const fields = {
         unreachable: down,
-        text: "this node cannot grant locks; if a quorum is running elsewhere, it continues to serve",
+        text: "this node cannot grant locks; the other members may still have a quorum",
       };
       this.#maybeReport(this.#leaderless, nowMs, "no-leader", fields);
     }

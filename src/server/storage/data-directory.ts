@@ -226,7 +226,7 @@ export function checkNotRejected(path: string): void {
   throw failure(
     code,
     path,
-    `${path} was rejected by an earlier startup (${join(path, rejectionFileName)}): ${text.trim()}`,
+    `${path} failed validation during an earlier startup (${join(path, rejectionFileName)}): ${text.trim()}`,
   );
 }
 
@@ -234,7 +234,11 @@ async function openNew(path: string, identity: Identity): Promise<NewDirectory> 
   const db = await openUnboundStore(join(path, storeDirectoryName));
   if (readIdentity(path)?.state !== identity.state) {
     await db.close();
-    throw failure("in-use", path, `${path} was just bound to a cluster by another process`);
+    throw failure(
+      "in-use",
+      path,
+      `${path} was assigned to a cluster by another process while this node was starting`,
+    );
   }
   return {
     kind: "new",

@@ -194,7 +194,7 @@ function remedyFor(code: DataDirectoryCode): string {
     case "missing":
       return (
         "For a new node, create it with `holdfast init`; otherwise pass the correct path with --data. If this node has run before, " +
-        "do not run `init`: an empty directory makes it a different member. Find the original one (is a disk unmounted?). " +
+        "do not run `init`: an empty directory gives it a new identity. Find the original directory (is a disk unmounted?). " +
         "`doctor`, `log dump` and `recover` take the path as an argument, without --data."
       );
     case "not-empty":
@@ -223,7 +223,7 @@ function remedyFor(code: DataDirectoryCode): string {
         "This node will not start, because it may have lost votes or entries that it acknowledged. " +
         "The other nodes keep serving as long as they have a quorum. Check the disk. If this directory was replaced " +
         "with an older copy, restore the complete latest copy; otherwise leave it as it is. Never just delete it: " +
-        "an empty node is a different member. To replace this member, run `holdfast init --join` with a new data " +
+        "an empty directory gives the node a new identity. To replace this member, run `holdfast init --join` with a new data " +
         "directory, start the node, then run `holdfast cluster replace` on an existing member. If quorum is lost, use `holdfast recover`."
       );
     default:

@@ -127,14 +127,14 @@ function checkIdentity(value: Readonly<Record<string, unknown>>, format: 1 | 2):
     return { ...common, clusterId: undefined, founders: undefined, since: undefined };
   if (typeof clusterId !== "string" || clusterId === "")
     throw new DamageError("clusterId must be a non-empty string");
-  if (!isRoster(founders)) throw new DamageError("founders must be a map of names to incarnations");
+  if (!isRoster(founders)) throw new DamageError('"founders" must be a map of names to incarnations');
   const { since = 0 } = value;
-  if (!isIndex(since)) throw new DamageError("since must be a log index");
+  if (!isIndex(since)) throw new DamageError('"since" must be a log index');
   const isInitialMember = Object.hasOwn(founders, name) && founders[name] === incarnation;
   if (isInitialMember !== (since === 0)) {
     const what = isInitialMember
-      ? "the node is listed in founders, but since is not 0"
-      : "since is 0, but the node is not listed in founders";
+      ? 'the node is listed in "founders", but "since" is not 0'
+      : '"since" is 0, but the node is not listed in "founders"';
     throw new DamageError(what);
   }
   return { ...common, clusterId, founders, since };

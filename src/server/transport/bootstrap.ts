@@ -123,7 +123,7 @@ export class Bootstrap {
       const others = this.#initialMembers.filter((member) => member !== name);
       const text =
         members.length === 0
-          ? `${name} is waiting to join a cluster: none of ${others.join(", ")} is reachable as a member`
+          ? `${name} is waiting to join a cluster, but cannot reach any member (tried ${others.join(", ")})`
           : `waiting to be added: run holdfast cluster add ${name} (or replace) on an existing member; connected to ${members.join(", ")}`;
       return this.#host.notice("info", `waiting ${members.join()}`, text);
     }

@@ -50,7 +50,7 @@ export function otherIncarnationMessage(self: Identity, hello: Hello): string {
 export function wrongClusterMessage(self: Identity, hello: Hello): string {
   return (
     `the data directory of ${hello.name} belongs to cluster ID ${hello.clusterId}, but that of ${self.name} belongs to ` +
-    `${self.clusterId}. Start ${hello.name} with its data directory for this cluster: ${serverCommand(hello.name)}`
+    `${self.clusterId}. Start ${hello.name} with the data directory that belongs to this cluster: ${serverCommand(hello.name)}`
   );
 }
 

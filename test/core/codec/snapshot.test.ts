@@ -121,7 +121,7 @@ describe("a snapshot", () => {
     expect(error).toBeInstanceOf(NewerVersionError);
     const { exitCode, text } = newerVersionFailure("/data", error as Error);
     expect(exitCode).toBe(78);
-    expect(text).toContain("valid checksum and an unknown layout");
+    expect(text).toContain("valid checksum but an unknown layout");
     expect(text).not.toMatch(/damaged|replace/);
   });
 

@@ -459,8 +459,8 @@ describe("cluster settings", () => {
     ).toEqual({
       kind: "settings-refused",
       faults: [
-        { name: "defaultTtlMs", what: "must be from 1 to 86400000, is 86400001" },
-        { name: "defaultTtlMs", what: "is 86400001 and must not exceed ttlMsMax, which is 86400000" },
+        { name: "defaultTtlMs", what: "must be from 1 to 86400000, got 86400001" },
+        { name: "defaultTtlMs", what: "must not exceed ttlMsMax (86400000), got 86400001" },
       ],
     });
     expect(b.state.settings?.lockDelayMs).toBe(5_000);

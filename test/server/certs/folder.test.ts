@@ -70,7 +70,7 @@ describe("cluster certificates", () => {
     ]);
     expect(why(renewCertificates(folder, [n2], { now: inDays(200) }))).toEqual([]);
     expect(why(renewCertificates(folder, [n2], { now: inDays(280) }))).toEqual([
-      ["n2", "in the last third of its lifetime"],
+      ["n2", "less than a third of its lifetime remains"],
     ]);
     expect(why(renewCertificates(folder, [n2], { now, isForced: true }))).toEqual([["n2", "requested"]]);
   });

@@ -174,7 +174,9 @@ describe("a valid cluster file", () => {
 
     expect(warnings).toHaveLength(2);
     expect(warnings[0]).toMatch(/a\.example:1, a\.example:2 can be reached without encryption/);
-    expect(warnings[1]).toMatch(/2 members tolerate the loss of 0, the same as 1 member: use an odd number/);
+    expect(warnings[1]).toMatch(
+      /a 2-member cluster tolerates no more failures \(0\) than a 1-member cluster: use an odd number of members/,
+    );
   });
 });
 

@@ -431,7 +431,7 @@ describe("opening an unusable data directory", () => {
 
     await expectRejection("lost", { exitCode: 70, text: /step 3, but step 4 was acknowledged/ });
     rmSync(join(path, "anchor"));
-    await expectRejection("lost", { exitCode: 70, text: /rejected by an earlier startup/ });
+    await expectRejection("lost", { exitCode: 70, text: /failed validation during an earlier startup/ });
 
     expect(readFileSync(join(path, rejectionFileName), "utf8")).toContain("step 4");
   });

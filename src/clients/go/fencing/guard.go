@@ -123,7 +123,7 @@ func (g *Guard) use(ctx context.Context, name string, fence int64, isShared bool
 		next, highest = Marks{marks.Exclusive, max(marks.Shared, fence)}, marks.Exclusive
 	}
 	if fence < highest {
-		return &Error{"stale", fmt.Sprintf("%s: fencing token %d is stale, because %d has already been used", name, fence, highest)}
+		return &Error{"stale", fmt.Sprintf("%s: fencing token %d is stale; the highest token seen is %d", name, fence, highest)}
 	}
 	if next != marks {
 		if err := g.store.Write(ctx, name, next); err != nil {

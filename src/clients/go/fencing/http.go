@@ -24,7 +24,7 @@ func (g *Guard) Handler(nameOf func(*http.Request) string, next http.Handler) ht
 		if err == nil {
 			return
 		}
-		rejection := &Error{"unknown", "Cannot check the fencing token, because the stored marks are unavailable. Retry later."}
+		rejection := &Error{"unknown", "Cannot check the fencing token, because the store of high-water marks is unavailable. Retry later."}
 		errors.As(err, &rejection)
 		status := statuses[rejection.Code]
 		w.Header().Set("Content-Type", "application/problem+json")

@@ -59,7 +59,7 @@ class FenceGuard:
             exclusive_mark, shared_mark = self._store.get(name, (0, 0))
             highest = exclusive_mark if shared else max(exclusive_mark, shared_mark)
             if fence < highest:
-                text = f"{name}: fencing token {fence} is stale, because {highest} has already been used"
+                text = f"{name}: fencing token {fence} is stale; the highest token seen is {highest}"
                 raise FenceError("stale", text)
             marks = (exclusive_mark, max(shared_mark, fence)) if shared else (fence, shared_mark)
             if marks != (exclusive_mark, shared_mark):

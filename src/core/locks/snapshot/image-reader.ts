@@ -80,7 +80,7 @@ export class ImageReader {
       case "remembered":
         for (const id of record.claimIds)
           if (!tableOf(this.#state).ended.addToAll(id))
-            throw new ImageError(`claim ${id} is not remembered, or is listed twice`);
+            throw new ImageError(`remembered claim ${id} is unknown or listed twice`);
         return;
       case "holders":
       case "queue":

@@ -241,12 +241,12 @@ function tooManyClients({ connections }: HttpServerOptions): Problem {
 const notKnownYet: Problem = {
   code: "no-leader",
   detail:
-    "This node does not recognize the token, possibly because it is new. Authenticate with a smaller request first, then retry.",
+    "This node does not recognize the token, possibly because it was just created. Send a request with a small body first so that the node can verify the token, then retry.",
 };
 
 const tooManyBytes: Problem = {
   code: "overloaded",
-  detail: "Request bodies in flight on this node have reached their memory limit. Back off and retry.",
+  detail: "This node has reached its memory limit for in-flight request bodies. Back off and retry.",
   fields: { reason: "memory" },
 };
 

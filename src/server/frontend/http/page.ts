@@ -91,7 +91,7 @@ async function documentFor(context: HttpContext, caller: Caller, request: Fastif
   const needsToken = refused?.status === 401;
   const failure = refused === undefined || needsToken ? undefined : { title: refused.message, advice: [] };
   const state: PageState = { seen, at: new Date().toISOString().replace(/\.\d+Z/, "Z"), failure };
-  const note = needsToken ? "Viewing locks requires a token, and entering one requires JavaScript. " : "";
+  const note = needsToken ? "Viewing locks requires a token. Enable JavaScript to enter one. " : "";
   const head = part(
     "head",
     {},

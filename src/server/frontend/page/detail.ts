@@ -188,7 +188,7 @@ function holderItem(one: Pick<BlockerView, "sessionRef" | "label" | "heldMs" | "
       "li",
       {},
       sessionLink(one),
-      heldMs === undefined ? " is ahead in the queue" : " is not blocked: check this holder",
+      heldMs === undefined ? " is ahead in the queue" : " is the root blocker: check this holder",
     );
   const { lock, semaphore = "", waitedMs, blockedBy, availableInMs } = waitsFor;
   return part(

@@ -41,7 +41,7 @@ export function healthOf({ node, leader, members, configuration }: ClusterView):
       level: "weak",
       title: "No leader: lock requests are waiting for an election.",
       advice: [
-        "A quorum is reachable, and usually elects a leader within two seconds.",
+        "A quorum is reachable. An election usually completes within two seconds.",
         `If this persists, check /readyz on ${node} and the members' logs.`,
       ],
     };

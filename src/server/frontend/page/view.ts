@@ -221,7 +221,11 @@ function contentOf({ cluster, location }: PageData, found: PageContent, revokeSt
       const none = "No lock or semaphore in use matches this prefix.";
       const more = found.isAll
         ? undefined
-        : part("p", { class: "small" }, "More results exist. Type a longer prefix to narrow them down.");
+        : part(
+            "p",
+            { class: "small" },
+            "Not all results are shown. Type a longer prefix to narrow the search.",
+          );
       return [resourceTable("Search results", "held", found.items, none), more];
     }
     case "session":

@@ -50,7 +50,9 @@ export function commandOf(request: readonly string[]): ((space: KeySpace) => Red
   const [name = ""] = request;
   const [least = 0, most = 0, command] = commands.get(name.toUpperCase()) ?? [];
   if (command === undefined)
-    return new ErrorReply(`ERR unknown command '${name.slice(0, 64)}': Holdfast keeps locks, not data`);
+    return new ErrorReply(
+      `ERR unknown command '${name.slice(0, 64)}': Holdfast supports only the commands used for locking`,
+    );
   if (request.length <= least || request.length > most + 1)
     return new ErrorReply(`ERR wrong number of arguments for '${name.toLowerCase()}' command`);
   const words = request.slice(1) as unknown as Args;
@@ -73,7 +75,7 @@ function readKey(space: KeySpace, key: string, isToChange = false): KeyEntry {
   const entry = space.get(key, isToChange);
   if (entry.kind === "semaphore") throw new ErrorReply(wrongType);
   if (entry.kind !== "locked" || !isToChange) return entry;
-  throw new ErrorReply(`LOCKED '${key}' is held or awaited by an HTTP client`);
+  throw new ErrorReply(`LOCKED '${key}' is in use by an HTTP client (holder or waiter)`);
 }
 
 function stringValueOf({ value }: KeyEntry): string | undefined {

@@ -232,7 +232,7 @@ export class RedisConnection {
     // new token.
     return () =>
       this.hasAnyRight
-        ? new ErrorReply("TRYAGAIN this node has only just learned about the token")
+        ? new ErrorReply("TRYAGAIN this node's tokens were out of date: retry the command")
         : needsToken;
   }
 
@@ -351,7 +351,9 @@ export class RedisConnection {
     // Do not log this rejection. Recent client versions request these notifications on connecting, but work
     // without them.
     if (name !== "MAINT_NOTIFICATIONS") this.#host.onUnsupported(`CLIENT ${name}`);
-    return new ErrorReply(`ERR unknown subcommand '${what.slice(0, 64)}': Holdfast keeps locks, not data`);
+    return new ErrorReply(
+      `ERR unknown subcommand '${what.slice(0, 64)}': Holdfast supports only the commands used for locking`,
+    );
   }
 
   /**

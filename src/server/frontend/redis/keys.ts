@@ -171,7 +171,9 @@ export class Keys {
       if (requests.length === 1 && !isMoved)
         return this.#finish(
           requests,
-          new ErrorReply("TRYAGAIN contention, too many claims, or the change is too large"),
+          new ErrorReply(
+            "TRYAGAIN write not applied: the keys are contended, the claim limit was reached, or the write is too large",
+          ),
         );
       this.#retries.unshift(...requests);
       if (isMoved) return this.#decide(requests.length, tries + 1);

@@ -82,7 +82,7 @@ export class BatchKeySpace implements KeySpace {
    * call or a loop iteration.
    */
   work(steps: number): void {
-    this.#use("steps", steps, "steps (calls and loop iterations; long ones count more)");
+    this.#use("steps", steps, "steps (calls and loop iterations, weighted by cost)");
   }
 
   put(key: string, value: RedisValue, lease: number | "none" | "kept"): void {
@@ -162,7 +162,7 @@ export class BatchKeySpace implements KeySpace {
 }
 
 const expired =
-  "NOPERM the token has expired: it can only renew or release keys whose value is given in the request";
+  "NOPERM the token has expired: it can only renew or release a key, and the request must include the key's current value";
 
 /** Returns the strings that prove ownership of a key: its value, or the members of its sorted set. */
 function stringsIn(value: RedisValue): readonly string[] {

@@ -91,7 +91,7 @@ describe("GET /openapi.json", () => {
 
     expect(body.detail).toBe(
       'Host name "balancer.internal" is not allowed. ' +
-        "If the name is yours, add it to security.hosts in the cluster file of each node.",
+        "To allow it, add it to security.hosts in the cluster file of each node.",
     );
   });
 });

@@ -166,6 +166,6 @@ it("typical multi-key Lua scripts acquire and release locks", () => {
   expect(run(release, ["a", "b"], ["other"])).toBe(0);
   expect(run(release, ["a", "b"], ["mine"])).toBe(2);
   expect(run("return redis.call('HSET', KEYS[1], 'f', 1)", ["a"], [])).toEqual(
-    new ErrorReply("ERR unknown command 'HSET': Holdfast keeps locks, not data"),
+    new ErrorReply("ERR unknown command 'HSET': Holdfast supports only the commands used for locking"),
   );
 });

@@ -74,7 +74,7 @@ it("a script fails with an error reply if it hits a type error or exceeds the wo
   expect(replyOf("return {} .. 'x'")).toBe("-ERR attempt to concatenate a table value\r\n");
   expect(replyOf("return 1 < 'x'")).toBe("-ERR attempt to compare number with string\r\n");
   const tooLong =
-    "-ERR request exceeds the limit of 10000 steps (calls and loop iterations; long ones count more)\r\n";
+    "-ERR request exceeds the limit of 10000 steps (calls and loop iterations, weighted by cost)\r\n";
   expect(replyOf("for i = 1, 200 do for j = 1, 200 do end end")).toBe(tooLong);
   expect(replyOf(`local a = 0 for i = 1, 200 do ${"a = a + 1 ".repeat(2_000)} end`)).toBe(tooLong);
   expect(replyOf("local a = {1} for i = 1, 5000 do a = {i, unpack(a)} end")).toBe(tooLong);

@@ -73,7 +73,7 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
         ? {
             code: "claim-conflict",
             detail:
-              "This claim ID was already used by a claim that is too old to look up, so the request had no effect. Use a new ID.",
+              "This claim ID belongs to an ended claim that is no longer retained, so the request had no effect. Use a new ID.",
             fields: { forgotten: true },
           }
         : {
@@ -117,7 +117,7 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
     case "already-waiting":
       return {
         code: "already-waiting",
-        detail: `${describeHolder(outcome.claim)} is already waiting, and can have only one waiting claim.`,
+        detail: `${describeHolder(outcome.claim)} is already waiting. An owner can have only one waiting claim at a time.`,
         fields: { claimId: chosenClaimId(outcome.claim), claim: claimView(outcome.claim, view, budget) },
       };
     case "not-shrinkable":
@@ -275,7 +275,7 @@ function deadlock(claim: Claim, rejection: ClaimRejection, view: View, budget?: 
   return {
     code: "deadlock",
     detail: isSelfDeadlock
-      ? `Deadlock: ${label} already holds ${own}, and keeps it until its session ends.`
+      ? `Deadlock: ${label} already holds ${own}, which is not released until its session ends.`
       : `Deadlock: ${cycle}. Acquire locks in the same order everywhere, or together in one claim.`,
     fields: { claimId: chosenClaimId(claim), reason: "deadlock", blockedBy },
   };
@@ -385,9 +385,9 @@ export function unappliedProblem(
 
 const overloadMessages = {
   queue: "This node's request queue is full. Back off and retry.",
-  notes:
-    "Session and claim labels and metadata have reached their memory limit. Use shorter values, or release claims.",
-  claims: "Live claims have reached their memory limit. Release some claims, or give the nodes more memory.",
+  notes: "The memory limit for labels and metadata has been reached. Use shorter values, or release claims.",
+  claims:
+    "The memory limit for live claims has been reached. Release some claims, or give the nodes more memory.",
   "log-full":
-    "This node's log has reached its size limit; releases still work. An operator must free up space.",
+    "This node's log has reached its size limit; locks can still be released. An operator must free up space.",
 } as const;

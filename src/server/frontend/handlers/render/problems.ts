@@ -82,7 +82,7 @@ export const tooManyPending: Problem = {
  * large response.
  */
 export function unreadProblem(generatedIds: ProblemFields | undefined): Problem {
-  const why = "Unread responses on this connection have reached their memory limit.";
+  const why = "This connection has too many unread responses.";
   return generatedIds === undefined
     ? { code: "overloaded", detail: `${why} Read them, then retry.`, fields: { reason: "connection" } }
     : {

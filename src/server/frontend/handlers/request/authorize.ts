@@ -18,7 +18,7 @@ import { type Problem, ProblemError } from "../render/problems.ts";
 
 const tokensJustSynced: Problem = {
   code: "no-leader",
-  detail: "This node has only just finished syncing the cluster's tokens. Retry the request.",
+  detail: "This node's tokens were out of date when the request arrived. Retry the request.",
 };
 
 /** The authorization result, determined before the request body is read. */

@@ -62,7 +62,7 @@ function follow(exchange: Exchange, incoming: HandlerRequest, query: ChangesQuer
   const owner = ownerOf(caller);
   const slots = pollMs > 0 ? watchers.waiting : watchers.immediate;
   if (!slots.take(owner)) {
-    const detail = `Your watch requests have used up their share of this node's ${watchersMax} slots. Try another node.`;
+    const detail = `Too many concurrent watch requests: you have used your share of this node's ${watchersMax} slots. Try another node.`;
     return exchange.reject("overloaded", detail, { reason: "watchers", max: watchersMax });
   }
   exchange.onEnd(() => slots.release(owner));

@@ -32,7 +32,7 @@ export function getCluster(exchange: Exchange, _: Dispatch, incoming: HandlerReq
   const remove = context.failoverPolls.add(node, ownerOf(request.caller), { ...query, respond });
   if (remove !== undefined) return exchange.onEnd(remove);
   const { max } = context.failoverPolls;
-  const detail = `Your long polls for a failover have used up their share of this node's ${max} slots. Try another node.`;
+  const detail = `Too many concurrent afterTerm long polls: you have used your share of this node's ${max} slots. Try another node.`;
   exchange.setHeader("connection", "close");
   exchange.reject("overloaded", detail, { reason: "watchers", max });
 }
@@ -151,7 +151,7 @@ export function unreadyReasons(options: HttpServerOptions, isClosing: boolean): 
   const { leader, isFounded, role, isServing, missing, fetching } = status;
   const reasons: string[] = [];
   if (leader === undefined) reasons.push(describeLeaderless(status));
-  if (!isFounded) reasons.push("the cluster's settings have not arrived yet");
+  if (!isFounded) reasons.push("this node has not received the cluster settings yet");
   else if (role === "leader" && !isServing)
     reasons.push("this leader has not yet committed an entry in its term");
   if (fetching !== undefined) reasons.push(describeFetch(fetching));

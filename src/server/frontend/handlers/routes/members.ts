@@ -91,7 +91,7 @@ function rejectChange(
     request.kind === "replace" && (request.by ?? request.name) === exchange.node.status().name;
   const detail =
     reason === "not-waiting" && isLeadersOwn
-      ? `${request.name} is the leader, so it cannot see a joining node that has the same name. Run holdfast cluster transfer-leadership first, then retry.`
+      ? `${request.name} is the leader and cannot be replaced by a node with the same name. Run holdfast cluster transfer-leadership first, then retry.`
       : describeRejection(request, reason, names);
   exchange.reject("config-conflict", detail, { reason });
 }

@@ -26,7 +26,7 @@ export function endTokenSessions(exchange: Exchange): void {
   if (name === firstToken)
     throw invalid(
       "name",
-      "must not be the initial admin token, which shares its sessions with callers that have no token",
+      "must not be the initial admin token, because its sessions cannot be distinguished from those of anonymous clients",
     );
   const { reason, holderIsGone = false } = exchange.request.body as KillSessionBody;
   const error = validatePlainText(reason);

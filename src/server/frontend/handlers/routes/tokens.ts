@@ -34,7 +34,7 @@ export function setToken(exchange: Exchange): void {
   if (name === firstToken)
     throw invalid(
       "name",
-      "must not be the initial admin token. Change that one with `holdfast cert --new-admin`",
+      "must not be the initial admin token. To replace that token, run `holdfast cert --new-admin`",
     );
   const body = exchange.request.body as SetTokenBody;
   const { grants: requested, newSecret = false, expiresAt, oldSecretMs = 0 } = body;
