@@ -47,11 +47,17 @@ export async function createZooKeeperBridge(options: ZooKeeperBridgeOptions): Pr
   setMaxListeners(0, signal);
   const host = createConnectedHost();
   const requests = createRequests({ ...cluster, learnEveryMs, host, ended: signal });
-  const redis = new RedisClient(() => requests.endpoints);
+  const redis = new RedisClient(requests);
   const tree = new Tree();
-  const feed = new Feed(requests, tree);
+  const connections = new Map<number, Connection>();
+  // If all sessions are connected here, the feed mostly repeats this bridge's own commits.
+  const feed = new Feed(requests, tree, () => tree.sessions.size > connections.size);
   const committer = new Committer(tree, new Store(redis));
-  const bridge: BridgeContext = { requests, tree, feed, committer, watches: new Watches(), log };
+  const claimLock = (parent: string, leaving?: string): void => {
+    for (const contender of leadersOf(tree, parent, leaving))
+      connections.get(tree.nodes.get(contender.path)?.owner ?? 0)?.locks.maybeClaim(contender);
+  };
+  const bridge: BridgeContext = { requests, tree, feed, committer, watches: new Watches(), claimLock, log };
   signal.addEventListener("abort", () => {
     host.close?.();
     redis.close();
@@ -63,7 +69,6 @@ export async function createZooKeeperBridge(options: ZooKeeperBridgeOptions): Pr
   await committer.submit(ensureRoot);
   startReaper(bridge, signal);
 
-  const connections = new Map<number, Connection>();
   tree.listen((change) => dispatch(bridge, connections, change));
   const server = createServer({ noDelay: true }, (socket) => void serve(bridge, connections, socket, signal));
   server.maxConnections = connectionsMax;
@@ -72,7 +77,7 @@ export async function createZooKeeperBridge(options: ZooKeeperBridgeOptions): Pr
 }
 
 function dispatch(
-  { tree, watches }: BridgeContext,
+  { watches, claimLock }: BridgeContext,
   connections: ReadonlyMap<number, Connection>,
   { events, sessions, deleted }: TreeChange,
 ): void {
@@ -80,8 +85,7 @@ function dispatch(
   // Releases come first, so that the next contender finds the lock free.
   for (const { path, owner } of deleted) connections.get(owner)?.locks.maybeRelease(path);
   for (const parent of new Set(events.flatMap(({ path }) => contenderAt(path)?.parent ?? [])))
-    for (const contender of leadersOf(tree, parent))
-      connections.get(tree.nodes.get(contender.path)?.owner ?? 0)?.locks.maybeClaim(contender);
+    claimLock(parent);
   for (const event of events) watches.fire(event);
 }
 

@@ -18,6 +18,8 @@ interface QueuedWrite {
   /** Changes the draft, and returns the function that reports the result. */
   readonly run: (draft: Draft) => () => void;
   readonly reject: (error: unknown) => void;
+  readonly canLinger: () => boolean;
+  readonly submittedAtMs: number;
 }
 
 /**
@@ -28,6 +30,8 @@ const retryMs = 50;
 /** Another bridge's turn can end without a change, if all its writes are rejected. */
 const turnPollMs = 5;
 const writesMax = 1_000;
+/** How long a write that is not urgent waits to share a commit with one that is. */
+const lingerMsMax = 20;
 
 export class Committer {
   readonly #tree: Tree;
@@ -35,6 +39,7 @@ export class Committer {
   /** Bounded by the connections, each of which reads no more requests while it has some in flight. */
   readonly #queue: QueuedWrite[] = [];
   #isRunning = false;
+  #endLinger: (() => void) | undefined;
 
   constructor(tree: Tree, store: Store) {
     this.#tree = tree;
@@ -43,14 +48,16 @@ export class Committer {
 
   /**
    * Rejects with a Rejection if the write had no effect, and with another error if its outcome is unknown.
+   * While `canLinger` returns true, the write may be delayed briefly to save a commit.
    */
-  submit<Result>(write: (draft: Draft) => Result): Promise<Result> {
+  submit<Result>(write: (draft: Draft) => Result, canLinger = (): boolean => false): Promise<Result> {
     return new Promise((resolve, reject) => {
       const run = (draft: Draft): (() => void) => {
         const result = write(draft);
         return () => resolve(result);
       };
-      this.#queue.push({ run, reject });
+      this.#queue.push({ run, reject, canLinger, submittedAtMs: performance.now() });
+      if (!canLinger()) this.#endLinger?.();
       if (!this.#isRunning) void this.#run();
     });
   }
@@ -60,6 +67,7 @@ export class Committer {
     // Lets the other requests of the same network read join the first commit.
     await Promise.resolve();
     for (let batchMax = writesMax; this.#queue.length > 0; ) {
+      if (this.#lingerLeftMs > 0) await this.#linger();
       try {
         batchMax = await this.#commitBatch(batchMax);
       } catch (error) {
@@ -69,6 +77,27 @@ export class Committer {
       }
     }
     this.#isRunning = false;
+  }
+
+  /** Counts from the oldest write, so that a commit does not linger again when it is retried. */
+  get #lingerLeftMs(): number {
+    const leftMs = (this.#queue[0]?.submittedAtMs ?? 0) + lingerMsMax - performance.now();
+    return this.#queue.every(({ canLinger }) => canLinger()) ? leftMs : 0;
+  }
+
+  /** Resolves when a queued write is urgent, or has waited for `lingerMsMax`. */
+  #linger(): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        clearTimeout(timer);
+        stop();
+        this.#endLinger = undefined;
+        resolve();
+      };
+      const timer = setTimeout(end, this.#lingerLeftMs);
+      const stop = this.#tree.listen(() => this.#lingerLeftMs > 0 || end());
+      this.#endLinger = end;
+    });
   }
 
   /**

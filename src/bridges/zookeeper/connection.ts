@@ -5,7 +5,7 @@
  */
 import type { Socket } from "node:net";
 import { errorMessageOf } from "../../base/error-message.ts";
-import { contenderAt } from "./contenders.ts";
+import { contenderAt, joinsQueue } from "./contenders.ts";
 import type { BridgeContext } from "./context.ts";
 import { Lease } from "./lease.ts";
 import { parentOf } from "./paths.ts";
@@ -37,6 +37,8 @@ export class Connection implements Watcher {
   /** The number that the cluster has recorded for this connection. */
   #number = 0;
   #isClosing = false;
+  /** The lock whose contender the previous request has deleted, if any. */
+  #leftLock: string | undefined;
   #leaseTimer: NodeJS.Timeout | undefined;
 
   constructor(bridge: BridgeContext, socket: Socket, handshake: Handshake) {
@@ -109,10 +111,10 @@ export class Connection implements Watcher {
     const confirm = (): Promise<void> => (confirmation ??= this.#bridge.feed.confirm());
     let responded: Promise<unknown> = Promise.resolve();
     for (const { xid, request } of requests) {
+      const leftLock = this.#leftLock;
+      this.#leftLock = request.kind === "delete" ? contenderAt(request.path)?.parent : undefined;
       if (isWrite(request)) {
-        const result = this.#bridge.committer
-          .submit((draft) => write(draft, this.#writer, request))
-          .catch(onlyRejection);
+        const result = this.#write(request);
         responded = Promise.all([result, responded]).then(([body]) => this.#respond(xid, () => body));
         continue;
       }
@@ -121,9 +123,23 @@ export class Connection implements Watcher {
       if (request.kind === "close") return this.#closeSession(xid);
       if (request.kind === "ping") await this.#respond(xid, () => []);
       else if (request.kind === "unsupported") await this.#respond(xid, () => request.rejection);
-      else await this.#read(xid, request, confirm);
+      else await this.#read(xid, request, confirm, leftLock);
     }
     await responded;
+  }
+
+  #write(request: WriteRequest): Promise<ResponseBody | Rejection> {
+    const { committer, tree, claimLock } = this.#bridge;
+    const result = committer.submit(
+      (draft) => write(draft, this.#writer, request),
+      () => joinsQueue(tree, request),
+    );
+    const isUnlock = request.kind === "delete" && request.version === -1;
+    if (!isUnlock || !this.locks.maybeReleaseEarly(request.path)) return result.catch(onlyRejection);
+    // The release and the next claim are replicated together with the delete.
+    claimLock(parentOf(request.path), request.path);
+    // A rejection closes the connection, so that the client's next one claims the lock again.
+    return result;
   }
 
   get #writer(): Writer {
@@ -156,7 +172,12 @@ export class Connection implements Watcher {
     this.#socket.end(encodeResponse(xid, tree.zxid, []));
   }
 
-  async #read(xid: number, request: ReadRequest, confirm: () => Promise<void>): Promise<void> {
+  async #read(
+    xid: number,
+    request: ReadRequest,
+    confirm: () => Promise<void>,
+    leftLock: string | undefined,
+  ): Promise<void> {
     const { tree, watches } = this.#bridge;
     const { locks } = this;
     const compute = (): ResponseBody => read({ tree, watches, locks, watcher: this }, request);
@@ -167,8 +188,9 @@ export class Connection implements Watcher {
       // Clients ignore the result of this request, so a rejection must close the connection.
       return this.#respond(xid, compute);
     }
-    // A contender's own create has brought the replica up to date with all its predecessors.
-    if (request.kind === "sync" || !this.#isContending(request.path)) await confirm();
+    // A lock recipe needs no more than ZooKeeper guarantees: that a read reflects the session's own writes.
+    const isRecipeRead = request.path === leftLock || this.#isContending(request.path);
+    if (request.kind === "sync" || !isRecipeRead) await confirm();
     // A contender that sees no predecessor takes the lock, so it must first be known whether it has a rival.
     const pending = request.kind.startsWith("get-children") ? () => locks.pending(request.path) : undefined;
     try {

@@ -5,6 +5,7 @@
  */
 import { lockNameErrorOf } from "../../api/names.ts";
 import { pathOfLock } from "./paths.ts";
+import type { WriteRequest } from "./protocol.ts";
 import type { Tree } from "./tree.ts";
 
 export interface Contender {
@@ -38,9 +39,19 @@ export function contenderAt(path: string): Contender | undefined {
  * before it. Only they may claim the Holdfast lock. Any other would hold it while it waits for an earlier
  * contender.
  */
-export function leadersOf(tree: Tree, parent: string): readonly Contender[] {
-  const contenders = [...tree.childrenOf(parent)].flatMap((name) => contenderAt(`${parent}/${name}`) ?? []);
+export function leadersOf(tree: Tree, parent: string, leaving?: string): readonly Contender[] {
+  const paths = Array.from(tree.childrenOf(parent), (name) => `${parent}/${name}`);
+  const contenders = paths.flatMap((path) => (path === leaving ? [] : (contenderAt(path) ?? [])));
   contenders.sort((a, b) => a.number - b.number);
   const firstWriter = contenders.findIndex(({ isShared }) => !isShared);
   return firstWriter < 0 ? contenders : contenders.slice(0, Math.max(1, firstWriter));
+}
+
+/**
+ * Returns true if the request creates an exclusive contender that will have to wait for at least two others. Such a
+ * create can share a commit with the holder's delete, instead of delaying that delete with a commit of its own.
+ */
+export function joinsQueue(tree: Tree, request: WriteRequest): boolean {
+  const contender = request.kind === "create" ? contenderAt(`${request.path}0000000000`) : undefined;
+  return contender?.isShared === false && tree.childrenOf(contender.parent).size >= 2;
 }

@@ -14,7 +14,7 @@ import { zxidOfHead } from "./records.ts";
 import { RedisClient } from "./redis.ts";
 import type { Tree } from "./tree.ts";
 
-const filter = `prefix=${keyPrefix}&values=true&eager=true`;
+const filter = `prefix=${keyPrefix}&values=true`;
 const retryMs = 500;
 const catchUpMsMax = 10_000;
 
@@ -23,14 +23,17 @@ export class Feed {
   readonly leases = new Set<number>();
   readonly #requests: Requests;
   readonly #tree: Tree;
+  readonly #isEager: () => boolean;
   /** The feed has been applied up to this revision. Undefined if the keys must be loaded. */
   #revision: number | undefined;
   #nextConfirmation: Promise<void> | undefined;
   #lastConfirmation: Promise<unknown> = Promise.resolve();
 
-  constructor(requests: Requests, tree: Tree) {
+  /** While `isEager` returns false, the cluster may batch changes for 20 ms, which saves requests. */
+  constructor(requests: Requests, tree: Tree, isEager: () => boolean) {
     this.#requests = requests;
     this.#tree = tree;
+    this.#isEager = isEager;
   }
 
   /**
@@ -46,7 +49,7 @@ export class Feed {
     const tree = this.#tree;
     const knownHead = tree.head;
     let { revision } = await this.#poll(undefined);
-    const redis = new RedisClient(() => this.#requests.endpoints);
+    const redis = new RedisClient(this.#requests);
     const values = await this.#list(redis).finally(() => redis.close());
     const until = await this.#readHead();
     // The tree must not go back behind a commit that this bridge has stored meanwhile.
@@ -150,7 +153,7 @@ export class Feed {
 
   async #poll(since: number | undefined): Promise<ChangesView> {
     const get = (path: string, heldMs: number) => this.#requests.request({ method: "GET", path, heldMs });
-    return expectView(await pollChanges(get, filter, since));
+    return expectView(await pollChanges(get, `${filter}&eager=${this.#isEager()}`, since));
   }
 
   async #get<View extends object>(path: string): Promise<View> {

@@ -49,6 +49,7 @@ export function read(scope: ReadScope, request: ReadRequest): ResponseBody {
     case "get-children-and-stat": {
       const stat = statOf(scope, path);
       if (request.watch) watches.add(watcher, "children", path);
+      scope.locks.noteListed(path);
       const names = strings([...scope.locks.rivalsIn(path), ...scope.tree.childrenOf(path)]);
       return request.kind === "get-children" ? [names] : [names, stat];
     }

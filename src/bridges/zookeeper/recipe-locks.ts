@@ -1,6 +1,6 @@
 /**
  * The Holdfast claims of one connection's contenders (contenders.ts). A contender claims its lock when it
- * becomes first, and releases it when its node is deleted. Claim IDs derive from the node's czxid, so another
+ * becomes first, and releases it when it deletes its node. Claim IDs derive from the node's czxid, so another
  * bridge finds the same claims when the session moves.
  */
 import type { ClaimView } from "../../api/types.ts";
@@ -21,7 +21,10 @@ interface Claim {
   state:
     | { readonly kind: "pending" }
     | { readonly kind: "waiting"; readonly rivalLabel: string }
-    | { readonly kind: "held"; readonly fence: number };
+    | { readonly kind: "held"; readonly fence: number }
+    | { readonly kind: "released" };
+  /** True once a listing has shown the client that it has the lock. */
+  isReported: boolean;
   /** Resolves when the state is no longer pending. */
   decided: Promise<void>;
 }
@@ -103,6 +106,7 @@ export class RecipeLocks {
       czxid,
       attempt,
       state: { kind: "pending" },
+      isReported: false,
       decided: Promise.resolve(),
     };
     this.#claims.set(contender.path, claim);
@@ -119,8 +123,28 @@ export class RecipeLocks {
     const claim = this.#claims.get(path);
     if (claim === undefined) return;
     this.#claims.delete(path);
-    this.#release(claim);
+    if (claim.state.kind !== "released") this.#release(claim);
     if (claim.state.kind === "waiting") this.#host.rivalLeft(claim.contender.rivalPath);
+  }
+
+  /**
+   * Releases a holder's claim without waiting until its node is deleted, because a holder that deletes its node has
+   * left its critical section. Returns false for any other contender: a waiter that has given up may reuse
+   * its node if the delete fails. If the delete fails after a release, the client must reconnect.
+   */
+  maybeReleaseEarly(path: string): boolean {
+    const claim = this.#claims.get(path);
+    if (claim?.state.kind !== "held" || !claim.isReported) return false;
+    claim.state = { kind: "released" };
+    this.#release(claim);
+    return true;
+  }
+
+  /** Must be called when the client is sent the children of `parent`. */
+  noteListed(parent: string): void {
+    for (const claim of this.#claims.values())
+      if (claim.state.kind === "held" && claim.contender.parent === parent)
+        claim.isReported ||= leadersOf(this.#tree, parent).some(({ path }) => path === claim.contender.path);
   }
 
   /** Returns the claims that must be decided before the client may list `parent`, or any node if omitted. */

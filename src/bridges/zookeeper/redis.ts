@@ -6,6 +6,7 @@ import { connect, isIP, type Socket } from "node:net";
 import { connect as connectSecurely } from "node:tls";
 import { caFor, tokenFor } from "../../clients/typescript/credentials.ts";
 import { lookup } from "../../clients/typescript/lookup.ts";
+import type { Requests } from "../../clients/typescript/requests.ts";
 
 export interface RedisReply {
   readonly isError: boolean;
@@ -15,21 +16,26 @@ export interface RedisReply {
 /** A node that takes longer is assumed to be unreachable. */
 const replyMsMax = 2_000;
 
+type Nodes = Pick<Requests, "origin" | "endpoints">;
+
 export class RedisClient {
-  readonly #endpoints: () => readonly string[];
+  readonly #nodes: Nodes;
+  /** The node that was preferred when the connection was opened. */
+  #preferred: string | undefined;
   #socket: Socket | undefined;
   /** The token that the connection has authenticated with. */
   #token: string | undefined;
-  #connections = 0;
-  #settle: ((reply: RedisReply | Error) => void) | undefined;
+  /** The number of connections opened since the last reply. */
+  #attempts = 0;
 
-  /** `endpoints` returns the origins of the nodes. Each new connection goes to the next one. */
-  constructor(endpoints: () => readonly string[]) {
-    this.#endpoints = endpoints;
+  /** Prefers the node that HTTP requests go to, because a follower would have to proxy every command. */
+  constructor(nodes: Nodes) {
+    this.#nodes = nodes;
   }
 
   /** Rejects if the connection fails, in which case the command may or may not have run. */
   async call(words: readonly string[]): Promise<RedisReply> {
+    if (this.#preferred !== this.#nodes.origin) this.close();
     const socket = this.#socket ?? this.#connect();
     const token = tokenFor(undefined);
     if (token !== undefined && token !== this.#token) {
@@ -42,42 +48,48 @@ export class RedisClient {
 
   close(): void {
     this.#socket?.destroy();
+    this.#socket = undefined;
   }
 
   #send(socket: Socket, words: readonly string[]): Promise<RedisReply> {
     return new Promise((resolve, reject) => {
       if (socket.destroyed) throw new Error("the connection to the cluster was closed");
       const timer = setTimeout(() => socket.destroy(new Error("the node did not respond")), replyMsMax);
-      this.#settle = (reply) => {
-        this.#settle = undefined;
+      const settle = (reply: RedisReply | Error): void => {
+        socket.off("reply", settle);
         clearTimeout(timer);
-        if (reply instanceof Error) reject(reply);
-        else resolve(reply);
+        if (reply instanceof Error) return reject(reply);
+        this.#attempts = 0;
+        resolve(reply);
       };
+      socket.on("reply", settle);
       const encoded = words.map((word) => `$${word.length}\r\n${word}\r\n`);
       socket.write(`*${words.length}\r\n${encoded.join("")}`, "latin1");
     });
   }
 
   #connect(): Socket {
-    const endpoints = this.#endpoints();
-    const socket = openSocket(new URL(endpoints[this.#connections++ % endpoints.length] ?? ""));
+    const { origin, endpoints } = this.#nodes;
+    const origins = [...new Set([origin, ...endpoints])];
+    const socket = openSocket(new URL(origins[this.#attempts++ % origins.length] ?? origin));
     let failure = new Error("the connection to the cluster was closed");
     let text = "";
     socket.setNoDelay(true).setEncoding("latin1");
     socket.on("data", (more: string) => {
       text += more;
       if (!text.endsWith("\r\n")) return;
-      if (/^[-+:$]/.test(text)) this.#settle?.({ isError: text.startsWith("-"), text: text.slice(1, -2) });
+      if (/^[-+:$]/.test(text))
+        socket.emit("reply", { isError: text.startsWith("-"), text: text.slice(1, -2) });
       else socket.destroy(new Error("the endpoint does not pass the Redis protocol to a node"));
       text = "";
     });
     socket.on("error", (error) => (failure = error));
     socket.on("close", () => {
-      this.#socket = undefined;
-      this.#settle?.(failure);
+      if (this.#socket === socket) this.#socket = undefined;
+      socket.emit("reply", failure);
     });
     this.#socket = socket;
+    this.#preferred = origin;
     this.#token = undefined;
     return socket;
   }

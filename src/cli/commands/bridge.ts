@@ -32,7 +32,7 @@ export async function zookeeper({ operands, options, output }: Online): Promise<
     log: (text) => output.note("bridge", text),
   }).catch((error: unknown) => Promise.reject(startFailure(error)));
   const bound = await listen(server, address);
-  output.line({ event: "listening", address: bound }, `listening for ZooKeeper clients on ${bound}`);
+  output.line({ event: "listening", address: bound }, `clients of ZooKeeper can connect to ${bound}`);
   return untilStopped(signal);
 }
 

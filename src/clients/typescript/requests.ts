@@ -23,6 +23,8 @@ import { viewOf } from "./responses.ts";
 export interface Requests {
   /** The configured endpoints, plus those discovered from the cluster. */
   readonly endpoints: readonly string[];
+  /** The node that the next request is sent to, which is usually the leader. */
+  readonly origin: string;
   /** Rejects with NoResponse, or with the signal's reason if it is aborted. */
   request(request: ApiRequest): Promise<ApiResponse>;
   /**
@@ -128,6 +130,10 @@ class RotatingRequests implements Requests {
 
   get endpoints(): readonly string[] {
     return this.#endpoints;
+  }
+
+  get origin(): string {
+    return this.#origin;
   }
 
   #nowMs(): number {

@@ -9,7 +9,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "v
 import type { ChangesView, LockView } from "../../../src/api/types.ts";
 import { Feed } from "../../../src/bridges/zookeeper/feed.ts";
 import { int } from "../../../src/bridges/zookeeper/jute.ts";
-import { headLock } from "../../../src/bridges/zookeeper/paths.ts";
+import { headLock, keyOf, turnPath } from "../../../src/bridges/zookeeper/paths.ts";
+import { RedisClient } from "../../../src/bridges/zookeeper/redis.ts";
 import { Tree } from "../../../src/bridges/zookeeper/tree.ts";
 import { createRequests } from "../../../src/clients/typescript/requests.ts";
 import { createHoldfast, type Holdfast } from "../../../src/index.ts";
@@ -86,7 +87,7 @@ async function loadReplica() {
   onTestFinished(() => stop.abort());
   const requests = createRequests({ endpoints: cluster.urls, timeoutMs: 30_000, ended: stop.signal });
   const tree = new Tree();
-  const feed = new Feed(requests, tree);
+  const feed = new Feed(requests, tree, () => true);
   await feed.load();
   const events: string[] = [];
   tree.listen((change) => events.push(...change.events.map(({ kind, path }) => `${kind} ${path}`)));
@@ -145,7 +146,94 @@ describe.runIf(hasCommit(release))("nodes that release 0.2.0 stored", () => {
   });
 });
 
+/** Blocks all commits by taking the turn, as another bridge would. Returns a function that unblocks them. */
+async function blockCommits(): Promise<() => Promise<unknown>> {
+  const redis = new RedisClient({ origin: cluster.urls[0] ?? "", endpoints: [] });
+  await redis.call(["SET", keyOf(turnPath), "test", "PX", "60000"]);
+  const unblock = () => redis.call(["DEL", keyOf(turnPath)]);
+  onTestFinished(async () => {
+    await unblock();
+    redis.close();
+  });
+  return unblock;
+}
+
+async function contend(client: ZooKeeperClient, parent: string): Promise<string> {
+  await client.call(calls.create(parent));
+  return (await client.call(calls.create(`${parent}/lock-`, undefined, contender))).path ?? "";
+}
+
+async function holdersOf(lock: string): Promise<readonly unknown[]> {
+  return (await get<LockView>(`locks/${lock}`)).holders.map(({ metadata }) => metadata["node"]);
+}
+
 describe("a recipe's lock", () => {
+  it("passes to the next contender while the holder's delete is still being committed", async () => {
+    const [holder, next] = [await open(first), await open(first)];
+    const path = await contend(holder, "/early");
+    await contend(next, "/early");
+    await holder.call(calls.getChildren("/early"));
+    const unblock = await blockCommits();
+
+    const deleted = holder.call(calls.delete(path));
+
+    await expect.poll(() => holdersOf("early")).toEqual(["lock-0000000002"]);
+    expect((await next.call(calls.getChildren("/early"))).children).toHaveLength(2);
+    await unblock();
+    expect((await deleted).error).toBe(0);
+    expect((await next.call(calls.getChildren("/early"))).children).toEqual(["lock-0000000002"]);
+  });
+
+  it("stays held during the delete of a contender that has not seen that it is first", async () => {
+    const [client, marker] = [await open(first), await open(first)];
+    const [path, markerPath] = [await contend(client, "/unseen"), await contend(marker, "/marker")];
+    await marker.call(calls.getChildren("/marker"));
+    await expect.poll(() => holdersOf("unseen")).toHaveLength(1);
+    const unblock = await blockCommits();
+
+    const deleted = Promise.all([client.call(calls.delete(path)), marker.call(calls.delete(markerPath))]);
+
+    await expect.poll(() => holdersOf("marker")).toEqual([]);
+    expect(await holdersOf("unseen")).toHaveLength(1);
+    await unblock();
+    await deleted;
+    await expect.poll(() => holdersOf("unseen")).toEqual([]);
+  });
+
+  it("stays held if the holder's delete has the wrong version", async () => {
+    const client = await open(first);
+    const path = await contend(client, "/versioned");
+    await client.call(calls.getChildren("/versioned"));
+
+    expect((await client.call(calls.delete(path, 7))).error).toBe(errors.badVersion);
+
+    expect(await holdersOf("versioned")).toEqual(["lock-0000000001"]);
+  });
+
+  it("makes its former holder wait again if the bridge dies before the delete is committed", async () => {
+    const client = await open(first);
+    const path = await contend(client, "/moved");
+    await client.call(calls.getChildren("/moved"));
+    const doomed = await startBridge(cluster.urls);
+    await client.connect(doomed.address);
+    await client.call(calls.getChildren("/moved"));
+    const unblock = await blockCommits();
+    client.call(calls.delete(path)).catch(() => undefined);
+    const ours = await holdfast.lock("moved");
+    doomed.child.kill("SIGKILL");
+    await doomed.ended;
+    await unblock();
+
+    await client.connect(second);
+
+    expect((await client.call(calls.getChildren("/moved"))).children).toEqual([
+      "holdfast-lock-0000000000",
+      "lock-0000000001",
+    ]);
+    await ours.release();
+    await expect.poll(() => holdersOf("moved")).toEqual(["lock-0000000001"]);
+  });
+
   it("waits for a Holdfast client across a move to another bridge, and then excludes it", async () => {
     const client = await open(first);
     const ours = await holdfast.lock("shared");

@@ -22,6 +22,6 @@ export async function startBridge(urls: readonly string[], options: BridgeOption
   const { address = "127.0.0.1:0", command = [program, "bridge", "zookeeper"] } = options;
   const environment = { HOLDFAST_ENDPOINTS: urls.join(), ...options.environment };
   const bridge = startFile(process.execPath, [...command, address], { environment });
-  const line = await bridge.waitForOutput("stdout", /^listening for ZooKeeper clients on .*\n/);
+  const line = await bridge.waitForOutput("stdout", /^clients of ZooKeeper can connect to .*\n/);
   return { ...bridge, address: line.trim().split(" ").at(-1) ?? "" };
 }

@@ -60,6 +60,7 @@ export const errors = {
   badArguments: -8,
   noNode: -101,
   noAuth: -102,
+  badVersion: -103,
   invalidAcl: -114,
 } as const;
 export const flags = { ephemeral: 1, sequential: 2, container: 4 } as const;
