@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import os
 import ssl
+import time
 
 from ._errors import HoldfastError
+
+# Checking the files costs two system calls, each of which hands the GIL to another thread.
+_CHECK_SECONDS = 1.0
 
 
 class Credentials:
@@ -13,15 +17,21 @@ class Credentials:
         self._token, self._ca, self._token_file = token, ca, token_file
         self._loaded: tuple[list[int], ssl.SSLContext | None, str] | None = None
         self._system_tls: ssl.SSLContext | None = None
+        self._check_at = 0.0
 
     def current(self, origin: str) -> tuple[ssl.SSLContext | None, str]:
         """Returns the TLS context, if `origin` needs one, and the token, which may be empty."""
-        _, tls, token = self.load()
+        loaded = self._loaded
+        _, tls, token = self.load() if loaded is None or time.monotonic() >= self._check_at else loaded
         if not origin.startswith("https:"):
             return None, token
         if tls is None:  # Loading the system's CAs is slow, so it waits until they are needed.
             tls = self._system_tls = self._system_tls or ssl.create_default_context()
         return tls, token
+
+    def expire(self) -> None:
+        """Makes the next request check the files, which may have been replaced since the last check."""
+        self._check_at = 0.0
 
     def load(self) -> tuple[list[int], ssl.SSLContext | None, str]:
         try:
@@ -29,6 +39,7 @@ class Credentials:
             if self._loaded is None or times != self._loaded[0]:
                 tls = ssl.create_default_context(cafile=self._ca) if self._ca else None
                 self._loaded = times, tls, self._read_token()
+            self._check_at = time.monotonic() + _CHECK_SECONDS
         except (OSError, ValueError) as error:
             # The file may be half written. The next request tries again.
             if self._loaded is None:

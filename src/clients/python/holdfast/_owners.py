@@ -9,8 +9,8 @@ because a false rejection is worse than a wait that times out.
 from __future__ import annotations
 
 import asyncio
+import itertools
 import threading
-import uuid
 from types import FrameType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from ._hold import Hold
 
 _OWNER_LENGTH_MAX = 128
+_owner_numbers = itertools.count(1)
 
 
 class Caller(NamedTuple):
@@ -74,7 +75,7 @@ registry = Registry()
 
 class Owner:
     def __init__(self) -> None:
-        self.id = str(uuid.uuid4())
+        self.id = f"o{next(_owner_numbers)}"  # Only private sessions use it, so it is unique in the session.
         # The frame and lock names of each claim that the cluster may still count as this owner's. A frame
         # is identified without a reference, which would keep an abandoned generator from being finalized.
         self._claims: dict[object, tuple[object, frozenset[str]]] = {}

@@ -6,6 +6,7 @@ import json
 import os
 import queue
 import socket
+import ssl
 import time
 from typing import Callable
 
@@ -91,4 +92,13 @@ class Transport:
         headers = {"accept": "application/json", **request.headers}
         if token:
             headers["holdfast-token"] = token
-        return pool.send(origin, tls, request._replace(headers=headers), tick)
+        try:
+            response = pool.send(
+                origin, tls, Request(request.method, request.path, headers, request.body), tick
+            )
+        except ssl.SSLError:
+            self._credentials.expire()
+            raise
+        if response.status in (401, 403) and self._credentials.load()[2] != token:
+            return self._send(pool, origin, request, tick)
+        return response
