@@ -94,6 +94,9 @@ describe("the container image", () => {
   const [, command = "[]"] = /^CMD (\[.*\])$/m.exec(readExample("Dockerfile")) ?? [];
   const [file = "", ...args] = JSON.parse(command) as readonly string[];
 
+  /** A new cluster waits one TTL before it bootstraps. The TTL is raised to eight election timeouts. */
+  const shortTtl = "timing: { electionTimeoutMs: 400 }\nsettings: { defaultTtlMs: 1 }\n";
+
   const startContainer = (id: string, config: string, data: string): RunningProcess =>
     startFile(file, args, {
       environment: {
@@ -112,7 +115,7 @@ describe("the container image", () => {
 
   test("initializes its data directory on an empty ext4 volume and reuses it on the next start", async () => {
     const base = await freeBase();
-    const config = writeClusterFile(temporary.path, base);
+    const config = writeClusterFile(temporary.path, base, shortTtl);
     const data = join(temporary.path, "volume");
     mkdirSync(join(data, "lost+found"), { recursive: true });
     for (const message of [`Initialized ${data} for node n1`, `${data} is already initialized`]) {
@@ -131,7 +134,7 @@ describe("the container image", () => {
     );
     const configOf = (count: number): string => {
       const path = join(temporary.path, `cluster-of-${count}.yaml`);
-      writeFileSync(path, `clusterName: volumes\nmembers:\n${entries.slice(0, count).join("")}`);
+      writeFileSync(path, `clusterName: volumes\nmembers:\n${entries.slice(0, count).join("")}${shortTtl}`);
       return path;
     };
     const volumeOf = (id: string): string => join(temporary.path, `volume-of-${id}`);

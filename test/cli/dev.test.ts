@@ -290,7 +290,7 @@ describe("`holdfast dev` with one node", () => {
   const releasedCleanly = { code: 0, signal: null, stderr: expect.stringMatching(/released k/) };
 
   test("makes acquire --keep exit with 90 when another process closes the session", async () => {
-    const sessionId = json((await run(["session", "create", "--ttl", "60s", "-o", "json"], options)).stdout)[
+    const sessionId = json((await run(["session", "create", "--ttl", "10s", "-o", "json"], options)).stdout)[
       "sessionId"
     ];
     const borrowed = start(["acquire", "m", "--keep", "--session", String(sessionId)], options);

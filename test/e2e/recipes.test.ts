@@ -20,7 +20,7 @@ let temporary: ReturnType<typeof temporaryDirectory>;
 const tools = createTools(() => cluster);
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ inProcess: true, size: 1 });
+  cluster = await startShortCluster({ inProcess: true, size: 1, defaultTtlMs: 8_000 });
   temporary = temporaryDirectory();
 });
 

@@ -18,14 +18,16 @@ import { Cluster, type ClusterOptions } from "./cluster.ts";
 /** The minimum TTL of this cluster: eight election timeouts. */
 export const shortTtl = "2s";
 
-export function startShortCluster(
-  options: Pick<ClusterOptions, "inProcess" | "size"> = {},
-): Promise<Cluster> {
+export function startShortCluster({
+  defaultTtlMs = 15_000,
+  ...options
+}: Pick<ClusterOptions, "inProcess" | "size"> & { readonly defaultTtlMs?: number } = {}): Promise<Cluster> {
   const edit = (yaml: string): string =>
     yaml
       .replace("tickMs: 50", "tickMs: 25")
       .replace("heartbeatMs: 100", "heartbeatMs: 50")
       .replace("electionTimeoutMs: 750", "electionTimeoutMs: 250")
+      .replace("defaultTtlMs: 15000", `defaultTtlMs: ${defaultTtlMs}`)
       .replace("lockDelayMs: 5000", "lockDelayMs: 1000");
   return Cluster.start({ ...options, edit });
 }

@@ -14,7 +14,7 @@ const tools = createTools(() => cluster);
 const { runInProcess, lock, name, request } = tools;
 
 beforeAll(async () => {
-  cluster = await startShortCluster({ inProcess: true, size: 1 });
+  cluster = await startShortCluster({ inProcess: true, size: 1, defaultTtlMs: 8_000 });
 });
 afterEach(() => tools.clean());
 afterAll(() => cluster.destroy());

@@ -58,16 +58,17 @@ describe("the lease keeper", () => {
 
   test("can be restarted after an abort, and propagates an exception from its transport", async () => {
     let count = 0;
+    const controller = new AbortController();
     const { keeper } = keeperWith(async (request) => {
       count++;
-      if (count === 1) return neverRespond(request);
+      if (count === 1) {
+        setImmediate(() => controller.abort());
+        return neverRespond(request);
+      }
       if (count === 2) return { kind: "granted", grant: { ...grant, renewAfterMs: 1 } };
       throw new Error("a bug");
     });
-    const controller = new AbortController();
-    const first = keeper.keep(controller.signal, () => {
-      if (count === 1) controller.abort();
-    });
+    const first = keeper.keep(controller.signal, () => {});
     expect((await first).phase).toBe("healthy");
 
     await expect(keeper.keep(new AbortController().signal, () => {})).rejects.toThrow("a bug");
