@@ -32,6 +32,9 @@ const shared = {
   isolate: false,
   server: { deps: { external: [/\/dist\//] } },
   setupFiles: ["./test/support/seed.ts"],
+  // Node.js 20 parses these certificates at startup, which can double the startup time of every process that
+  // a test spawns. The tests connect only to loopback addresses, with their own CAs.
+  env: { NODE_EXTRA_CA_CERTS: "" },
   // On a busy machine, a polled condition may take long to become true.
   expect: { poll: { timeout: 60_000 } },
 };

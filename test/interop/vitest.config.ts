@@ -9,5 +9,7 @@ export default systemProjectWith({
   include: ["test/interop/**/*.test.ts"],
   reporters: ["default", "./test/support/reporter.ts"],
   globalSetup: ["./test/interop/install.ts"],
+  // Some of these tests download packages, which may need the host's extra CAs.
+  env: {},
   maxWorkers: 1,
 });
