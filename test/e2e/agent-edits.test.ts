@@ -103,7 +103,7 @@ describe("two agents with clones of one repository", () => {
     expect(await edit("ann", shop, join(shop, "src/a.ts"))).toMatchObject(allowed);
     const rejected = await edit("ben", clone, join(clone, "src/a.ts"));
     expect(rejected).toMatchObject({ code: 2, stdout: "" });
-    expect(rejected.stderr).toMatch(/^You do NOT hold the lock on src\/a\.ts, so this edit was blocked\.$/m);
+    expect(rejected.stderr).toMatch(/^The lock on src\/a\.ts is NOT yours, so this edit was blocked\.$/m);
     expect(rejected.stderr).toMatch(
       /^- "agent ann of .+ in \/.+" has held "src\/a\.ts" for \d+s: "edits it"$/m,
     );
@@ -297,7 +297,7 @@ describe("an agent that uses both the hook and the MCP tools", () => {
         /^You already hold the lock on src\/a\.ts, because you edited/,
       );
       expect((await callTool(tool, "src", "ann")).text).toMatch(
-        /^You do NOT hold the lock on all of src, .*: src\/a\.ts\. /,
+        /^The lock on all of src is NOT yours, .*: src\/a\.ts\. /,
       );
     }
     expect((await callTool("take_lock", "src/a.ts", "ben")).text).toMatch(

@@ -163,7 +163,7 @@ function formatRejection(rejection: EditRejection): string {
 function conflictLines(rejection: Exclude<EditRejection, { kind: "ended" }>): readonly string[] {
   if (rejection.kind === "taken")
     return [
-      `You do NOT hold the lock on ${plain(rejection.resource.shown)}, so this edit was blocked.`,
+      `The lock on ${plain(rejection.resource.shown)} is NOT yours, so this edit was blocked.`,
       ...situationLines(rejection.situation),
     ];
   const { files, availableInMs } = rejection;

@@ -281,7 +281,7 @@ async function take(
   const { shown, warning } = resource;
   switch (outcome.kind) {
     case "failed": {
-      const text = `You do NOT hold the lock on ${shown}. Do not touch it.\n${outcome.reason}`;
+      const text = `The lock on ${shown} is NOT yours. Do not touch what it protects.\n${outcome.reason}`;
       return { text, fields: { state: "failed", what: shown }, isError: true };
     }
     case "taken": {
@@ -299,7 +299,7 @@ async function take(
         ? `You hold ${other}, which is inside ${shown}. Release that lock first, then lock ${shown}.`
         : `You are waiting for ${other}, which overlaps with ${shown}. Keep waiting, or cancel the wait with release_lock.`;
       return {
-        text: `You do NOT hold the lock on ${shown}. ${text}`,
+        text: `The lock on ${shown} is NOT yours. ${text}`,
         fields: { state: "refused", what: shown },
       };
     }
@@ -338,7 +338,7 @@ function ownEditResult({ shown }: AgentResource, others: readonly OtherHolder[])
     const text = `You already hold the lock on ${shown}, because you edited it. You keep it until you finish.`;
     return { text, fields: { state: "yours", what: shown } };
   }
-  const text = `You do NOT hold the lock on all of ${shown}, because you already locked files in it by editing them: ${files.slice(0, namedMax).join(", ")}. You do not need a directory lock: each edit locks its file automatically.`;
+  const text = `The lock on all of ${shown} is NOT yours, because you already locked files in it by editing them: ${files.slice(0, namedMax).join(", ")}. You do not need a directory lock: each edit locks its file automatically.`;
   return { text, fields: { state: "refused", what: shown } };
 }
 
@@ -353,7 +353,7 @@ async function deniedResult(agent: Agent, resource: AgentResource, untilMs: numb
     ? `- call wait_for_lock again within ${keptMs / 1000} seconds to keep your queue position;`
     : "- wait for it with wait_for_lock;";
   const text = [
-    `You do NOT hold the lock on ${shown}${isAwaited ? " yet" : ""}. Do not touch it.`,
+    `The lock on ${shown} is NOT yours${isAwaited ? " yet" : ""}. Do not touch what it protects.`,
     ...lines,
     "You can:",
     wait,

@@ -66,7 +66,7 @@ describe("two agents", () => {
     expect(taken).toMatchObject(isYours);
     expect(rejected).toMatchObject(isRejected);
     expect(rejected.fields["others"]).toMatchObject([{ what: "src/api/routes.ts", why: "add a route" }]);
-    expect(rejected.text).toMatch(/^You do NOT hold the lock on src\/api\/routes\.ts\./);
+    expect(rejected.text).toMatch(/^The lock on src\/api\/routes\.ts is NOT yours\./);
     expect(rejected.text).toMatch(
       /- "ann \(.+, pid \d+\)" has held "src\/api\/routes\.ts" for \w+: "add a route"/,
     );
@@ -571,7 +571,7 @@ describe("the `holdfast mcp` process", () => {
       expect(response.isError).toBe(true);
       expect(response.text).toContain("holdfast dev");
     }
-    expect(taken.text).toMatch(/^You do NOT hold the lock on src\. Do not touch it/);
+    expect(taken.text).toMatch(/^The lock on src is NOT yours\. Do not touch /);
     await dan.close();
   });
 });
