@@ -146,10 +146,10 @@ function sessionParameters(id: RouteId, { body }: Route): readonly Parameter[] {
   if (session === undefined) return [];
   const isInBody = body?.properties?.["sessionId"] !== undefined;
   const description =
-    session === "taken"
+    session === "optional"
       ? "ID of the calling session, if any."
       : "ID of the calling session; keep it secret. May be sent in the body instead.";
-  const required = session === "needed" && !isInBody;
+  const required = session === "required" && !isInBody;
   return [
     {
       name: "Holdfast-Session",

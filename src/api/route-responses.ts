@@ -18,11 +18,8 @@ export interface RouteResponses {
    * `no-leader` or `overloaded`.
    */
   readonly by: "write" | "read" | "node" | "process";
-  /**
-   * `needed` means that the request must identify a session, in the Holdfast-Session header or in the body.
-   * `taken` means that the header is optional.
-   */
-  readonly session?: "needed" | "taken";
+  /** Whether the request must identify a session, in the Holdfast-Session header or in the body. */
+  readonly session?: "required" | "optional";
 }
 
 const sessionCodes = ["not-found", "session-expired"] as const;
@@ -53,21 +50,21 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
   "list-sessions": { ok: { 200: "Sessions" }, codes: [], by: "read" },
   "get-session": { ok: { 200: "Session" }, codes: sessionCodes, by: "read" },
   "keep-alive": { ok: { 200: "KeepAlive" }, codes: sessionCodes, by: "write" },
-  "close-session": { ok: { 200: "EndedSession" }, codes: sessionCodes, by: "write", session: "taken" },
+  "close-session": { ok: { 200: "EndedSession" }, codes: sessionCodes, by: "write", session: "optional" },
   "kill-session": {
     ok: { 200: "EndedSession" },
     codes: [...sessionCodes, "config-conflict"],
     by: "write",
   },
   "get-session-claims": { ok: { 200: "SessionClaims" }, codes: sessionCodes, by: "read" },
-  "acquire-lock": { ok: claimResponses, codes: acquireCodes, by: "write", session: "needed" },
+  "acquire-lock": { ok: claimResponses, codes: acquireCodes, by: "write", session: "required" },
   "list-locks": { ok: { 200: "Locks" }, codes: [], by: "read" },
   "get-lock": { ok: { 200: "Lock" }, codes: ["kind-mismatch"], by: "read" },
   "acquire-semaphore": {
     ok: claimResponses,
     codes: [...acquireCodes, ...permitCodes],
     by: "write",
-    session: "needed",
+    session: "required",
   },
   "get-oldest": { ok: { 200: "Oldest" }, codes: [], by: "read" },
   // A node redirects this request only if it does not know the caller's permissions yet.
@@ -84,24 +81,24 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
     codes: ["not-found", "kind-mismatch", "in-use"],
     by: "write",
   },
-  claim: { ok: claimResponses, codes: [...acquireCodes, ...permitCodes], by: "write", session: "needed" },
+  claim: { ok: claimResponses, codes: [...acquireCodes, ...permitCodes], by: "write", session: "required" },
   "get-claim": {
     ok: { 200: "Claim", 202: "WaitingClaim" },
     codes: ["not-found", "already-held", "claim-ended"],
     by: "read",
-    session: "taken",
+    session: "optional",
   },
   "release-claim": {
     ok: { 200: "EndedClaim" },
     codes: [...sessionCodes, "not-holder", "claim-lost", "claim-conflict"],
     by: "write",
-    session: "needed",
+    session: "required",
   },
   "shrink-claim": {
     ok: { 200: "HeldClaim" },
     codes: [...sessionCodes, "not-holder", "claim-ended", "claim-lost"],
     by: "write",
-    session: "needed",
+    session: "required",
   },
   "write-note": {
     ok: { 200: "HeldClaim" },
@@ -115,13 +112,13 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
       "quota",
     ],
     by: "write",
-    session: "needed",
+    session: "required",
   },
   "reserve-note": {
     ok: { 200: "NoteReservation" },
     codes: [...sessionCodes, "not-holder", "claim-lost", "config-conflict", "quota"],
     by: "write",
-    session: "needed",
+    session: "required",
   },
   "list-notes": { ok: { 200: "Notes" }, codes: [], by: "read" },
   "remove-notes": { ok: { 200: "RemovedNotes" }, codes: ["config-conflict"], by: "write" },
@@ -134,10 +131,10 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
     ok: { 200: "HeldClaim" },
     codes: ["not-found", "not-holder", "claim-ended", "claim-lost"],
     by: "read",
-    session: "needed",
+    session: "required",
   },
   "check-sequencers": { ok: { 200: "Check" }, codes: [], by: "read" },
-  batch: { ok: { 200: "Batch" }, codes: [], by: "write", session: "taken" },
+  batch: { ok: { 200: "Batch" }, codes: [], by: "write", session: "optional" },
   connect: { ok: {}, codes: ["upgrade-required"], by: "read" },
   // Only a node that has been removed from the cluster redirects this request.
   "get-cluster": { ok: { 200: "Cluster" }, codes: ["not-leader", "overloaded"], by: "node" },

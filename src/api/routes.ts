@@ -244,7 +244,7 @@ export const routes = {
     verb: "note",
     query: noQuery,
     body: noteBody,
-    summary: "Write the note of an exclusively held lock, for the next holder",
+    summary: "Write the note on an exclusively held lock, for the next holder",
   },
   "reserve-note": {
     method: "POST",

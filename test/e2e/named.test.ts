@@ -82,7 +82,7 @@ test("overlapping jobs of a named holder keep the lock when the first of them en
   expect(await lock(lockName)).toMatchObject({ state: "free" });
 });
 
-test("a named holder's jobs exit with 90 after a lost lock, until `release --as` acknowledges the loss", async () => {
+test("after a named holder loses a lock, its later jobs exit with 90 until `release --as` acknowledges the loss", async () => {
   const [lockName, holder] = [name(), name()];
   await command("acquire", lockName, "--as", holder, "--ttl", "1m", "--lock-delay", "0");
   const held = await holderOf(lockName);

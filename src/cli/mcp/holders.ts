@@ -126,7 +126,7 @@ export class HolderLookup {
   async ofFiles(paths: readonly string[]): Promise<readonly OtherHolder[]> {
     const { resolver } = this.#options;
     const { lock: root, above } = resolver.exactly(resolver.root);
-    // The list request silently omits locks that the caller may not read. Fetch the root directory's lock
+    // The list request silently omits locks that the caller cannot access. Fetch the root directory's lock
     // first, so that missing permissions cause an error.
     const around = await Promise.all([...above, root].map((name) => this.#view(name)));
     const held = around.filter(({ mode }) => mode === "exclusive");

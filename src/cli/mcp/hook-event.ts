@@ -15,7 +15,7 @@ export type HookEvent =
       readonly folder: string;
       readonly paths: readonly string[];
     }
-  /** The agent is calling a lock tool of `holdfast mcp` with this `agent` argument. */
+  /** A call to one of the MCP server's locking tools. `agent` is the call's argument of that name. */
   | { readonly kind: "lock"; readonly name: string; readonly agent: unknown }
   /** The agent and its subagents have finished. */
   | { readonly kind: "end"; readonly name: string }

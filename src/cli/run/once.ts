@@ -51,7 +51,7 @@ export async function isDue(check: {
   const { kind, note } = found;
   const reset = `holdfast run ${shellQuote(lock)} -- holdfast note ''`;
   if (kind === "not-a-number") {
-    const detail = `--newer requires a numeric note, but the note of ${printable(lock)} is ${shellQuote(formatNoteLine(note))}.\nIf the note is no longer needed, remove it: ${reset}`;
+    const detail = `--newer requires a numeric note, but the note on ${printable(lock)} is ${shellQuote(formatNoteLine(note))}.\nIf the note is no longer needed, remove it: ${reset}`;
     throw new CliError({ exitCode: exitCodes.usage, code: "invalid", detail });
   }
   if (kind === "superseded") {

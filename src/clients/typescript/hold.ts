@@ -422,7 +422,7 @@ type HeldLockView = Extract<HeldClaimView["resources"][number], { readonly lock:
 
 function noteOf({ lock, note = "", noteOmitted }: HeldLockView): string {
   if (noteOmitted !== true) return note;
-  const detail = `The note of ${lock} did not fit in the response. Acquire fewer locks together, or read it with GET /v1/locks/{name}.`;
+  const detail = `The note on ${lock} did not fit in the response. Acquire fewer locks together, or read it with GET /v1/locks/{name}.`;
   throw new RefusedError({ code: "note-omitted", detail });
 }
 

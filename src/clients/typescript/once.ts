@@ -63,7 +63,7 @@ export function once<T>(
 async function runJob<T>(hold: Hold, job: Job, work: Work<T>): Promise<OnceResult<T>> {
   const check = await hold.checkJob(job);
   if (check.kind === "not-a-number") {
-    const detail = `The note of ${hold.name} is ${JSON.stringify(check.note)}, which is not a number. Remove it with lock.write("").`;
+    const detail = `The note on ${hold.name} is ${JSON.stringify(check.note)}, which is not a number. Remove it with lock.write("").`;
     throw new RefusedError({ code: "invalid", detail });
   }
   if (check.kind !== "due") return { ran: false, note: check.note };

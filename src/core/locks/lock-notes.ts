@@ -63,8 +63,8 @@ function noteAfterWrite(
 }
 
 /**
- * Reports whether the job has already run. If not, reserves space so that `text` can be written at any time
- * during the hold. Idempotent.
+ * Reports whether the job has already run. If not, reserves quota for its completion note, `text`, so that
+ * recording the job cannot fail later in the hold. Idempotent.
  */
 export function reserveNote(state: LockState, command: ReserveNoteCommand): Outcome {
   const target = targetOf(state, command);

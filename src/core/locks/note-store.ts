@@ -43,7 +43,7 @@ export function erasedNote(note: LockNote): LockNote {
   return { ...note, text: "", keys: undefined, isProgress: undefined };
 }
 
-/** Releases the note reservations on a hold's resources when the hold ends. */
+/** Frees the quota that a hold reserved for writing notes. Called when the hold ends. */
 export function endReservations(state: LockState, resources: readonly ClaimedResource[]): void {
   if (state.notes.size === 0) return;
   for (const { resource, mode } of resources) {

@@ -33,7 +33,7 @@ export interface Change {
   readonly reason: ClaimEndReason | undefined;
   /** The reason that the operator gave for ending the claim. */
   readonly note: string | undefined;
-  /** Set if an operator is revoking the hold: the time that the holder has left. */
+  /** Set if an operator is revoking the hold: the holder's remaining time. */
   readonly leftMs: number | undefined;
   /** The new note text, if the holder wrote a note on the lock named in `asked`. */
   readonly noted: string | undefined;

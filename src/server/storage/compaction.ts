@@ -23,10 +23,10 @@ const reclaimBytesMin = 8 * 1024 * 1024;
 const chunkBytesMax = 64 * 1024 * 1024;
 
 /**
- * Returns the dummy key that the given durable write deletes. The key never exists; deleting it ensures that
- * a manual compaction finishes under a high write rate. LevelDB keeps compacting as long as new tables appear
- * with higher keys than those already compacted. Each write deletes a lower dummy key than the one before, so
- * a new table's highest key is never higher than an older table's.
+ * Returns the dummy key that the given durable write deletes. A manual compaction in LevelDB continues while
+ * new tables extend beyond the range that it has compacted, so it might never finish under constant writes.
+ * The dummy key's tombstone is the highest key in each table, and it decreases with every write, so a new
+ * table never extends beyond an older one.
  */
 export function compactionBound(step: number): Uint8Array {
   return entryKey(Number.MAX_SAFE_INTEGER - step);

@@ -48,7 +48,7 @@ describe("the divergence check", () => {
     expect(applied(installed, spanEntries + 1, 2 * spanEntries)?.index).toBe(2 * spanEntries);
   });
 
-  it("marks this node as diverged if a quorum disagrees, in any hash arrival order", () => {
+  it("marks this node as diverged if a quorum disagrees, regardless of the order in which hashes arrive", () => {
     for (const isFirst of [true, false]) {
       const check = new DivergenceCheck("n1");
       const right = differing(applied(new DivergenceCheck("n2"), 1, spanEntries));

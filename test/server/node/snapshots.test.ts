@@ -208,7 +208,7 @@ describe("snapshot creation by log replay", () => {
     expect(String((disk.make(120, 300) as { error?: Error }).error)).toContain("120 is no longer readable");
   });
 
-  it("is cancelled instead of failing if a snapshot install removed its base snapshot", () => {
+  it("is cancelled without an error if its base has been replaced by a snapshot from the leader", () => {
     disk.make(0, 100);
     disk.damage(100);
     const cancelled: EntrySource = (_from, take) => take(undefined);

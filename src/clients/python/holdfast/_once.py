@@ -64,7 +64,7 @@ class Job:
             return note == self._note
         number = _parse_number(note)
         if number is None:
-            text = f'The note of {hold.name} is {note!r}, which is not a number. Remove it with write("").'
+            text = f'The note on {hold.name} is {note!r}, which is not a number. Remove it with write("").'
             raise HoldfastError("invalid", text)
         return number >= self._number
 

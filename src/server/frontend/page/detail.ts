@@ -26,7 +26,7 @@ import { type Child, part, type Tree } from "./vdom.ts";
 
 /**
  * Renders a lock or semaphore. `revokeStatus` is the result of the last revocation attempt. It is undefined
- * if the caller may not revoke holds.
+ * if the caller is not allowed to revoke holds.
  */
 export function namePage(item: NamedView, changes?: readonly FeedEventView[], revokeStatus?: string): Child {
   const { holders, queue = [], queueLength } = item;

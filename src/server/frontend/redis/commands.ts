@@ -27,7 +27,7 @@ type Lease = number | "none" | "kept";
 
 export interface KeySpace {
   /**
-   * Returns the key's state. Throws an ErrorReply if the client may not read the key. With `isToChange`, the
+   * Returns the key's state. Throws an ErrorReply if the client cannot access the key. With `isToChange`, the
    * client needs write permission.
    */
   get(key: string, isToChange?: boolean): KeyEntry;

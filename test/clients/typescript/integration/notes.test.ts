@@ -214,7 +214,7 @@ it("reading a note that did not fit in the response throws instead of returning 
   for (const name of names) await many.write("\u0001".repeat(4_000), name);
 
   expect(many.note).toHaveLength(4_000);
-  expect(() => many.notes).toThrow(/The note of many\/\d+ did not fit in the response/);
+  expect(() => many.notes).toThrow(/The note on many\/\d+ did not fit in the response/);
 });
 
 it("a newly elected leader reads the previous leader's note", async () => {

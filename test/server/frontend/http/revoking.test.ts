@@ -110,7 +110,7 @@ it("a revocation requires a live claim and the operate role on its name", async 
   expect(statusOf(await revoke("over", { reason: "a\nb" }))).toEqual([422, "invalid"]);
 });
 
-it("every claim route treats a claim as unknown if the caller may not read its names", async () => {
+it("every claim route treats a claim as unknown if the caller is not allowed to read its names", async () => {
   const secured = await startServer({ http: { access: () => securedAccess } });
   const send = (token: string, method: string, path: string, body?: object): Promise<ApiTestResponse> =>
     secured.request(method, path, body, { "holdfast-token": token });

@@ -79,7 +79,7 @@ it("a lock's wait-for chain includes only names that the caller may read, and a 
   });
 });
 
-it("a deadlock error hides the parts of the cycle that the caller may not read", async () => {
+it("a deadlock error hides the parts of the cycle that the caller is not allowed to read", async () => {
   const grants = [{ role: "acquire", names: "own/" }];
   const { token } = (await send("PUT", "/v1/tokens/own", { grants })).body as { readonly token: string };
   const mine = (await send("POST", "/v1/sessions", { ttlMs: 60_000 }, token)).body["sessionId"];

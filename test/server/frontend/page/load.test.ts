@@ -52,7 +52,7 @@ describe("an item that the status page cannot load", () => {
     }
   });
 
-  it("is not reported as an ended session if the caller may not read sessions", async () => {
+  it("is explained by the missing permission if it is a session and the caller lacks the read role", async () => {
     const unknown = { code: "not-found", detail: "No session with this ID exists." };
 
     expect(await missingMessage(session, 404, unknown, "a/*")).toBe(

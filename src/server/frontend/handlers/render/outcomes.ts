@@ -259,8 +259,8 @@ function deadlock(claim: Claim, rejection: ClaimRejection, view: View, budget?: 
   const blockedBy = obstacleView(claim, rejection, view, budget).blockedBy.map((shown, i) => {
     const heldAt = rejection.blockedBy[i]?.heldAt;
     if (shown.name !== undefined) return shown;
-    // Omit the claim ID, because the caller may not read this resource name. The ID could be used to look up
-    // the claim.
+    // The caller has no permission to read this resource. Omit the claim ID too, because looking it up would
+    // reveal the resource's name.
     const held = heldAt === undefined ? undefined : { heldMs: Math.max(0, view.clusterTimeMs - heldAt) };
     return { ...shown, claimId: "", ...held };
   });

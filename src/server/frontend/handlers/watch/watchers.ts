@@ -47,7 +47,7 @@ export const watchersMax = 1_000;
 
 /** Changes within this window are delivered together, because many locks are held only briefly. */
 const gatherMs = 20;
-/** Maximum work between pauses. */
+/** Scanning yields to other requests after this much work, measured in response characters. */
 const workMax = 400_000;
 /**
  * Maximum work per millisecond across all watchers, enforced by pausing. This is under 10% of one CPU core.
