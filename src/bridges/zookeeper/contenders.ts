@@ -37,7 +37,7 @@ export function contenderAt(path: string): Contender | undefined {
 /**
  * Returns the contenders that hold the lock according to their recipe: the first writer, or the readers
  * before it. Only they may claim the Holdfast lock. Any other would hold it while it waits for an earlier
- * contender.
+ * contender. `leaving` is the path of a contender to ignore, because it has released the lock.
  */
 export function leadersOf(tree: Tree, parent: string, leaving?: string): readonly Contender[] {
   const paths = Array.from(tree.childrenOf(parent), (name) => `${parent}/${name}`);

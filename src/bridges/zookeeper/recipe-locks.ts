@@ -85,6 +85,10 @@ export class RecipeLocks {
     const paths = [...this.#tree.ephemeralsOf(this.#lease.sessionId)];
     for (const parent of new Set(paths.flatMap((path) => contenderAt(path)?.parent ?? [])))
       for (const contender of leadersOf(this.#tree, parent)) this.maybeClaim(contender);
+    // A contender that is not first keeps a claim from an early hand-off. It would soon reuse the claim's ID,
+    // and that acquire could overtake a release.
+    for (const contender of paths.flatMap((path) => contenderAt(path) ?? []))
+      if (this.#inherited.has(this.#tree.nodes.get(contender.path)?.czxid ?? -1)) this.maybeClaim(contender);
     for (const [czxid, attempt] of this.#inherited) this.#release({ czxid, attempt });
     this.#inherited.clear();
   }
@@ -94,7 +98,7 @@ export class RecipeLocks {
     this.#isStopped = true;
   }
 
-  /** Claims the lock for a contender that is first, if it belongs to this session. */
+  /** Claims the lock for a contender that is first or about to be, if it belongs to this session. */
   maybeClaim(contender: Contender): void {
     const node = this.#tree.nodes.get(contender.path);
     if (node?.owner !== this.#lease.sessionId || this.#claims.has(contender.path)) return;

@@ -234,6 +234,28 @@ describe("a recipe's lock", () => {
     await expect.poll(() => holdersOf("moved")).toEqual(["lock-0000000001"]);
   });
 
+  it("stays with the next contender if the bridge dies before the holder's delete is committed", async () => {
+    const doomed = await startBridge(cluster.urls);
+    const [holder, next] = [await open(doomed.address), await open(doomed.address)];
+    const path = await contend(holder, "/kept");
+    await contend(next, "/kept");
+    await holder.call(calls.getChildren("/kept"));
+    const unblock = await blockCommits();
+    holder.call(calls.delete(path)).catch(() => undefined);
+    await expect.poll(() => holdersOf("kept")).toEqual(["lock-0000000002"]);
+    const { holders } = await get<LockView>("locks/kept");
+    doomed.child.kill("SIGKILL");
+    await doomed.ended;
+    await unblock();
+
+    await next.connect(second);
+    await holder.connect(second);
+    await holder.call(calls.delete(path));
+
+    expect((await next.call(calls.getChildren("/kept"))).children).toEqual(["lock-0000000002"]);
+    expect((await get<LockView>("locks/kept")).holders).toMatchObject([{ fence: holders[0]?.fence }]);
+  });
+
   it("waits for a Holdfast client across a move to another bridge, and then excludes it", async () => {
     const client = await open(first);
     const ours = await holdfast.lock("shared");
