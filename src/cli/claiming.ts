@@ -8,6 +8,7 @@
 import type { ClaimView, HeldClaimView, WaitingClaimView } from "../api/types.ts";
 import { present } from "../base/assert.ts";
 import { printable } from "../base/printable.ts";
+import { shellQuote } from "../base/shell-quote.ts";
 import { sleep } from "../clients/typescript/abort.ts";
 import { acquire, waitMsMaxIn } from "../clients/typescript/acquire.ts";
 import type { AcquireRequest } from "../clients/typescript/acquire-request.ts";
@@ -28,7 +29,7 @@ import { type BaseSessionOptions, ClientSession, isScopedClaim } from "../client
 import { apiFailure, mustSucceed, rejectionFailure, type TypedResponse } from "./api-failure.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
 import { type ApiResponse, type HttpClient, withOutageAdvice } from "./http-client.ts";
-import { formatBlockers, formatLapse, formatSessionEnd, shellQuote } from "./messages.ts";
+import { formatBlockers, formatLapse, formatSessionEnd } from "./messages.ts";
 
 export interface CliSessionOptions {
   readonly ttlMs: number | undefined;

@@ -3,9 +3,9 @@
  * fixed choices. Completion never queries a cluster.
  */
 import { type Command, Option } from "commander";
+import { shellQuote } from "../base/shell-quote.ts";
 import type { Invocation } from "./declare.ts";
 import { usageError } from "./exit-codes.ts";
-import { shellQuote } from "./messages.ts";
 
 export const shells = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof shells)[number];

@@ -13,6 +13,7 @@ import type {
 import { unreachable } from "../base/assert.ts";
 import { formatDuration } from "../base/duration.ts";
 import { printable } from "../base/printable.ts";
+import { shellQuote } from "../base/shell-quote.ts";
 import type { LeaseEnd, LeaseOver } from "../clients/typescript/lease.ts";
 import { type ProblemBody } from "../clients/typescript/responses.ts";
 
@@ -211,9 +212,4 @@ function describeChange(change: FeedEventView, who: string): string {
 /** Formats a note on one line, with newlines and tabs escaped. */
 export function formatNoteLine(note: string): string {
   return printable(note.replaceAll("\n", "\\n").replaceAll("\t", "\\t"));
-}
-
-/** Quotes a string as a single shell word. */
-export function shellQuote(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`)}'`;
 }

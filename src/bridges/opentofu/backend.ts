@@ -5,6 +5,7 @@
  */
 import { encodeLockName } from "../../api/names.ts";
 import type { LockView, SessionView } from "../../api/types.ts";
+import { shellQuote } from "../../base/shell-quote.ts";
 import type { ApiResponse } from "../../clients/typescript/attempt.ts";
 import { failureOf } from "../../clients/typescript/claims.ts";
 import { expectView, LockLostError, NotAcquiredError } from "../../clients/typescript/errors.ts";
@@ -137,7 +138,7 @@ export class Backend {
     throw new Rejection(
       409,
       `${folder.pathOf(name)} ${problem}. Use the bridge that has the state, or restore the file. To accept ` +
-        `this folder as it is, run: holdfast run '${lockNameOf(name).replaceAll("'", "'\\''")}' -- holdfast note ''`,
+        `this folder as it is, run: holdfast run ${shellQuote(lockNameOf(name))} -- holdfast note ''`,
     );
   }
 

@@ -4,6 +4,7 @@
  * reports immediately if the lock is lost.
  */
 import type { ResourceView } from "../../api/types.ts";
+import { shellQuote } from "../../base/shell-quote.ts";
 import { untilAborted } from "../../clients/typescript/abort.ts";
 import { endClaim } from "../../clients/typescript/long-poll.ts";
 import { ownerOf } from "../../clients/typescript/named-session.ts";
@@ -24,7 +25,7 @@ import {
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
-import { age, formatLeaseLoss, formatNoteLine, formatWaiting, shellQuote } from "../messages.ts";
+import { age, formatLeaseLoss, formatNoteLine, formatWaiting } from "../messages.ts";
 import { checkTarget, holderOf, lockNameOf, sessionIdOf, type TargetOptions, wantedOf } from "../operands.ts";
 import { type Output, properties } from "../output.ts";
 import { type StopReason, watchForStop } from "../signals.ts";

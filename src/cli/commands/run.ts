@@ -5,6 +5,7 @@
  */
 
 import { printable } from "../../base/printable.ts";
+import { shellQuote } from "../../base/shell-quote.ts";
 import { sleep } from "../../clients/typescript/abort.ts";
 import type { Hold } from "../../clients/typescript/hold.ts";
 import { type JobHold, recordJob } from "../../clients/typescript/jobs.ts";
@@ -14,7 +15,7 @@ import { type HeldClaim, sessionLost } from "../claiming.ts";
 import type { Invocation } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
-import { age, formatNoteLine, shellQuote } from "../messages.ts";
+import { age, formatNoteLine } from "../messages.ts";
 import { Acquisition, enclosingHolder, isKeptByNamedHolder, type RunParts } from "../run/acquisition.ts";
 import { checkCommand, isOnTerminal, startGroup, startWitness } from "../run/child-group.ts";
 import { CoverWatch } from "../run/cover-watch.ts";

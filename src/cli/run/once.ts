@@ -5,11 +5,12 @@
 import { guardNameOf } from "../../api/names.ts";
 import type { HeldClaimView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
+import { shellQuote } from "../../base/shell-quote.ts";
 import { checkJob, type Job, type JobHold } from "../../clients/typescript/jobs.ts";
 import { apiFailure } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
-import { formatNoteLine, shellQuote } from "../messages.ts";
+import { formatNoteLine } from "../messages.ts";
 import { lockNamesOf } from "./nesting.ts";
 import type { RunReport } from "./report.ts";
 

@@ -3,13 +3,14 @@
  * times at which to signal and kill the command. Pure: no clock, processes or requests. docs/reference/run.md
  * describes the same rules.
  */
+
 import { utf8Length } from "../../api/names.ts";
 import { unreachable } from "../../base/assert.ts";
+import { shellQuote } from "../../base/shell-quote.ts";
 import type { Job } from "../../clients/typescript/jobs.ts";
 import type { ClaimStatus } from "../../clients/typescript/lease.ts";
 import { type RequestedResources, wantedName } from "../../clients/typescript/resources.ts";
 import { type CliFailure, exitCodes, usageError } from "../exit-codes.ts";
-import { shellQuote } from "../messages.ts";
 import { checkTarget, lockNameOf, noteOf, type TargetOptions, wantedOf } from "../operands.ts";
 import type { ClientFlags } from "../options.ts";
 import { type EndSignal, type ForwardedName, signalExitCode } from "../signals.ts";
