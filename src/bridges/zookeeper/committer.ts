@@ -95,7 +95,9 @@ export class Committer {
         resolve();
       };
       const timer = setTimeout(end, this.#lingerLeftMs);
-      const stop = this.#tree.listen(() => this.#lingerLeftMs > 0 || end());
+      const stop = this.#tree.listen(() => {
+        if (this.#lingerLeftMs <= 0) end();
+      });
       this.#endLinger = end;
     });
   }

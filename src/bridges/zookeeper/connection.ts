@@ -138,8 +138,11 @@ export class Connection implements Watcher {
     if (!isUnlock || !this.locks.maybeReleaseEarly(request.path)) return result.catch(onlyRejection);
     // The release and the next claim are replicated together with the delete.
     claimLock(parentOf(request.path), request.path);
-    // A rejection closes the connection, so that the client's next one claims the lock again.
-    return result;
+    return result.catch((error: unknown) => {
+      // The node has outlived its claim. Close the connection, so that the next one claims the lock again.
+      if (tree.nodes.has(request.path)) throw error;
+      return onlyRejection(error);
+    });
   }
 
   get #writer(): Writer {

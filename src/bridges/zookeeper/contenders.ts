@@ -48,8 +48,8 @@ export function leadersOf(tree: Tree, parent: string, leaving?: string): readonl
 }
 
 /**
- * Returns true if the request creates an exclusive contender that will have to wait for at least two others. Such a
- * create can share a commit with the holder's delete, instead of delaying that delete with a commit of its own.
+ * Returns true if the request creates an exclusive contender behind at least two others. Such a create can
+ * share a commit with the holder's delete, instead of delaying that delete with a commit of its own.
  */
 export function joinsQueue(tree: Tree, request: WriteRequest): boolean {
   const contender = request.kind === "create" ? contenderAt(`${request.path}0000000000`) : undefined;

@@ -132,9 +132,9 @@ export class RecipeLocks {
   }
 
   /**
-   * Releases a holder's claim without waiting until its node is deleted, because a holder that deletes its node has
-   * left its critical section. Returns false for any other contender: a waiter that has given up may reuse
-   * its node if the delete fails. If the delete fails after a release, the client must reconnect.
+   * Releases a holder's claim before its delete is committed, because a holder that sends a delete has left
+   * its critical section. Returns false for any other contender, because a waiter that has given up may reuse
+   * its node if the delete fails.
    */
   maybeReleaseEarly(path: string): boolean {
     const claim = this.#claims.get(path);
