@@ -82,7 +82,7 @@ export class Committer {
   /** Counts from the oldest write, so that a commit does not linger again when it is retried. */
   get #lingerLeftMs(): number {
     const leftMs = (this.#queue[0]?.submittedAtMs ?? 0) + lingerMsMax - performance.now();
-    return this.#queue.every(({ canLinger }) => canLinger()) ? leftMs : 0;
+    return leftMs > 0 && this.#queue.every(({ canLinger }) => canLinger()) ? leftMs : 0;
   }
 
   /** Resolves when a queued write is urgent, or has waited for `lingerMsMax`. */
