@@ -93,9 +93,7 @@ class Transport:
         if token:
             headers["holdfast-token"] = token
         try:
-            response = pool.send(
-                origin, tls, Request(request.method, request.path, headers, request.body), tick
-            )
+            response = pool.send(origin, tls, request._replace(headers=headers), tick)
         except ssl.SSLError:
             self._credentials.expire()
             raise
