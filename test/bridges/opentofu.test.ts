@@ -2,10 +2,11 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { endAll, run, start, until } from "../cli/process.ts";
-import type { Cluster } from "../e2e/cluster.ts";
+import { endAll, run, start } from "../cli/process.ts";
 import { startShortCluster } from "../e2e/run-harness.ts";
+import type { Cluster } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
+import { until } from "../support/wait.ts";
 
 let cluster: Cluster;
 let port: number;

@@ -4,7 +4,8 @@
 import { chmodSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { run, temporaryDirectory, writeClusterFile } from "./process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { run, writeClusterFile } from "./process.ts";
 
 let directory: ReturnType<typeof temporaryDirectory>;
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ClaimFile, type ClaimRecord, readClaimFile } from "../../src/cli/claim-file.ts";
 import { CliError } from "../../src/cli/exit-codes.ts";
-import { temporaryDirectory } from "./process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 let temporary: ReturnType<typeof temporaryDirectory>;
 let path: string;

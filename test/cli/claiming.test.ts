@@ -3,7 +3,7 @@ import { expect, it, vi } from "vitest";
 import { claim, openSession } from "../../src/cli/claiming.ts";
 import { createHttpClient } from "../../src/cli/http-client.ts";
 import { withServerForEach } from "../clients/typescript/integration/server.ts";
-import { until } from "../server/frontend/http/harness.ts";
+import { until } from "../support/wait.ts";
 
 const setup = withServerForEach();
 const { signal } = new AbortController();

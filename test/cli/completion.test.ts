@@ -5,7 +5,8 @@ import type { Command } from "commander";
 import { describe, expect, test } from "vitest";
 import { completionScript, shells } from "../../src/cli/completion.ts";
 import { createProgram } from "../../src/cli/program.ts";
-import { run, temporaryDirectory } from "./process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { run } from "./process.ts";
 
 const program = createProgram({ argv: [], ended: () => {} }, "0.0.0");
 

@@ -1,7 +1,8 @@
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { formatClusterFileSchema } from "../../src/server/config/json-schema.ts";
-import { run, temporaryDirectory, writeClusterFile } from "./process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { run, writeClusterFile } from "./process.ts";
 
 let temporary: ReturnType<typeof temporaryDirectory>;
 

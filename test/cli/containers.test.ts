@@ -9,14 +9,8 @@ import { parse, parseAllDocuments } from "yaml";
 import { parseClusterFile } from "../../src/server/config/cluster-file.ts";
 import { lateFileName } from "../../src/server/storage/rejoin.ts";
 import { freeBase } from "../support/ports.ts";
-import {
-  endAll,
-  type RunningProcess,
-  run,
-  startFile,
-  temporaryDirectory,
-  writeClusterFile,
-} from "./process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { endAll, type RunningProcess, run, startFile, writeClusterFile } from "./process.ts";
 
 const readExample = (name: string): string =>
   readFileSync(new URL(`../../docs/deploy/containers/${name}`, import.meta.url), "utf8");

@@ -6,6 +6,8 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { nextCommands } from "../../src/cli/commands/dev.ts";
 import { freeBase } from "../support/ports.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { until } from "../support/wait.ts";
 import {
   type CliResult,
   commandLine,
@@ -15,8 +17,6 @@ import {
   run,
   start,
   startFile,
-  temporaryDirectory,
-  until,
 } from "./process.ts";
 
 let temporary: ReturnType<typeof temporaryDirectory>;

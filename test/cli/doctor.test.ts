@@ -35,21 +35,13 @@ import { readWhole, SnapshotReader, type SnapshotReadResult } from "../../src/se
 import { openDataDirectory } from "../../src/server/storage/data-directory.ts";
 import { readIdentity, writeIdentity } from "../../src/server/storage/identity.ts";
 import { openSnapshotFiles } from "../../src/server/storage/snapshot-files.ts";
-import { startInProcessNode } from "../e2e/in-process-node.ts";
 import { bootstrapAt, boundaryOf, expected, hardState, mustWrite } from "../server/storage/log-builder.ts";
+import { startInProcessNode } from "../support/in-process-node.ts";
 import { freeBase } from "../support/ports.ts";
 import { shareOf } from "../support/scale.ts";
-import {
-  type CliResult,
-  commandLine,
-  endAll,
-  run,
-  start,
-  startFile,
-  temporaryDirectory,
-  until,
-  writeClusterFile,
-} from "./process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { until } from "../support/wait.ts";
+import { type CliResult, commandLine, endAll, run, start, startFile, writeClusterFile } from "./process.ts";
 
 /** A cluster version that only a later release supports. */
 const later = newestVersion + 1;

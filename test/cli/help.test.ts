@@ -7,7 +7,8 @@ import { describe, expect, test } from "vitest";
 import { outputFormatOf } from "../../src/cli/options.ts";
 import { createProgram } from "../../src/cli/program.ts";
 import { program as command } from "../support/root.ts";
-import { run, temporaryDirectory } from "./process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { run } from "./process.ts";
 
 const program = createProgram({ argv: [], ended: () => {} }, "0.0.0");
 

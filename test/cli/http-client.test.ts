@@ -9,7 +9,8 @@ import { hostTrusting, machineHost } from "../../src/clients/typescript/host.ts"
 import { type NoResponse } from "../../src/clients/typescript/request-failures.ts";
 import { createRequests } from "../../src/clients/typescript/requests.ts";
 import { authority, issued } from "../support/certificates.ts";
-import { run, until } from "./process.ts";
+import { until } from "../support/wait.ts";
+import { run } from "./process.ts";
 import { createStub, type Stub, type StubResponse, unreachableOrigin } from "./stub.ts";
 
 const stubs: Stub[] = [];

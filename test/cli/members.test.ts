@@ -3,7 +3,8 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import type { ClusterView, MembersChange, MemberView } from "../../src/api/types.ts";
-import { endAll, run, temporaryDirectory } from "./process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { endAll, run } from "./process.ts";
 import { createStub, type Stub, type StubResponse, unreachableOrigin } from "./stub.ts";
 
 const stubs: Stub[] = [];

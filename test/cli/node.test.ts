@@ -4,16 +4,9 @@ import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { freeBase } from "../support/ports.ts";
-import {
-  type CliResult,
-  endAll,
-  isAlive,
-  run,
-  start,
-  temporaryDirectory,
-  until,
-  writeClusterFile,
-} from "./process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { until } from "../support/wait.ts";
+import { type CliResult, endAll, isAlive, run, start, writeClusterFile } from "./process.ts";
 
 let temporary: ReturnType<typeof temporaryDirectory>;
 let base: number;

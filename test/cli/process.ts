@@ -1,9 +1,6 @@
-/**
- * Test helpers that run the built CLI in real processes and temporary directories, and clean up afterwards.
- */
+/** Test helpers that run the built CLI in real processes, and clean up afterwards. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { program } from "../support/root.ts";
 import { canRunInProcess, runInProcess } from "./in-process.ts";
@@ -125,11 +122,6 @@ export async function endAll(kept?: RunningProcess): Promise<void> {
   await Promise.all(endings);
 }
 
-export function temporaryDirectory(): { readonly path: string; remove(): void } {
-  const path = mkdtempSync(join(tmpdir(), "holdfast-cli-"));
-  return { path, remove: () => rmSync(path, { recursive: true, force: true }) };
-}
-
 /** Writes a single-node cluster file and returns its path. */
 export function writeClusterFile(path: string, base: number, more = ""): string {
   const file = join(path, "cluster.yaml");
@@ -145,9 +137,4 @@ export function isAlive(pid: number): boolean {
   } catch {
     return false;
   }
-}
-
-/** Polls until the condition is true. Bounded only by the test's timeout. */
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await new Promise((resolve) => setTimeout(resolve, 50));
 }

@@ -4,7 +4,8 @@
  */
 import { existsSync } from "node:fs";
 import { afterEach, describe, expect, test } from "vitest";
-import { type CliResult, commandLine, endAll, run, start, startFile, until } from "./process.ts";
+import { until } from "../support/wait.ts";
+import { type CliResult, commandLine, endAll, run, start, startFile } from "./process.ts";
 import { createStub, type Stub, type StubRequest, type StubResponse } from "./stub.ts";
 
 let stub: Stub | undefined;

@@ -7,7 +7,8 @@ import { join } from "node:path";
 import { expect, it, vi } from "vitest";
 import { startWitness } from "../../src/cli/run/child-group.ts";
 import { programOf, readProcesses } from "../../src/cli/run/processes.ts";
-import { temporaryDirectory, until } from "./process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { until } from "../support/wait.ts";
 
 it("the signal witness (a helper process) reports no signal if it cannot be spawned", async () => {
   const temporary = temporaryDirectory();

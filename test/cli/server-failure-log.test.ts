@@ -2,7 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
-import { run, temporaryDirectory, writeClusterFile } from "./process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { run, writeClusterFile } from "./process.ts";
 
 const temporary = temporaryDirectory();
 afterAll(() => temporary.remove());

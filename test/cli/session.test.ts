@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { borrowSession, openSession } from "../../src/cli/claiming.ts";
 import { createHttpClient } from "../../src/cli/http-client.ts";
 import type { ClientSession } from "../../src/clients/typescript/session.ts";
-import { until } from "./process.ts";
+import { until } from "../support/wait.ts";
 import { createStub, type Stub, type StubResponse } from "./stub.ts";
 
 let stub: Stub | undefined;

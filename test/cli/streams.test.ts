@@ -1,7 +1,8 @@
 /** Tests how commands behave when they cannot write to stdout. */
 import { existsSync } from "node:fs";
 import { afterAll, expect, it } from "vitest";
-import { commandLine, startFile, temporaryDirectory } from "./process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { commandLine, startFile } from "./process.ts";
 
 const directory = temporaryDirectory();
 afterAll(() => directory.remove());

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { exitCodes } from "../../src/cli/exit-codes.ts";
 import { createProgram } from "../../src/cli/program.ts";
-import { temporaryDirectory } from "./process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const text = readFileSync(new URL("../../docs/deploy/systemd/holdfast@.service", import.meta.url), "utf8");
 const hasSystemd = spawnSync("systemd-analyze", ["--version"]).status === 0;

@@ -16,7 +16,8 @@ import {
 } from "../../src/cli/top/collect.ts";
 import { cut, renderJson, renderLines } from "../../src/cli/top/draw.ts";
 import { validatePromql } from "../server/metrics/promql.ts";
-import { commandLine, endAll, isAlive, type RunningProcess, run, startFile, until } from "./process.ts";
+import { until } from "../support/wait.ts";
+import { commandLine, endAll, isAlive, type RunningProcess, run, startFile } from "./process.ts";
 import { createStub, type Stub, type StubResponse, unreachableOrigin } from "./stub.ts";
 
 const stubs: Stub[] = [];

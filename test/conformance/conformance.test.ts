@@ -1,6 +1,6 @@
 /** Runs every scenario with every client, and checks that the scenarios catch the seeded client bugs. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { Cluster } from "../e2e/cluster.ts";
+import type { Cluster } from "../support/cluster.ts";
 import { readManual } from "../support/manual.ts";
 import { type Client, clients } from "./clients.ts";
 import { Driver, type DriverCommand } from "./driver.ts";

@@ -3,7 +3,8 @@
  * competes for them, and performs operator actions.
  */
 import { randomUUID } from "node:crypto";
-import { type Cluster, pause, timeoutSignal } from "../e2e/cluster.ts";
+import { type Cluster, timeoutSignal } from "../support/cluster.ts";
+import { pause } from "../support/wait.ts";
 
 export interface ClaimView {
   readonly claimId: string;

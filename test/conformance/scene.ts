@@ -1,6 +1,7 @@
 /** The environment of one scenario: a cluster, an operator, and the drivers and proxies that it starts. */
 import { randomUUID } from "node:crypto";
-import { Cluster, pause } from "../e2e/cluster.ts";
+import { Cluster } from "../support/cluster.ts";
+import { pause } from "../support/wait.ts";
 import { Driver, type DriverCommand } from "./driver.ts";
 import type { Feature } from "./features.ts";
 import { Operator } from "./operator.ts";

@@ -8,9 +8,11 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import type { LockView } from "../../src/api/types.ts";
 import { startAgent } from "../cli/mcp/agent.ts";
-import { type CliResult, commandLine, start, startFile, temporaryDirectory } from "../cli/process.ts";
+import { type CliResult, commandLine, start, startFile } from "../cli/process.ts";
 import { createStub, type StubResponse } from "../cli/stub.ts";
-import { Cluster, eventually, holdfast, pause } from "./cluster.ts";
+import { Cluster, eventually, holdfast } from "../support/cluster.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { pause } from "../support/wait.ts";
 
 const directory = temporaryDirectory();
 const shop = join(directory.path, "shop");

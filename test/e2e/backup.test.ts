@@ -6,8 +6,8 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { readBackup } from "../../src/server/snapshots/backup-file.ts";
+import { bodyOf, Cluster, type ClusterNode, holdfast } from "../support/cluster.ts";
 import { ClientLoad } from "./client-load.ts";
-import { bodyOf, Cluster, type ClusterNode, holdfast } from "./cluster.ts";
 
 let old: Cluster;
 let file: string;

@@ -8,7 +8,8 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { createHoldfast } from "../../src/index.ts";
 import { run } from "../cli/process.ts";
 import { hasPython, Program } from "../clients/python/python-program.ts";
-import { Cluster, eventually, pause } from "./cluster.ts";
+import { Cluster, eventually } from "../support/cluster.ts";
+import { pause } from "../support/wait.ts";
 
 /** Holds a lock until stdin closes, then acquires another one. */
 const holder = `

@@ -1,7 +1,8 @@
 /** Tests `holdfast elect` and `holdfast run --at-least`. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { start, until } from "../cli/process.ts";
-import type { Cluster } from "./cluster.ts";
+import { start } from "../cli/process.ts";
+import type { Cluster } from "../support/cluster.ts";
+import { until } from "../support/wait.ts";
 import {
   createTools,
   eventNames,

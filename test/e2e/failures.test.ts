@@ -3,8 +3,9 @@ import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { endAll, type RunningProcess, startFile, temporaryDirectory } from "../cli/process.ts";
-import { type Cluster, eventually } from "./cluster.ts";
+import { endAll, type RunningProcess, startFile } from "../cli/process.ts";
+import { type Cluster, eventually } from "../support/cluster.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { startShortCluster } from "./run-harness.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));

@@ -6,7 +6,8 @@
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { Cluster, type ClusterNode, eventually, pause } from "./cluster.ts";
+import { Cluster, type ClusterNode, eventually } from "../support/cluster.ts";
+import { pause } from "../support/wait.ts";
 
 let cluster: Cluster;
 

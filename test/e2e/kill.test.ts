@@ -7,9 +7,10 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { createPrng } from "../../src/base/prng.ts";
+import { Cluster, type ClusterNode, eventually } from "../support/cluster.ts";
 import { scaled } from "../support/scale.ts";
+import { pause } from "../support/wait.ts";
 import { ClientLoad } from "./client-load.ts";
-import { Cluster, type ClusterNode, eventually, pause } from "./cluster.ts";
 
 const seed = Number(process.env["E2E_SEED"] ?? 1);
 const faultCount = scaled(20, 3);

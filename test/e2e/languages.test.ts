@@ -11,10 +11,10 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, type TestContext } from "vitest";
-import { until } from "../cli/process.ts";
+import { Cluster } from "../support/cluster.ts";
 import { readManual } from "../support/manual.ts";
 import { root } from "../support/root.ts";
-import { Cluster } from "./cluster.ts";
+import { until } from "../support/wait.ts";
 
 const page = readManual("reference/python.md", "reference/other-languages.md");
 let cluster: Cluster;

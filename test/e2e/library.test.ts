@@ -8,8 +8,9 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { createHoldfast, type Holdfast } from "../../src/index.ts";
+import { bodyOf, type Cluster } from "../support/cluster.ts";
 import { scaled } from "../support/scale.ts";
-import { bodyOf, type Cluster, pause } from "./cluster.ts";
+import { pause } from "../support/wait.ts";
 import { createTools, eventOf, startShortCluster } from "./run-harness.ts";
 
 const rounds = scaled(1);

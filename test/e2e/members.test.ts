@@ -11,10 +11,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { CliResult } from "../cli/process.ts";
+import { bodyOf, ClusterNode, eventually, holdfast } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
 import { scaled } from "../support/scale.ts";
+import { pause } from "../support/wait.ts";
 import { ClientLoad, sessionsLost } from "./client-load.ts";
-import { bodyOf, ClusterNode, eventually, holdfast, pause } from "./cluster.ts";
 
 const seed = Number(process.env["E2E_SEED"] ?? 1);
 const seconds = Number(process.env["MEMBERS_SECONDS"] ?? scaled(10, 2));

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { metricCatalog, metricPrefix } from "../../src/server/metrics/catalog.ts";
-import { Cluster, timeoutSignal } from "./cluster.ts";
+import { Cluster, timeoutSignal } from "../support/cluster.ts";
 
 let cluster: Cluster;
 

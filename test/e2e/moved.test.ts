@@ -6,8 +6,8 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
+import { bodyOf, ClusterNode, eventually, holdfast } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
-import { bodyOf, ClusterNode, eventually, holdfast } from "./cluster.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "holdfast-moved-"));
 const started = new Set<ClusterNode>();

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { createHoldfast, type Holdfast, type HoldfastOptions, NotAcquiredError } from "../../src/index.ts";
 import { type CliResult, start } from "../cli/process.ts";
+import type { Cluster } from "../support/cluster.ts";
 import { root } from "../support/root.ts";
-import type { Cluster } from "./cluster.ts";
 import { createTools, eventNames, eventOf, startShortCluster } from "./run-harness.ts";
 
 let cluster: Cluster;

@@ -12,8 +12,9 @@ import { readBackup } from "../../src/server/snapshots/backup-file.ts";
 import { initDataDirectory, openDataDirectory } from "../../src/server/storage/data-directory.ts";
 import { entryKey } from "../../src/server/storage/records.ts";
 import { openDatabase } from "../../src/server/storage/store-check.ts";
-import { run, temporaryDirectory, writeClusterFile } from "../cli/process.ts";
+import { run, writeClusterFile } from "../cli/process.ts";
 import { freeBase } from "../support/ports.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const built = new URL("../../dist/server/server.js", import.meta.url).href;
 const { startServer } = (await import(built)) as typeof import("../../src/server/server.ts");

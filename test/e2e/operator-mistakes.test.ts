@@ -9,9 +9,9 @@ import { createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type CliResult, endAll, run } from "../cli/process.ts";
+import { type Cluster, type ClusterNode, eventually } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
 import { shareOf } from "../support/scale.ts";
-import { type Cluster, type ClusterNode, eventually } from "./cluster.ts";
 import { leakedInternalsOf, type Mistake, mismatchesOf, mistakes } from "./mistakes.ts";
 import { createTools, startShortCluster } from "./run-harness.ts";
 

@@ -20,7 +20,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../support/cluster.ts";
 import { copyClone, expectPackageRuns } from "./packed.ts";
 import { startShortCluster } from "./run-harness.ts";
 

@@ -6,8 +6,8 @@ import { cpSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect } from "vitest";
 import { startFile } from "../cli/process.ts";
+import type { Cluster } from "../support/cluster.ts";
 import { root } from "../support/root.ts";
-import type { Cluster } from "./cluster.ts";
 
 /**
  * Copies the repository. Tests build releases in a copy, because the build replaces `release/` and rebuilds

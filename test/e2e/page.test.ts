@@ -3,7 +3,7 @@ import { accessSync, constants, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { Cluster, type ClusterNode, eventually } from "./cluster.ts";
+import { Cluster, type ClusterNode, eventually } from "../support/cluster.ts";
 
 const program = process.env["CHROMIUM"] || findChromium();
 

@@ -9,17 +9,12 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, wr
 import { delimiter, join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { parse } from "yaml";
-import {
-  commandLine,
-  endAll,
-  type RunningProcess,
-  startFile,
-  temporaryDirectory,
-  until,
-} from "../cli/process.ts";
+import { commandLine, endAll, type RunningProcess, startFile } from "../cli/process.ts";
+import type { Cluster } from "../support/cluster.ts";
 import { readManual } from "../support/manual.ts";
 import { root } from "../support/root.ts";
-import type { Cluster } from "./cluster.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { until } from "../support/wait.ts";
 import { createTools, startShortCluster } from "./run-harness.ts";
 
 const page = readManual("guides/ci-and-deploys.md", "guides/semaphores.md");

@@ -6,8 +6,8 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { Cluster, eventually, timeoutSignal } from "../support/cluster.ts";
 import { program } from "../support/root.ts";
-import { Cluster, eventually, timeoutSignal } from "./cluster.ts";
 
 let cluster: Cluster;
 

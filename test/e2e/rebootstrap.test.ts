@@ -5,7 +5,7 @@
 import { rmSync } from "node:fs";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { createHoldfast } from "../../src/index.ts";
-import { Cluster, type ClusterNode } from "./cluster.ts";
+import { Cluster, type ClusterNode } from "../support/cluster.ts";
 
 const ttlMs = 3_500;
 const init = (node: ClusterNode) => node.init({ ifNeeded: true });

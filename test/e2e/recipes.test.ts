@@ -7,10 +7,12 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSy
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { endAll, type RunningProcess, startFile, temporaryDirectory, until } from "../cli/process.ts";
+import { endAll, type RunningProcess, startFile } from "../cli/process.ts";
+import { type Cluster, holdfast } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
 import { scaled } from "../support/scale.ts";
-import { type Cluster, holdfast } from "./cluster.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { until } from "../support/wait.ts";
 import { recipeFiles } from "./recipe-files.ts";
 import { createTools, isRunning, startShortCluster } from "./run-harness.ts";
 

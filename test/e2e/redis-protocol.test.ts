@@ -5,9 +5,9 @@
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { until } from "../cli/process.ts";
 import { comparable, recordedSeeds, sequenceOf } from "../server/frontend/redis/sequences.ts";
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../support/cluster.ts";
+import { until } from "../support/wait.ts";
 import { createTools, startShortCluster } from "./run-harness.ts";
 
 let cluster: Cluster;

@@ -9,8 +9,9 @@ import { text } from "node:stream/consumers";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createAuthority, issue, memberUses, validFor } from "../../src/server/certs/issue.ts";
-import { run, until } from "../cli/process.ts";
-import { Cluster } from "./cluster.ts";
+import { run } from "../cli/process.ts";
+import { Cluster } from "../support/cluster.ts";
+import { until } from "../support/wait.ts";
 
 let cluster: Cluster;
 const clients: Redis[] = [];

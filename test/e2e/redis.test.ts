@@ -13,7 +13,8 @@ import { Mutex, Semaphore } from "redis-semaphore";
 import Redlock from "redlock";
 import Redlock4 from "redlock-4";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Cluster } from "./cluster.ts";
+import { Cluster } from "../support/cluster.ts";
+import { pause } from "../support/wait.ts";
 
 let cluster: Cluster;
 const clients: { disconnect(): void }[] = [];
@@ -27,7 +28,6 @@ afterAll(async () => {
   await cluster.destroy();
 });
 
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const portOf = (url: string | undefined): number => Number(new URL(url ?? "").port);
 
 /**

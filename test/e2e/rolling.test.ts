@@ -3,8 +3,9 @@
  * transfers leadership before it exits, so a client sees at most one retryable error per restart.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { Cluster, eventually, timeoutSignal } from "../support/cluster.ts";
 import { scaled } from "../support/scale.ts";
-import { Cluster, eventually, pause, timeoutSignal } from "./cluster.ts";
+import { pause } from "../support/wait.ts";
 
 const clientCount = scaled(6, 4);
 /** Each restart targets the current leader. */

@@ -7,8 +7,10 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { programOf, readProcesses } from "../../src/cli/run/processes.ts";
-import { type CliResult, temporaryDirectory, until } from "../cli/process.ts";
-import type { Cluster } from "./cluster.ts";
+import { type CliResult } from "../cli/process.ts";
+import type { Cluster } from "../support/cluster.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { until } from "../support/wait.ts";
 import {
   createTools,
   eventNames,

@@ -3,8 +3,9 @@
  * real processes against a real cluster. See `run-lost.test.ts` for lost claims.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { type CliResult, commandLine, start, until } from "../cli/process.ts";
-import type { Cluster } from "./cluster.ts";
+import { type CliResult, commandLine, start } from "../cli/process.ts";
+import type { Cluster } from "../support/cluster.ts";
+import { until } from "../support/wait.ts";
 import {
   createTools,
   eventNames,

@@ -4,16 +4,9 @@
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import {
-  type CliResult,
-  endAll,
-  type RunningProcess,
-  type RunOptions,
-  run,
-  start,
-  until,
-} from "../cli/process.ts";
-import { Cluster, type ClusterOptions } from "./cluster.ts";
+import { type CliResult, endAll, type RunningProcess, type RunOptions, run, start } from "../cli/process.ts";
+import { Cluster, type ClusterOptions } from "../support/cluster.ts";
+import { until } from "../support/wait.ts";
 
 /** The minimum TTL of this cluster: eight election timeouts. */
 export const shortTtl = "2s";

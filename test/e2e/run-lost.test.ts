@@ -4,8 +4,8 @@
  * the leader dies.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { until } from "../cli/process.ts";
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../support/cluster.ts";
+import { until } from "../support/wait.ts";
 import {
   createTools,
   eventNames,

@@ -5,8 +5,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { type CliResult, commandLine, temporaryDirectory } from "../cli/process.ts";
-import { type Cluster, holdfast } from "./cluster.ts";
+import { type CliResult, commandLine } from "../cli/process.ts";
+import { type Cluster, holdfast } from "../support/cluster.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { createTools, eventNames, eventOf, startShortCluster, waitForRunEvent } from "./run-harness.ts";
 
 let cluster: Cluster;

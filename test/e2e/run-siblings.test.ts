@@ -4,7 +4,7 @@
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { commandLine, type RunningProcess, run as runProgram } from "../cli/process.ts";
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../support/cluster.ts";
 import { createTools, eventNames, eventOf, startShortCluster, waitForRunEvent } from "./run-harness.ts";
 
 let cluster: Cluster;

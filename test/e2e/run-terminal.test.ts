@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { commandLine, type RunningProcess, startFile } from "../cli/process.ts";
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../support/cluster.ts";
 import { createTools, isRunning, pidsAfter, startShortCluster, waitForExit } from "./run-harness.ts";
 
 let cluster: Cluster;

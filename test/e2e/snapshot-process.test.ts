@@ -7,7 +7,9 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, expect, it } from "vitest";
 import { readProcesses } from "../../src/cli/run/processes.ts";
-import { isAlive, temporaryDirectory, until } from "../cli/process.ts";
+import { isAlive } from "../cli/process.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { until } from "../support/wait.ts";
 
 /**
  * A fake node that requests a snapshot at index 5 but never supplies any entries. Prints each request for

@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { bodyOf, Cluster, type ClusterNode, eventually } from "./cluster.ts";
+import { bodyOf, Cluster, type ClusterNode, eventually } from "../support/cluster.ts";
 
 let cluster: Cluster;
 

@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { createHoldfast, type Holdfast } from "../../src/index.ts";
 import { endAll, type RunningProcess, start } from "../cli/process.ts";
-import { bodyOf, Cluster, type ClusterNode, eventually, holdfast } from "./cluster.ts";
+import { bodyOf, Cluster, type ClusterNode, eventually, holdfast } from "../support/cluster.ts";
 
 let cluster: Cluster;
 let client: Holdfast;

@@ -5,11 +5,13 @@
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
-import { endAll, type RunningProcess, startFile, temporaryDirectory, until } from "../cli/process.ts";
-import type { Cluster } from "../e2e/cluster.ts";
+import { endAll, type RunningProcess, startFile } from "../cli/process.ts";
 import { recipeFiles } from "../e2e/recipe-files.ts";
 import { startShortCluster } from "../e2e/run-harness.ts";
+import type { Cluster } from "../support/cluster.ts";
 import { root } from "../support/root.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { until } from "../support/wait.ts";
 
 /** Each job prints the scheduled time that it is running for. */
 const jobs = `

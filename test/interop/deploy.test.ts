@@ -3,9 +3,9 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { temporaryDirectory } from "../cli/process.ts";
 import { copyClone } from "../e2e/packed.ts";
 import { root } from "../support/root.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { canCreateHosts, Host } from "./hosts.ts";
 
 const canRun = canCreateHosts && Reflect.get(process.config.variables, "node_shared") !== true;

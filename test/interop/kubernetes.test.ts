@@ -9,9 +9,10 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { endAll, type RunningProcess, run, startFile, temporaryDirectory } from "../cli/process.ts";
+import { endAll, type RunningProcess, run, startFile } from "../cli/process.ts";
 import { freePorts } from "../support/ports.ts";
 import { program, root } from "../support/root.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { find } from "./programs.ts";
 
 const chart = join(root, "docs/deploy/helm");

@@ -6,11 +6,12 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { hostname, userInfo } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { type CliResult, endAll, type RunningProcess, run, startFile, until } from "../cli/process.ts";
-import { Cluster } from "../e2e/cluster.ts";
+import { type CliResult, endAll, type RunningProcess, run, startFile } from "../cli/process.ts";
 import { recipeFiles } from "../e2e/recipe-files.ts";
+import { Cluster } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
 import { root } from "../support/root.ts";
+import { until } from "../support/wait.ts";
 import { find } from "./programs.ts";
 
 /** `apply` blocks until the file `go` exists. */

@@ -12,7 +12,7 @@ import { StdioClientTransport } from "@modelcontextprotocol/sdk/client/stdio.js"
 import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
 import { createHoldfast } from "../../src/index.ts";
 import { commandLine, endAll, startFile } from "../cli/process.ts";
-import { Cluster, eventually } from "../e2e/cluster.ts";
+import { Cluster, eventually } from "../support/cluster.ts";
 import { readManual } from "../support/manual.ts";
 import { program, root } from "../support/root.ts";
 import { find } from "./programs.ts";

@@ -9,7 +9,7 @@ import { Redis } from "ioredis";
 import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
 import { createHoldfast } from "../../src/index.ts";
 import { endAll, startFile } from "../cli/process.ts";
-import { Cluster, type ClusterNode, eventually, statusOf } from "../e2e/cluster.ts";
+import { Cluster, type ClusterNode, eventually, statusOf } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
 import { root } from "../support/root.ts";
 import { find } from "./programs.ts";

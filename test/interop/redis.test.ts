@@ -8,7 +8,7 @@ import { Redis } from "ioredis";
 import { createClient } from "redis";
 import Redlock from "redlock";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { Cluster } from "../e2e/cluster.ts";
+import { Cluster } from "../support/cluster.ts";
 import { find } from "./programs.ts";
 
 const runFile = promisify(execFile);

@@ -10,13 +10,15 @@ import { copyFileSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeF
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type CliResult, endAll, startFile, temporaryDirectory, until } from "../cli/process.ts";
+import { type CliResult, endAll, startFile } from "../cli/process.ts";
 import { hasPython } from "../clients/python/python-program.ts";
-import type { Cluster } from "../e2e/cluster.ts";
 import { copyClone, expectPackageRuns } from "../e2e/packed.ts";
 import { startShortCluster } from "../e2e/run-harness.ts";
+import type { Cluster } from "../support/cluster.ts";
 import { freeBase } from "../support/ports.ts";
 import { root } from "../support/root.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { until } from "../support/wait.ts";
 import { javaSkipReason } from "./java/java.ts";
 
 const canRelease =

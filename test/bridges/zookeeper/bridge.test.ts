@@ -17,7 +17,7 @@ import { createHoldfast, type Holdfast } from "../../../src/index.ts";
 import { endAll, run } from "../../cli/process.ts";
 import { hasCommit } from "../../compat/checkout.ts";
 import { ClientProxy } from "../../conformance/proxy.ts";
-import { Cluster } from "../../e2e/cluster.ts";
+import { Cluster } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
 import { recordingPath, startBridge } from "./bridges.ts";
 import { calls, errors, flags, ZooKeeperClient } from "./client.ts";

@@ -6,9 +6,10 @@ import { SUPPORTED_PROTOCOL_VERSIONS } from "@modelcontextprotocol/sdk/types.js"
 import { afterAll, afterEach, beforeAll, describe, expect, it, type TestContext } from "vitest";
 import { McpServer } from "../../../src/cli/mcp/server.ts";
 import { createHoldfast } from "../../../src/clients/typescript/holdfast.ts";
-import { Cluster, eventually, holdfast } from "../../e2e/cluster.ts";
+import { Cluster, eventually, holdfast } from "../../support/cluster.ts";
 import { freePorts } from "../../support/ports.ts";
-import { commandLine, startFile, start as startProgram, temporaryDirectory } from "../process.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { commandLine, startFile, start as startProgram } from "../process.ts";
 import { type AgentToolResult, makeClone, startAgent, type TestAgent } from "./agent.ts";
 
 const directory = temporaryDirectory();

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
 import { type ClusterRead, HolderLookup } from "../../../src/cli/mcp/holders.ts";
 import { createResourceResolver } from "../../../src/cli/mcp/lock-names.ts";
-import { temporaryDirectory } from "../process.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { makeClone } from "./agent.ts";
 
 const directory = temporaryDirectory();

@@ -9,7 +9,7 @@ import { afterAll, describe, expect, it } from "vitest";
 import { createResourceResolver, ResourceResolver } from "../../../src/cli/mcp/lock-names.ts";
 import { resolveSshHost } from "../../../src/cli/mcp/remote-host.ts";
 import { remoteName, repositoryNameOf, repositoryRootOf } from "../../../src/cli/mcp/repository.ts";
-import { temporaryDirectory } from "../process.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { makeClone } from "./agent.ts";
 
 const directory = temporaryDirectory();

@@ -2,7 +2,7 @@
 import { type ChildProcessByStdio, execFileSync, spawn } from "node:child_process";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
-import { eventually } from "../../e2e/cluster.ts";
+import { eventually } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
 
 export const hasPython = ((): boolean => {

@@ -6,7 +6,7 @@ import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { HeldClaimView } from "../../../src/api/types.ts";
-import { ClusterNode, eventually, holdfast, statusOf } from "../../e2e/cluster.ts";
+import { ClusterNode, eventually, holdfast, statusOf } from "../../support/cluster.ts";
 
 const clientPort = 21_000;
 const peerPort = 21_010;

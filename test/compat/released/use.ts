@@ -8,7 +8,7 @@ import { closeSync, cpSync, mkdtempSync, openSync, readFileSync, rmSync, writeFi
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { ClusterNode, eventually, statusOf } from "../../e2e/cluster.ts";
+import { ClusterNode, eventually, statusOf } from "../../support/cluster.ts";
 
 export interface Used {
   /** The server's responses by path, without human-readable text or time-dependent fields. */

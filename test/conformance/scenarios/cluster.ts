@@ -1,6 +1,7 @@
 /** While a quorum is reachable, a holder keeps its lock and a waiter its position. */
 import { expect } from "vitest";
-import { type Cluster, type ClusterNode, pause } from "../../e2e/cluster.ts";
+import { type Cluster, type ClusterNode } from "../../support/cluster.ts";
+import { pause } from "../../support/wait.ts";
 import { type Driver, succeeded } from "../driver.ts";
 import { type Scenario, type Scene, shortTtlMs, startCluster } from "../scene.ts";
 

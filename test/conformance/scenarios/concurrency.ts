@@ -1,6 +1,6 @@
 /** Many callers of one client. A driver runs every request on its own thread or task. */
 import { expect } from "vitest";
-import { pause } from "../../e2e/cluster.ts";
+import { pause } from "../../support/wait.ts";
 import { type Call, succeeded } from "../driver.ts";
 import type { Scenario } from "../scene.ts";
 

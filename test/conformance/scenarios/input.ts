@@ -2,7 +2,8 @@
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { Cluster, holdfast, pause } from "../../e2e/cluster.ts";
+import { Cluster, holdfast } from "../../support/cluster.ts";
+import { pause } from "../../support/wait.ts";
 import { type Scenario, startCluster } from "../scene.ts";
 
 const nameBytesMax = 512;

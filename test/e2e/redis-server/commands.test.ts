@@ -16,8 +16,8 @@ import {
   sequenceOf,
 } from "../../server/frontend/redis/sequences.ts";
 import { args, keys, snippets } from "../../server/frontend/redis/snippets.ts";
+import { eventually } from "../../support/cluster.ts";
 import { freePorts } from "../../support/ports.ts";
-import { eventually } from "../cluster.ts";
 
 const hasRedis = ((): boolean => {
   try {

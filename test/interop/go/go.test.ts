@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type RunningProcess, run, startFile } from "../../cli/process.ts";
-import { Cluster, holdfast } from "../../e2e/cluster.ts";
+import { Cluster, holdfast } from "../../support/cluster.ts";
 import { readManual } from "../../support/manual.ts";
 import { root } from "../../support/root.ts";
 import { goEnvironment, goModule, goSkipReason } from "./go.ts";

@@ -7,7 +7,7 @@ import { basename, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { nameOf } from "../../../src/clients/typescript/name-of.ts";
 import { type RunningProcess, startFile } from "../../cli/process.ts";
-import { Cluster, holdfast } from "../../e2e/cluster.ts";
+import { Cluster, holdfast } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
 import { buildJar, compileJava, javaProject, javaSkipReason, javaSourcesIn, quickStart } from "./java.ts";
 

@@ -11,7 +11,7 @@ import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { createHoldfast, type Holdfast } from "../../../src/index.ts";
 import { hasPython, Program } from "../../clients/python/python-program.ts";
-import { bodyOf, Cluster, holdfast as command, eventually } from "../../e2e/cluster.ts";
+import { bodyOf, Cluster, holdfast as command, eventually } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
 
 const scenariosFile = join(root, "test/interop/python/scenarios.py");

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { Cluster } from "../../e2e/cluster.ts";
+import { Cluster } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
 import { find } from "../programs.ts";
 

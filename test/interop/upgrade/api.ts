@@ -3,7 +3,7 @@
  * outcome is retried with the same IDs.
  */
 import { connect } from "node:net";
-import { type Cluster, eventually } from "../../e2e/cluster.ts";
+import { type Cluster, eventually } from "../../support/cluster.ts";
 
 /** The union of the response fields that the upgrade test reads. */
 export interface Body {

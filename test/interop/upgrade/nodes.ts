@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { present } from "../../../src/base/assert.ts";
 import type { LockState } from "../../../src/core/locks/records.ts";
 import { SnapshotReader } from "../../../src/server/node/snapshot-reader.ts";
-import { bodyOf, type Cluster, type ClusterNode, eventually } from "../../e2e/cluster.ts";
+import { bodyOf, type Cluster, type ClusterNode, eventually } from "../../support/cluster.ts";
 import type { Api } from "./api.ts";
 
 /** Returns the path of the new snapshot. */

@@ -4,7 +4,7 @@
  */
 import { expect } from "vitest";
 import { startFile } from "../../cli/process.ts";
-import type { Cluster } from "../../e2e/cluster.ts";
+import type { Cluster } from "../../support/cluster.ts";
 import { program as currentProgram } from "../../support/root.ts";
 
 const ran = { code: 0, stdout: "ran\n" };

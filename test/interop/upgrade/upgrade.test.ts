@@ -15,7 +15,7 @@ import { notesVersion } from "../../../src/core/locks/versions.ts";
 import { checkOut, hasCommit } from "../../compat/checkout.ts";
 import { addUsedFeatures } from "../../compat/features.ts";
 import { readRecording, releases } from "../../compat/recording.ts";
-import { Cluster, type ClusterNode, eventually } from "../../e2e/cluster.ts";
+import { Cluster, type ClusterNode, eventually } from "../../support/cluster.ts";
 import { program as currentProgram } from "../../support/root.ts";
 import { Api } from "./api.ts";
 import { createLongLivedClaims, type LongLivedClaims } from "./long-lived-claims.ts";

@@ -4,7 +4,8 @@
  */
 import { expect } from "vitest";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
-import { eventually, pause } from "../../e2e/cluster.ts";
+import { eventually } from "../../support/cluster.ts";
+import { pause } from "../../support/wait.ts";
 import type { Api, Body } from "./api.ts";
 import { capacity, Ledger } from "./ledger.ts";
 

@@ -8,9 +8,10 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { recordingPath, startBridge } from "../../bridges/zookeeper/bridges.ts";
 import { checkSameTrace, traceOf } from "../../bridges/zookeeper/history.ts";
-import { endAll, temporaryDirectory } from "../../cli/process.ts";
-import { Cluster } from "../../e2e/cluster.ts";
+import { endAll } from "../../cli/process.ts";
+import { Cluster } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { hasZooKeeper, startZooKeeper } from "./server.ts";
 
 const chosenSeed = process.env["ZOOKEEPER_SEED"];

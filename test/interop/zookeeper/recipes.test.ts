@@ -6,9 +6,10 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { createHoldfast } from "../../../src/index.ts";
 import { type Bridge, startBridge } from "../../bridges/zookeeper/bridges.ts";
-import { endAll, type RunningProcess, startFile, temporaryDirectory } from "../../cli/process.ts";
-import { Cluster } from "../../e2e/cluster.ts";
+import { endAll, type RunningProcess, startFile } from "../../cli/process.ts";
+import { Cluster } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { find } from "../programs.ts";
 import { classPath, hasZooKeeper, startZooKeeper } from "./server.ts";
 

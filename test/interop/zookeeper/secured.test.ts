@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { startBridge } from "../../bridges/zookeeper/bridges.ts";
 import { calls, errors, flags, ZooKeeperClient } from "../../bridges/zookeeper/client.ts";
 import { endAll, run } from "../../cli/process.ts";
-import { Cluster } from "../../e2e/cluster.ts";
+import { Cluster } from "../../support/cluster.ts";
 
 it("the ZooKeeper bridge uses TLS and its token's permissions, and picks up a rotated token", async () => {
   const cluster = await Cluster.create({ size: 1 });

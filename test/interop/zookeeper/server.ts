@@ -2,8 +2,9 @@
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { startFile, until } from "../../cli/process.ts";
+import { startFile } from "../../cli/process.ts";
 import { freePorts } from "../../support/ports.ts";
+import { until } from "../../support/wait.ts";
 import { find } from "../programs.ts";
 
 export const hasZooKeeper = find("zkServer.sh") !== undefined && find("javac") !== undefined;

@@ -6,7 +6,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
 import { type ProcessExit, ProcessStarter } from "../../../src/server/snapshots/process-starter.ts";
-import { isAlive, temporaryDirectory, until } from "../../cli/process.ts";
+import { isAlive } from "../../cli/process.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { until } from "../../support/wait.ts";
 
 /** Reports its PID, echoes messages, and exits on request or when the parent disconnects. */
 const script = `

@@ -7,7 +7,7 @@ import { createAnchorFile, nameBytesMax, openAnchorFile } from "../../../src/ser
 import type { AnchorFile, AnchorState } from "../../../src/server/storage/anchor-slots.ts";
 import { DamageError } from "../../../src/server/storage/failure.ts";
 import { shareOf } from "../../support/scale.ts";
-import { type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
 
 const start: AnchorState = {
   clusterId: "00aa11bb22cc33",

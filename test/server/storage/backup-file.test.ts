@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { readBackup, receiveBackup } from "../../../src/server/snapshots/backup-file.ts";
-import { type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
 
 const recorded = readFileSync(
   fileURLToPath(new URL("../../compat/fixtures/recorded-1/all.backup", import.meta.url)),

@@ -10,16 +10,8 @@ import type { RaftStorage } from "../../../src/server/storage/contract.ts";
 import { encodeStart, entryKey, startKey } from "../../../src/server/storage/records.ts";
 import { openDatabase } from "../../../src/server/storage/store-check.ts";
 import { scaled } from "../../support/scale.ts";
-import {
-  bootstrapAt,
-  boundaryOf,
-  entriesAfter,
-  hardState,
-  mustWrite,
-  reopenAt,
-  type TemporaryDirectory,
-  temporaryDirectory,
-} from "./log-builder.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
+import { bootstrapAt, boundaryOf, entriesAfter, hardState, mustWrite, reopenAt } from "./log-builder.ts";
 
 const mebibyte = 1024 * 1024;
 

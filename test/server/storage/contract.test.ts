@@ -16,6 +16,7 @@ import {
 } from "../../../src/server/storage/records.ts";
 import { openDatabase, readStore } from "../../../src/server/storage/store-check.ts";
 import { createStoreReader } from "../../../src/server/storage/store-reader.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
 import { type StorageHarness, storageContract } from "./contract.ts";
 import {
   bootstrapAt,
@@ -25,8 +26,6 @@ import {
   mustWrite,
   reopenAt,
   stepOf,
-  type TemporaryDirectory,
-  temporaryDirectory,
 } from "./log-builder.ts";
 
 /** Simulates a crash by copying the files while the storage is open and writing. */

@@ -27,6 +27,7 @@ import { encodeIdentity, readIdentity, writeIdentity } from "../../../src/server
 import { entryKey } from "../../../src/server/storage/records.ts";
 import { openSnapshotFiles } from "../../../src/server/storage/snapshot-files.ts";
 import { openDatabase } from "../../../src/server/storage/store-check.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
 import {
   bootstrapAt,
   bootstrapParamsOf,
@@ -37,8 +38,6 @@ import {
   mustWrite,
   plain,
   reopenAt,
-  type TemporaryDirectory,
-  temporaryDirectory,
   withFormat,
 } from "./log-builder.ts";
 

@@ -9,13 +9,8 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { present } from "../../../src/base/assert.ts";
 import { createPrng } from "../../../src/base/prng.ts";
 import { scaled } from "../../support/scale.ts";
-import {
-  bootstrapAt,
-  expected,
-  reopenAt,
-  type TemporaryDirectory,
-  temporaryDirectory,
-} from "./log-builder.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
+import { bootstrapAt, expected, reopenAt } from "./log-builder.ts";
 
 const script = join(import.meta.dirname, "fault-child.mjs");
 let temporary: TemporaryDirectory;

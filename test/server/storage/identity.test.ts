@@ -11,7 +11,8 @@ import {
   readIdentity,
   writeIdentity,
 } from "../../../src/server/storage/identity.ts";
-import { type TemporaryDirectory, temporaryDirectory, withFormat } from "./log-builder.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
+import { withFormat } from "./log-builder.ts";
 
 const fresh: Identity = {
   format: 1,

@@ -11,7 +11,8 @@ import {
   openDatabase,
   readComplaints,
 } from "../../../src/server/storage/store-check.ts";
-import { bootstrapAt, type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
+import { bootstrapAt } from "./log-builder.ts";
 
 let temporary: TemporaryDirectory;
 let store: string;

@@ -6,7 +6,7 @@ import { present } from "../../../src/base/assert.ts";
 import { checkLevelLogs, scanLevelLog } from "../../../src/server/storage/level-log.ts";
 import { logNumberOf } from "../../../src/server/storage/level-manifest.ts";
 import { shareOf } from "../../support/scale.ts";
-import { type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
 
 let temporary: TemporaryDirectory;
 

@@ -1,11 +1,5 @@
-/**
- * Shared helpers for storage tests: entries with a valid hash chain, temporary directories, and promisified
- * `write`.
- */
+/** Shared helpers for storage tests: entries with a valid hash chain, and promisified `write`. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { crc32 } from "../../../src/base/hash.ts";
 import type { Identity } from "../../../src/base/identity.ts";
 import { chainOf, chainStart } from "../../../src/core/raft/chain.ts";
@@ -81,16 +75,6 @@ export function boundaryOf(entry: LogBoundary | undefined): LogBoundary {
  */
 export function plain(entries: readonly Entry[]): readonly unknown[] {
   return entries.map((entry) => ({ ...entry, data: Buffer.from(entry.data).toString("hex") }));
-}
-
-export interface TemporaryDirectory {
-  readonly path: string;
-  remove(): void;
-}
-
-export function temporaryDirectory(): TemporaryDirectory {
-  const path = mkdtempSync(join(tmpdir(), "holdfast-storage-"));
-  return { path, remove: () => rmSync(path, { recursive: true, force: true }) };
 }
 
 export const expected = { clusterName: "test", name: "n1" };

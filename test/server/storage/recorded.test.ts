@@ -18,7 +18,7 @@ import { readBackup } from "../../../src/server/snapshots/backup-file.ts";
 import { openDataDirectory } from "../../../src/server/storage/data-directory.ts";
 import { identityFileName } from "../../../src/server/storage/identity.ts";
 import { openSnapshotFiles } from "../../../src/server/storage/snapshot-files.ts";
-import { type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
 
 const recorded = fileURLToPath(new URL("../../compat/fixtures/recorded-1/", import.meta.url));
 const clusterId = "4f441e97c329dc48a7b2c76bdb573f55";

@@ -3,7 +3,8 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { initDataDirectory, openDataDirectory } from "../../../src/server/storage/data-directory.ts";
 import { readIdentity, writeIdentity } from "../../../src/server/storage/identity.ts";
 import { joinIfLate, recordLate } from "../../../src/server/storage/rejoin.ts";
-import { bootstrapAt, expected, type TemporaryDirectory, temporaryDirectory } from "./log-builder.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
+import { bootstrapAt, expected } from "./log-builder.ts";
 
 let temporary: TemporaryDirectory;
 let path: string;

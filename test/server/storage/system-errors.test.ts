@@ -16,16 +16,8 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { openDataDirectory, rejectionFileName } from "../../../src/server/storage/data-directory.ts";
 import { asDirectoryError, DamageError, rereadOnDamage } from "../../../src/server/storage/failure.ts";
-import {
-  bootstrapAt,
-  entriesAfter,
-  expected,
-  hardState,
-  mustWrite,
-  reopenAt,
-  type TemporaryDirectory,
-  temporaryDirectory,
-} from "./log-builder.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
+import { bootstrapAt, entriesAfter, expected, hardState, mustWrite, reopenAt } from "./log-builder.ts";
 
 let temporary: TemporaryDirectory;
 let path: string;

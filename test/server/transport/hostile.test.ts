@@ -4,6 +4,7 @@ import { createPrng } from "../../../src/base/prng.ts";
 import { encodeFrame, framePayloadBytesMax } from "../../../src/core/codec/frame.ts";
 import { bootstrapDigest, type MemberAddress } from "../../../src/server/transport/bootstrap-decision.ts";
 import { encodeHello } from "../../../src/server/transport/hello.ts";
+import { until } from "../../support/wait.ts";
 import {
   bootstrappedIdentity,
   closeAll,
@@ -15,7 +16,6 @@ import {
   settle,
   startMember,
   type TestMember,
-  until,
 } from "./net.ts";
 
 const three = ["n1", "n2", "n3"];

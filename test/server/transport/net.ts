@@ -116,11 +116,6 @@ export function portOf(server: Server): number {
   return address.port;
 }
 
-/** Resolves once `condition` is true. The test's own timeout is the only limit. */
-export async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 2));
-}
-
 /** Gives the event loop and the kernel time to run, before asserting that something did not happen. */
 export const settle = (ms = 150): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 

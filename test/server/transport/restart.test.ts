@@ -10,7 +10,9 @@ import { loadClusterFile } from "../../../src/server/config/cluster-file.ts";
 import { type Server, type ServerFailure, startServer } from "../../../src/server/server.ts";
 import { initDataDirectory, openDataDirectory } from "../../../src/server/storage/data-directory.ts";
 import { delayLookup, restoreLookup } from "../../support/slow-dns.ts";
-import { hardState, mustWrite, type TemporaryDirectory, temporaryDirectory } from "../storage/log-builder.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
+import { until } from "../../support/wait.ts";
+import { hardState, mustWrite } from "../storage/log-builder.ts";
 import {
   bootstrappedIdentity,
   closeAll,
@@ -19,7 +21,6 @@ import {
   incarnationOf,
   isConnected,
   startMember,
-  until,
 } from "./net.ts";
 
 let temporary: TemporaryDirectory;

@@ -12,6 +12,7 @@ import { encodeHello, type Hello } from "../../../src/server/transport/hello.ts"
 import { Link } from "../../../src/server/transport/link.ts";
 import { createTcpTransport, ListenError } from "../../../src/server/transport/tcp-transport.ts";
 import { delayLookup, restoreLookup } from "../../support/slow-dns.ts";
+import { until } from "../../support/wait.ts";
 import {
   bootstrappedIdentity,
   closeAll,
@@ -29,7 +30,6 @@ import {
   settle,
   startMember,
   type TestMember,
-  until,
 } from "./net.ts";
 
 afterEach(async () => {

@@ -13,6 +13,7 @@ import { Link } from "../../../src/server/transport/link.ts";
 import { defaultLimits, type TcpTransportOptions } from "../../../src/server/transport/options.ts";
 import { decodeRejection } from "../../../src/server/transport/rejection.ts";
 import { authority, dayMs, Files, filesOf, foreignCa, issued, tenDays } from "../../support/certificates.ts";
+import { until } from "../../support/wait.ts";
 import {
   bootstrappedIdentity,
   closeAll,
@@ -20,7 +21,6 @@ import {
   helloOf,
   startMember,
   type TestMember,
-  until,
 } from "./net.ts";
 
 afterEach(closeAll);

@@ -2,9 +2,9 @@
  * Sends operations in batches, for workloads that populate a cluster. Checks the responses and retries
  * operations whose outcome is unknown.
  */
-import type { ClusterNode } from "../../e2e/cluster.ts";
+import type { ClusterNode } from "../../support/cluster.ts";
+import { pause } from "../../support/wait.ts";
 import type { BenchCluster } from "./cluster.ts";
-import { pause } from "./spec.ts";
 
 const attemptsMax = 20;
 const retryDelayMs = 200;

@@ -6,6 +6,7 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
+import { pause } from "../../support/wait.ts";
 import type { Command } from "./peers/system.ts";
 import type { CleanUps } from "./processes.ts";
 import type {
@@ -16,7 +17,6 @@ import type {
   FailoverRepetition,
   Fault,
 } from "./result.ts";
-import { pause } from "./spec.ts";
 
 export interface WindowRequest {
   readonly workload: "W1a" | ContendedWorkload;

@@ -4,7 +4,7 @@
  */
 import { appendFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { Cluster, type ClusterNode, eventually, holdfast } from "../../e2e/cluster.ts";
+import { Cluster, type ClusterNode, eventually, holdfast } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
 import type { CleanUps } from "./processes.ts";
 

@@ -3,7 +3,7 @@
  * clients recover, and whether any lock is lost.
  */
 import { spawn } from "node:child_process";
-import type { ClusterNode } from "../../e2e/cluster.ts";
+import type { ClusterNode } from "../../support/cluster.ts";
 import type { BesideSystem } from "./beside.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { runLoad } from "./load-run.ts";

@@ -2,7 +2,7 @@
  * Reads a node's maximum event loop delay from its metrics (`docs/operations/monitoring.md`). The metric
  * covers the current window and the previous window. The current window began at an earlier scrape.
  */
-import { pause } from "./spec.ts";
+import { pause } from "../../support/wait.ts";
 
 /** A node starts a new window only on a scrape, and only if the current window is at least 30 s old. */
 const windowMs = 31_000;

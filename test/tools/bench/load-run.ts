@@ -6,7 +6,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import type { ClusterNode } from "../../e2e/cluster.ts";
+import type { ClusterNode } from "../../support/cluster.ts";
 import type { BenchCluster } from "./cluster.ts";
 import { type CleanUps, cpuTimeOf, machineBusyMicros, residentBytesOf } from "./processes.ts";
 import {

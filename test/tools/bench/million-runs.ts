@@ -5,7 +5,7 @@
  * the leader and the clients.
  */
 
-import type { ClusterNode } from "../../e2e/cluster.ts";
+import type { ClusterNode } from "../../support/cluster.ts";
 import { batchOf, openSessions, Poster } from "./batches.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { delayResetSeconds, parseMaxEventLoopDelay, resetEventLoopDelay } from "./event-loop-delay.ts";

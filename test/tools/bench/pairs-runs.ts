@@ -6,6 +6,7 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { root } from "../../support/root.ts";
+import { pause } from "../../support/wait.ts";
 import type { BesideWindows } from "./beside.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { runLoad, type Usage } from "./load-run.ts";
@@ -13,7 +14,7 @@ import { measureIdleCores } from "./processes.ts";
 import { bucketTimes, type CpuProfile, idleBucket } from "./profile.ts";
 import type { Progress, Step } from "./progress.ts";
 import type { Breakdown, BucketRow, WindowRow } from "./result.ts";
-import { hostClockMs, type PairsResult, type PairsSpec, pause, type Via } from "./spec.ts";
+import { hostClockMs, type PairsResult, type PairsSpec, type Via } from "./spec.ts";
 
 export interface PairsPlan {
   readonly clients: readonly number[];

@@ -4,7 +4,8 @@
  * actions that must run on every kind of exit. It stops only processes that were registered for cleanup.
  */
 import { readdirSync, readFileSync } from "node:fs";
-import { hostClockMs, pause } from "./spec.ts";
+import { pause } from "../../support/wait.ts";
+import { hostClockMs } from "./spec.ts";
 
 /** /proc uses 100 clock ticks per second on every Linux system that Node.js supports. */
 const microsPerTick = 10_000;

@@ -209,9 +209,3 @@ export type LoadEvent =
 export function hostClockMs(): number {
   return Number(process.hrtime.bigint() / 1_000n) / 1_000;
 }
-
-export function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, ms);
-  });
-}

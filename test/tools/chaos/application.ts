@@ -11,8 +11,9 @@ import {
   RefusedError,
   type Resource,
 } from "../../../src/index.ts";
+import { pause } from "../../support/wait.ts";
 import type { ClaimTarget } from "../check/history.ts";
-import { nowMs, pause } from "./clock.ts";
+import { nowMs } from "./clock.ts";
 import { type ClientOptions, RecordedClient } from "./recorded-client.ts";
 
 /** The lock that is occasionally held for several seconds. */

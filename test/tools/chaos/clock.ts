@@ -5,9 +5,3 @@
 export function nowMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
-
-export function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, ms);
-  });
-}

@@ -6,7 +6,7 @@
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { unreachable } from "../../../src/base/assert.ts";
-import { pause } from "./clock.ts";
+import { pause } from "../../support/wait.ts";
 import type { DiskCapabilities } from "./disks.ts";
 import { formatExit, isStorageRejection, type Member, type Members } from "./members.ts";
 import { combineUndos, type Undo } from "./network.ts";

@@ -1,6 +1,6 @@
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, expect, it } from "vitest";
-import { pause } from "./clock.ts";
+import { pause, until } from "../../support/wait.ts";
 import { Network } from "./network.ts";
 import { createProxy, type Proxy, Valve } from "./proxy.ts";
 
@@ -29,14 +29,6 @@ function endOf(socket: Socket): End {
   });
   open.push(() => socket.destroy());
   return { socket, read: () => text, isClosed: () => isClosed };
-}
-
-async function until(condition: () => boolean, limitMs = 3_000): Promise<void> {
-  const end = performance.now() + limitMs;
-  while (!condition()) {
-    if (performance.now() > end) throw new Error("timed out waiting for the condition");
-    await pause(5);
-  }
 }
 
 interface ProxiedConnection {

@@ -6,10 +6,11 @@
 import { createPrng } from "../../../src/base/prng.ts";
 import type { ApiRequest } from "../../../src/clients/typescript/attempt.ts";
 import { createRequests } from "../../../src/clients/typescript/requests.ts";
+import { pause } from "../../support/wait.ts";
 import { checkHistory } from "../check/all.ts";
 import { fencedRule } from "../check/fenced.ts";
 import type { Finding, Healthy, History } from "../check/history.ts";
-import { nowMs, pause } from "./clock.ts";
+import { nowMs } from "./clock.ts";
 import type { DiskCapabilities } from "./disks.ts";
 import { type FaultContext, type Injection, injectFault } from "./faults.ts";
 import { type FaultWindow, type Figures, figuresOf } from "./figures.ts";

@@ -5,10 +5,11 @@
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { pause } from "../../support/wait.ts";
 import type { Healthy, History, Operation, Use } from "../check/history.ts";
 import { Resource } from "../check/resource.ts";
 import type { Records } from "../check/writer.ts";
-import { nowMs, pause } from "./clock.ts";
+import { nowMs } from "./clock.ts";
 import type { Injection } from "./faults.ts";
 import type { FromWorkload, ToWorkload, WorkloadReport, WorkloadSpec } from "./messages.ts";
 import type { Timeline } from "./timeline.ts";

@@ -3,10 +3,12 @@
  * that writer's rival. The controller forks this process and communicates with it over IPC. The process exits
  * when the IPC channel closes. A separate process lets SIGSTOP pause a client without pausing the controller.
  */
+
+import { pause } from "../../support/wait.ts";
 import type { FencedAccess } from "../check/resource.ts";
 import { HistoryWriter } from "../check/writer.ts";
 import { ChaosApplication } from "./application.ts";
-import { nowMs, pause } from "./clock.ts";
+import { nowMs } from "./clock.ts";
 import type { FromWorkload, ToWorkload, WorkloadSpec } from "./messages.ts";
 import { writeLate, writeMeanwhile } from "./paused-writer.ts";
 import type { ClientOptions } from "./recorded-client.ts";

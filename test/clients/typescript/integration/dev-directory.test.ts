@@ -3,8 +3,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, it } from "vitest";
 import { prepareDevDirectory } from "../../../../src/cli/dev/directory.ts";
-import { temporaryDirectory } from "../../../cli/process.ts";
 import { freeBase } from "../../../support/ports.ts";
+import { temporaryDirectory } from "../../../support/temporary-directory.ts";
 
 const directory = temporaryDirectory();
 afterEach(() => directory.remove());

@@ -7,9 +7,10 @@ import { readdirSync, readFileSync } from "node:fs";
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { createHoldfast } from "../../../../src/index.ts";
-import { type ServerFixture, startServer, until } from "../../../server/frontend/http/harness.ts";
+import { type ServerFixture, startServer } from "../../../server/frontend/http/harness.ts";
 import { readManual } from "../../../support/manual.ts";
 import { freePorts } from "../../../support/ports.ts";
+import { until } from "../../../support/wait.ts";
 
 const docs = new URL("../../../../docs/", import.meta.url);
 const examples = readdirSync(new URL("examples/", docs))

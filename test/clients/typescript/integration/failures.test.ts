@@ -11,8 +11,8 @@ import { attempt } from "../../../../src/clients/typescript/attempt.ts";
 import { createConnectedHost } from "../../../../src/clients/typescript/connection.ts";
 import { createRequests } from "../../../../src/clients/typescript/requests.ts";
 import { createHoldfast, type Lock } from "../../../../src/index.ts";
-import { until } from "../../../server/frontend/http/harness.ts";
 import { collect } from "../../../support/garbage.ts";
+import { until } from "../../../support/wait.ts";
 import { withServerForEach } from "./server.ts";
 
 const setup = withServerForEach();

@@ -19,7 +19,7 @@ import {
   type Presented,
 } from "../../../../src/fencing.ts";
 import { createAuthority, validFor } from "../../../../src/server/certs/issue.ts";
-import { until } from "../../../server/frontend/http/harness.ts";
+import { until } from "../../../support/wait.ts";
 
 const clusterId = "c".repeat(32);
 const sequencer = (fence: number, overrides: object = {}): string =>

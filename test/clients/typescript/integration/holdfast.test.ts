@@ -12,8 +12,8 @@ import {
   UnavailableError,
 } from "../../../../src/index.ts";
 import { unreachableOrigin } from "../../../cli/stub.ts";
-import { until } from "../../../server/frontend/http/harness.ts";
 import { scaled } from "../../../support/scale.ts";
+import { until } from "../../../support/wait.ts";
 import { withServerForEach } from "./server.ts";
 
 const setup = withServerForEach();

@@ -3,8 +3,9 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { runInProcess } from "../../../cli/in-process.ts";
-import { temporaryDirectory } from "../../../cli/process.ts";
-import { type ServerFixture, startServer, until } from "../../../server/frontend/http/harness.ts";
+import { type ServerFixture, startServer } from "../../../server/frontend/http/harness.ts";
+import { temporaryDirectory } from "../../../support/temporary-directory.ts";
+import { until } from "../../../support/wait.ts";
 
 let server: ServerFixture;
 const run = (...args: readonly string[]) =>

@@ -3,7 +3,8 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { templateOf } from "../../../../src/api/openapi.ts";
 import { type RouteId, routeIds, routeOf } from "../../../../src/api/routes.ts";
 import type { AuditEntry } from "../../../../src/server/frontend/handlers/contract.ts";
-import { firstToken, type ServerFixture, securedAccess, startServer, until } from "./harness.ts";
+import { until } from "../../../support/wait.ts";
+import { firstToken, type ServerFixture, securedAccess, startServer } from "./harness.ts";
 
 const audited: AuditEntry[] = [];
 let server: ServerFixture;

@@ -1,6 +1,7 @@
 /** Tests that a batch in flight stays attached to the claims it requests (Guarantees §3, connection loss). */
 import { expect, it } from "vitest";
-import { delegate, rawConnection, startServer, until } from "./harness.ts";
+import { until } from "../../../support/wait.ts";
+import { delegate, rawConnection, startServer } from "./harness.ts";
 
 function formatPost(path: string, body: object): string {
   const json = JSON.stringify(body);

@@ -3,7 +3,8 @@
  * reports at most one session's worth of ended holds.
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Json, type ServerFixture, startServer, until } from "./harness.ts";
+import { until } from "../../../support/wait.ts";
+import { type Json, type ServerFixture, startServer } from "./harness.ts";
 
 let server: ServerFixture;
 

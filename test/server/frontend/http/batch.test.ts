@@ -4,6 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
+import { until } from "../../../support/wait.ts";
 import {
   type ApiTestResponse,
   appFor,
@@ -14,7 +15,6 @@ import {
   type ServerFixture,
   startServer,
   stubNode,
-  until,
 } from "./harness.ts";
 
 let server: ServerFixture;

@@ -1,6 +1,7 @@
 /** Tests GET /v1/changes, the feed of lock changes. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Changes } from "../../../../src/server/node/change-feed.ts";
+import { until } from "../../../support/wait.ts";
 import {
   type ApiTestResponse,
   delegate,
@@ -13,7 +14,6 @@ import {
   serve,
   startServer,
   stubNode,
-  until,
 } from "./harness.ts";
 
 let server: ServerFixture;

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type ApiTestResponse, type Json, type ServerFixture, startServer, until } from "./harness.ts";
+import { until } from "../../../support/wait.ts";
+import { type ApiTestResponse, type Json, type ServerFixture, startServer } from "./harness.ts";
 
 let server: ServerFixture;
 let names = 0;

@@ -5,6 +5,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Claim } from "../../../../src/core/locks/records.ts";
 import type { AuditEntry } from "../../../../src/server/frontend/handlers/contract.ts";
+import { until } from "../../../support/wait.ts";
 import {
   appFor,
   delegate,
@@ -12,7 +13,6 @@ import {
   rawConnection,
   type ServerFixture,
   startServer,
-  until,
 } from "./harness.ts";
 
 let server: ServerFixture;

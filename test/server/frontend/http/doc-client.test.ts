@@ -3,6 +3,7 @@
  * failures.
  */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
+import { until } from "../../../support/wait.ts";
 import {
   delegate,
   followerOf,
@@ -11,7 +12,6 @@ import {
   serve,
   startServer,
   stubNode,
-  until,
   urlsOf,
 } from "./harness.ts";
 

@@ -10,6 +10,7 @@ import { InvariantError } from "../../../../src/base/assert.ts";
 import { createLockState } from "../../../../src/core/locks/packed/state.ts";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
 import { Files, issued } from "../../../support/certificates.ts";
+import { until } from "../../../support/wait.ts";
 import { expectDocumented } from "./documented.ts";
 import {
   type ApiTestResponse,
@@ -19,7 +20,6 @@ import {
   serve,
   startServer,
   stubNode,
-  until,
 } from "./harness.ts";
 
 const session = "a-session-of-mine";

@@ -3,8 +3,9 @@
  * clients should not notice a leader change.
  */
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { until } from "../../../support/wait.ts";
 import { type FrameClient, openFrames } from "./frame-client.ts";
-import { delegate, type ServerFixture, startServer, until } from "./harness.ts";
+import { delegate, type ServerFixture, startServer } from "./harness.ts";
 
 /** Three nodes with separate logs. The `leader` variable selects which one acts as the leader. */
 const names = ["a", "b", "c"] as const;

@@ -1,6 +1,6 @@
 /** A WebSocket test client for `GET /v1/connect`. Records every frame it receives, in order. */
 import { WebSocket } from "ws";
-import { until } from "./harness.ts";
+import { until } from "../../../support/wait.ts";
 
 export interface ReceivedResponse {
   readonly n: number;

@@ -8,7 +8,8 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { errorCodes } from "../../../../src/api/errors.ts";
 import { createPrng, type Prng } from "../../../../src/base/prng.ts";
 import { scaled } from "../../../support/scale.ts";
-import { rawConnection, type ServerFixture, startServer, until } from "./harness.ts";
+import { until } from "../../../support/wait.ts";
+import { rawConnection, type ServerFixture, startServer } from "./harness.ts";
 
 const seed = Number(process.env["HTTP_SEED"] ?? 6_000);
 const concurrency = 40;

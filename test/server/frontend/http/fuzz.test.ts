@@ -13,8 +13,9 @@ import { batchOperations } from "../../../../src/api/schemas.ts";
 import { createPrng } from "../../../../src/base/prng.ts";
 import { resolveResourceName } from "../../../../src/core/locks/names.ts";
 import { scaled } from "../../../support/scale.ts";
+import { until } from "../../../support/wait.ts";
 import { expectDocumented, seenResponses } from "./documented.ts";
-import { appFor, type MemberFixture, startMember, until } from "./harness.ts";
+import { appFor, type MemberFixture, startMember } from "./harness.ts";
 
 const seed = Number(process.env["HTTP_SEED"] ?? 20_000);
 const session = "a-session-of-mine";

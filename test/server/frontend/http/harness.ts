@@ -25,6 +25,7 @@ import type { HoldfastNode, MemberStatus, NodeStatus } from "../../../../src/ser
 import type { NodeDriver } from "../../../../src/server/node/host.ts";
 import type { RaftStorage } from "../../../../src/server/storage/contract.ts";
 import { createTestNode } from "../../../../src/testing/node.ts";
+import { until } from "../../../support/wait.ts";
 import { noSnapshots } from "../../node/no-snapshots.ts";
 import { expectDocumented } from "./documented.ts";
 
@@ -114,11 +115,6 @@ export function delegate(node: HoldfastNode, overrides: Partial<HoldfastNode>): 
     snapshotPart: (...args) => node.snapshotPart(...args),
     ...overrides,
   };
-}
-
-/** Polls `condition` every few milliseconds and resolves once it holds. */
-export async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 2));
 }
 
 /** Returns a `urlOf` that looks up members by name and yields undefined for unknown ones. */

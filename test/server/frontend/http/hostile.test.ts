@@ -4,7 +4,8 @@
  * takes.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { type RawConnection, rawConnection, type ServerFixture, startServer, until } from "./harness.ts";
+import { until } from "../../../support/wait.ts";
+import { type RawConnection, rawConnection, type ServerFixture, startServer } from "./harness.ts";
 
 let server: ServerFixture;
 let open: RawConnection[] = [];

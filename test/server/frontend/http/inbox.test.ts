@@ -4,7 +4,7 @@ import {
   Inbox,
   type IncomingRequest,
 } from "../../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
-import { until } from "./harness.ts";
+import { until } from "../../../support/wait.ts";
 
 function arrival(handle: () => void, reject: () => void = unexpected): IncomingRequest {
   return { handle, reject };

@@ -6,17 +6,9 @@ import { describe, expect, it } from "vitest";
 import { routeResponses } from "../../../../src/api/route-responses.ts";
 import { matchRoute, routeIds } from "../../../../src/api/routes.ts";
 import type { ClaimListener } from "../../../../src/server/node/contract.ts";
+import { until } from "../../../support/wait.ts";
 import { expectDocumented } from "./documented.ts";
-import {
-  appFor,
-  delegate,
-  followerOf,
-  memberOf,
-  rawConnection,
-  startServer,
-  stubNode,
-  until,
-} from "./harness.ts";
+import { appFor, delegate, followerOf, memberOf, rawConnection, startServer, stubNode } from "./harness.ts";
 
 const sessionId = "a-session-of-mine";
 

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { View } from "../../../../src/server/node/contract.ts";
-import { appFor, type ServerFixture, startServer, stubNode, until } from "./harness.ts";
+import { until } from "../../../support/wait.ts";
+import { appFor, type ServerFixture, startServer, stubNode } from "./harness.ts";
 
 let server: ServerFixture;
 let sessionId: string;

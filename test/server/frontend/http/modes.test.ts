@@ -1,6 +1,7 @@
 /** Tests shared mode, owners, max-hold and session kills over HTTP. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type ApiTestResponse, delegate, type ServerFixture, startServer, until } from "./harness.ts";
+import { until } from "../../../support/wait.ts";
+import { type ApiTestResponse, delegate, type ServerFixture, startServer } from "./harness.ts";
 
 let server: ServerFixture;
 let names = 0;

@@ -3,7 +3,8 @@
  * serving.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type ApiTestResponse, rawConnection, type ServerFixture, startServer, until } from "./harness.ts";
+import { until } from "../../../support/wait.ts";
+import { type ApiTestResponse, rawConnection, type ServerFixture, startServer } from "./harness.ts";
 
 const waiters = 20;
 let server: ServerFixture;

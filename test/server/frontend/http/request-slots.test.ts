@@ -1,7 +1,8 @@
 /** Tests that one caller cannot occupy all in-flight request slots. */
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { until } from "../../../support/wait.ts";
 import { openFrames } from "./frame-client.ts";
-import { firstToken, type ServerFixture, securedAccess, startServer, until } from "./harness.ts";
+import { firstToken, type ServerFixture, securedAccess, startServer } from "./harness.ts";
 
 let server: ServerFixture;
 

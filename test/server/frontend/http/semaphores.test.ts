@@ -3,7 +3,8 @@
  * statuses and codes.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type ApiTestResponse, appFor, type ServerFixture, startServer, stubNode, until } from "./harness.ts";
+import { until } from "../../../support/wait.ts";
+import { type ApiTestResponse, appFor, type ServerFixture, startServer, stubNode } from "./harness.ts";
 
 let server: ServerFixture;
 let names = 0;

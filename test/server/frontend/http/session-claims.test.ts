@@ -5,6 +5,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { SessionListener } from "../../../../src/server/node/contract.ts";
 import { scaled } from "../../../support/scale.ts";
+import { until } from "../../../support/wait.ts";
 import {
   type ApiTestResponse,
   appFor,
@@ -15,7 +16,6 @@ import {
   type ServerFixture,
   startServer,
   stubNode,
-  until,
 } from "./harness.ts";
 
 let server: ServerFixture;

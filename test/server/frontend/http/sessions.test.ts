@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type ServerFixture, startServer, until } from "./harness.ts";
+import { until } from "../../../support/wait.ts";
+import { type ServerFixture, startServer } from "./harness.ts";
 
 let server: ServerFixture;
 

@@ -3,6 +3,7 @@ import { Agent, get } from "node:http";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { templateOf } from "../../../../src/api/openapi.ts";
 import { routeIds, routeOf } from "../../../../src/api/routes.ts";
+import { until } from "../../../support/wait.ts";
 import { openFrames } from "./frame-client.ts";
 import {
   type ApiTestResponse,
@@ -14,7 +15,6 @@ import {
   serve,
   startServer,
   stubNode,
-  until,
 } from "./harness.ts";
 
 const notLeader = { kind: "not-leader", leader: "n2" } as const;

@@ -4,7 +4,7 @@ import { afterEach, expect, it } from "vitest";
 import { defaultLimits } from "../../../../src/server/frontend/listener/limits.ts";
 import { ProgressTimeout } from "../../../../src/server/frontend/listener/timeouts.ts";
 import { authority, Files, issued } from "../../../support/certificates.ts";
-import { until } from "../http/harness.ts";
+import { until } from "../../../support/wait.ts";
 import {
   dial,
   encoded,

@@ -11,9 +11,10 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { WebSocket } from "ws";
 import { createPrng, type Prng } from "../../../../src/base/prng.ts";
 import { type CliResult, run, startFile } from "../../../cli/process.ts";
-import { Cluster, pause } from "../../../e2e/cluster.ts";
+import { Cluster } from "../../../support/cluster.ts";
 import { root } from "../../../support/root.ts";
 import { scaled } from "../../../support/scale.ts";
+import { pause } from "../../../support/wait.ts";
 import { encoded } from "./harness.ts";
 import { bytesOf, requestOf } from "./requests.ts";
 

@@ -4,7 +4,7 @@
  */
 import { afterEach, expect, it } from "vitest";
 import { WebSocket } from "ws";
-import { until } from "../http/harness.ts";
+import { until } from "../../../support/wait.ts";
 import {
   dial,
   encoded,

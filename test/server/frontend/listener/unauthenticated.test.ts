@@ -7,8 +7,9 @@ import { WebSocket } from "ws";
 import { tokenBytes, tokenOf } from "../../../../src/api/tokens.ts";
 import { ConnectionSlots, noteRequestOf } from "../../../../src/server/frontend/listener/connection-slots.ts";
 import { authority, Files, issued } from "../../../support/certificates.ts";
+import { until } from "../../../support/wait.ts";
 import { openFrames } from "../http/frame-client.ts";
-import { serve, until } from "../http/harness.ts";
+import { serve } from "../http/harness.ts";
 import {
   dial,
   encoded,

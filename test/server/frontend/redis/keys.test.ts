@@ -8,7 +8,8 @@ import { execute } from "../../../../src/server/frontend/redis/commands.ts";
 import { Keys } from "../../../../src/server/frontend/redis/keys.ts";
 import { ErrorReply, ok, type RedisReply } from "../../../../src/server/frontend/redis/reply.ts";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
-import { delegate, type MemberFixture, startMember, until } from "../http/harness.ts";
+import { until } from "../../../support/wait.ts";
+import { delegate, type MemberFixture, startMember } from "../http/harness.ts";
 
 const members: MemberFixture[] = [];
 

@@ -4,7 +4,8 @@
  * have to. It then renews its lease immediately.
  */
 import { createSecureContext, type SecureContext } from "node:tls";
-import { type CrowdSpec, hostClockMs, type LoadEvent, pause } from "../spec.ts";
+import { pause } from "../../../support/wait.ts";
+import { type CrowdSpec, hostClockMs, type LoadEvent } from "../spec.ts";
 import { FrameSocket } from "./frame-socket.ts";
 
 /** Rejects if a client fails to start. */

@@ -2,7 +2,9 @@
  * W4 for Holdfast: library clients that keep acquiring and releasing their own locks while the leader fails.
  * The clients only report the time of each grant. The driver injects the fault and ends the round.
  */
-import { type FailoverSpec, type Grant, type LoadEvent, pause } from "../spec.ts";
+
+import { pause } from "../../../support/wait.ts";
+import { type FailoverSpec, type Grant, type LoadEvent } from "../spec.ts";
 import type { Library, LibraryClient } from "./library.ts";
 
 /** State shared by all clients of a round. */

@@ -2,7 +2,9 @@
  * W7: each library client opens a session, acquires a lock and holds it until the run ends. After the
  * acquire, a client sends only renewals.
  */
-import { type IdleSpec, type LoadEvent, pause } from "../spec.ts";
+
+import { pause } from "../../../support/wait.ts";
+import { type IdleSpec, type LoadEvent } from "../spec.ts";
 import type { Library, LibraryLock } from "./library.ts";
 import { measure } from "./window.ts";
 

@@ -3,7 +3,7 @@
  * run against `redis-server` unchanged. Redis has no wait queue for them, so a waiter polls.
  */
 import { createHash } from "node:crypto";
-import { pause } from "../spec.ts";
+import { pause } from "../../../support/wait.ts";
 import type { LibraryClient, LibraryLock, LibraryOptions } from "./library.ts";
 import { RedisConnection, releaseScript } from "./redis.ts";
 

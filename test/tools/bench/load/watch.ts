@@ -3,7 +3,8 @@
  * response.
  */
 import { Agent, request } from "node:http";
-import { type LoadEvent, pause, type WatchSpec } from "../spec.ts";
+import { pause } from "../../../support/wait.ts";
+import { type LoadEvent, type WatchSpec } from "../spec.ts";
 import { measure } from "./window.ts";
 
 /** Rejects if a response is not a list of changes, or if changes were missed. */

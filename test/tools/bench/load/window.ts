@@ -2,7 +2,9 @@
  * The measurement window of a load process. Only operations that complete within the window are counted. The
  * window's start and end are reported to the main process, which samples the servers at those points.
  */
-import { hostClockMs, type LoadEvent, pause, type TimedSpec } from "../spec.ts";
+
+import { pause } from "../../../support/wait.ts";
+import { hostClockMs, type LoadEvent, type TimedSpec } from "../spec.ts";
 
 /** The current state of the window. Clients check it and stop once it has ended. */
 export interface MeasurementWindow {

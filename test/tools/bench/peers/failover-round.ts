@@ -2,11 +2,12 @@
  * One round of W4 on a driver's system: starts the clients, injects a fault into the leader, waits until every
  * client has recovered, and heals the cluster for the next round.
  */
+
+import { pause } from "../../../support/wait.ts";
 import type { FailoverRequest } from "../beside.ts";
 import { gapsOf, hasRecovered } from "../gaps.ts";
 import { libraryUrl } from "../pairs-runs.ts";
 import type { FailoverRepetition } from "../result.ts";
-import { pause } from "../spec.ts";
 import type { LoadProcess } from "./load-process.ts";
 import type { Testbed } from "./windows.ts";
 

@@ -1,6 +1,6 @@
 /** Status requests to a server under test. Each rejects if the server does not respond in time. */
 import { connect } from "node:net";
-import { timeoutSignal } from "../../../e2e/cluster.ts";
+import { timeoutSignal } from "../../../support/cluster.ts";
 import type { Member } from "./system.ts";
 
 const timeoutMs = 500;

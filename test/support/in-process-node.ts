@@ -5,8 +5,8 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Server, ServerFailure } from "../../src/server/server.ts";
-import { root } from "../support/root.ts";
 import type { Exit, RunningServer } from "./cluster.ts";
+import { root } from "./root.ts";
 
 interface Node {
   readonly config: string;

@@ -8,9 +8,10 @@ import { createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type CliResult, run } from "../cli/process.ts";
-import { freePorts } from "../support/ports.ts";
-import { program, root } from "../support/root.ts";
 import { startInProcessNode } from "./in-process-node.ts";
+import { freePorts } from "./ports.ts";
+import { program, root } from "./root.ts";
+import { pause } from "./wait.ts";
 
 export interface Exit {
   readonly code: number | null;
@@ -311,12 +312,6 @@ export function timeoutSignal(ms: number): AbortSignal {
   const controller = new AbortController();
   setTimeout(() => controller.abort(), ms).unref();
   return controller.signal;
-}
-
-export function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, ms);
-  });
 }
 
 /**
