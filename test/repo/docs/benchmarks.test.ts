@@ -12,31 +12,9 @@ import { headlinesOf } from "../../tools/bench/summary.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
-it("the benchmark pages and chart match what `npm run bench -- --docs` generates from the results", () => {
-  const files = benchmarkFiles(root);
-
-  expect([...files.keys()]).toEqual([
-    "docs/reference/benchmarks.md",
-    "docs/operations/sizing.md",
-    "docs/pictures/latest.svg",
-  ]);
-  for (const [file, text] of files) expect(readFileSync(join(root, file), "utf8"), file).toBe(text);
-});
-
-it("the sizing table in docs/operations/sizing.md has a row for each kind of load", () => {
-  const [, table = ""] =
-    /<!-- size -->\n([^]*)<!-- \/size -->/.exec(
-      readFileSync(join(root, "docs/operations/sizing.md"), "utf8"),
-    ) ?? [];
-
-  expect(table.match(/`--only W\d/g)).toEqual([
-    "`--only W1",
-    "`--only W7",
-    "`--only W8",
-    "`--only W9",
-    "`--only W5",
-    "`--only W6",
-  ]);
+it("the benchmark tables and chart match what `npm run bench -- --docs` generates from the results", () => {
+  for (const [file, text] of benchmarkFiles(root))
+    expect(readFileSync(join(root, file), "utf8"), file).toBe(text);
 });
 
 it("the README quotes the headline figures from test/tools/bench/results/latest.json", () => {

@@ -1,150 +1,73 @@
 /**
- * Generates the docs that contain measurements: docs/reference/benchmarks.md, its charts, and the sizing
- * table in docs/operations/sizing.md. The only inputs are the result files in test/tools/bench/results.
- * test/repo/docs/benchmarks.test.ts checks that the committed files are up to date.
+ * Fills in the measurements of the manual from the result files in test/tools/bench/results: the chart, and
+ * the text between `<!-- NAME -->` and `<!-- /NAME -->` in two pages. The rest of those pages is handwritten.
  */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { present } from "../../../src/base/assert.ts";
 import { chartOf } from "./chart.ts";
 import { failoverTable, latencyTable, resourceTable } from "./comparison.ts";
-import { method } from "./method.ts";
-import type { BenchResult, CrowdResult, NodeLoad } from "./result.ts";
-import { resultFormat } from "./result.ts";
+import { type BenchResult, type CrowdResult, type NodeLoad, resultFormat } from "./result.ts";
 import { median } from "./stats.ts";
 import { summaryOf } from "./summary.ts";
 import { crowdTable, figure } from "./tables.ts";
 
-interface NamedResult {
-  readonly name: string;
-  readonly result: BenchResult;
-}
+const resultsFolder = "test/tools/bench/results";
 
-/** Throws if a result file has an unsupported format version. */
-function resultsIn(root: string): readonly NamedResult[] {
-  const folder = join(root, "test/tools/bench/results");
-  const names = existsSync(folder) ? readdirSync(folder).filter((name) => name.endsWith(".json")) : [];
-  return names.sort().map((name) => {
-    const result = JSON.parse(readFileSync(join(folder, name), "utf8")) as BenchResult;
-    if (result.format !== resultFormat)
-      throw new Error(`test/tools/bench/results/${name} has an unsupported format version`);
-    return { name, result };
-  });
-}
-
-/** Returns the contents of each generated file, keyed by its path relative to `root`. */
+/** Returns the contents of each file that has measurements, keyed by its path relative to `root`. */
 export function benchmarkFiles(root: string): ReadonlyMap<string, string> {
   const results = resultsIn(root);
-  const operations = readFileSync(join(root, "docs/operations/sizing.md"), "utf8");
-  const marked = /(<!-- size -->\n)[^]*(<!-- \/size -->)/;
-  const charts = results.flatMap(({ name, result }) => {
-    const chart = chartOf(result);
-    return chart === undefined ? [] : [[`docs/${chartPathOf(name)}`, chart] as const];
-  });
+  const latest = present(results.get("latest.json"), `${resultsFolder}/latest.json`);
+  const crowd = present(results.get("crowd.json"), `${resultsFolder}/crowd.json`);
+  const crowds = present(crowd.crowds, "the results of W8");
+  const parts: Readonly<Record<string, string | undefined>> = {
+    throughput: summaryOf(latest),
+    "latest-run": formatRun(latest),
+    latency: latencyTable(latest),
+    resources: resourceTable(latest),
+    failover: failoverTable(latest),
+    crowd: `${crowdTable(crowds.filter(({ busy }) => busy === 0))}${formatBusySlowdown(crowds)}`,
+    "crowd-run": formatRun(crowd),
+    size: sizeTable([...results.values()]),
+  };
+  const fill = (page: string): string =>
+    readFileSync(join(root, page), "utf8").replace(
+      /<!-- ([a-z-]+) -->\n[^]*?<!-- \/\1 -->/g,
+      (_, name: string) => {
+        return `<!-- ${name} -->\n${present(parts[name], `the results for "${name}" in ${page}`)}\n<!-- /${name} -->`;
+      },
+    );
   return new Map([
-    ["docs/reference/benchmarks.md", benchmarksPage(results)],
-    [
-      "docs/operations/sizing.md",
-      operations.replace(
-        marked,
-        (_, before: string, after: string) => `${before}${sizeTable(results)}\n${after}`,
-      ),
-    ],
-    ...charts,
+    ...["docs/reference/benchmarks.md", "docs/operations/sizing.md"].map(
+      (page) => [page, fill(page)] as const,
+    ),
+    ["docs/pictures/latest.svg", present(chartOf(latest), "the results for the chart")],
   ]);
 }
 
-function chartPathOf(name: string): string {
-  return `pictures/${name.replace(/json$/, "svg")}`;
-}
-
-function benchmarksPage(results: readonly NamedResult[]): string {
-  const parts = [
-    "# Benchmarks",
-    ...results.flatMap(({ name, result }) =>
-      name === "latest.json"
-        ? [...formatComparison(name, result), ...formatLatency(result), ...formatResources(result)]
-        : [],
-    ),
-    ...results.flatMap(({ result }) => formatFailover(result)),
-    ...results.flatMap(({ name, result }) => formatCrowds(name, result)),
-    method,
-  ];
-  return `${parts.join("\n\n")}\n`;
-}
-
-/** Returns nothing if the run measured no other system. */
-function formatComparison(name: string, result: BenchResult): readonly string[] {
-  const summary = summaryOf(result);
-  if (summary === undefined) return [];
-  const { machine, beside, disk, date } = result;
-  const systems = beside.map(
-    ({ name: system, version, description }) => `- ${system} ${version}: ${description}`,
+/** Returns the results by file name. Throws if one has an unsupported format version. */
+function resultsIn(root: string): ReadonlyMap<string, BenchResult> {
+  const names = readdirSync(join(root, resultsFolder)).filter((name) => name.endsWith(".json"));
+  return new Map(
+    names.sort().map((name) => {
+      const result = JSON.parse(readFileSync(join(root, resultsFolder, name), "utf8")) as BenchResult;
+      if (result.format !== resultFormat)
+        throw new Error(`${resultsFolder}/${name} has an unsupported format version`);
+      if (result.isQuick)
+        throw new Error(`${resultsFolder}/${name} is from a --quick run, which is only a smoke test`);
+      return [name, result];
+    }),
   );
-  const chart = `![Throughput relative to Holdfast](../${chartPathOf(name)})`;
-  return [
-    "## Throughput\n\nA three-node Holdfast cluster compared with other systems, measured in alternating windows. The value in parentheses is Holdfast's\nthroughput as a multiple of the other system's.",
-    ...(chartOf(result) !== undefined ? [chart] : []),
-    summary,
-    systems.join("\n"),
-    `Commit ${commitOf(result)}, ${date.slice(0, 10)}, \`test/tools/bench/results/${name}\`:\n\`npm run bench -- ${result.command}\``,
-    `Servers and clients shared ${machine.cores} cores (${machine.cpu}) and ${machine.memoryGiB} GiB of memory, on Node ${machine.node}. Median fdatasync latency was ${figure(disk.p50, 2)} ms.`,
-    ...(result.isQuick
-      ? ["This was a `--quick` run, which is only a smoke test. Do not draw conclusions from it."]
-      : []),
-  ];
 }
 
-function commitOf({ commit = "an unknown commit", isDirty }: BenchResult): string {
-  return `${commit.slice(0, 12)}${isDirty ? " with uncommitted changes" : ""}`;
-}
-
-/** Returns nothing if the run did not measure uncontended locks over HTTP. */
-function formatLatency(result: BenchResult): readonly string[] {
-  const table = latencyTable(result);
-  if (table === undefined) return [];
+/** Lists what was measured, where, and with which command. */
+function formatRun({ beside, commit, isDirty, date, command, machine, disk }: BenchResult): string {
   return [
-    "## Latency",
-    "Time to acquire an uncontended lock in the run above, in milliseconds. Each client sends requests back to back.",
-    table,
-  ];
-}
-
-/** Returns nothing if the run measured no other system. */
-function formatResources(result: BenchResult): readonly string[] {
-  const table = resourceTable(result);
-  if (table === undefined) return [];
-  return [
-    "## Memory and idle CPU",
-    "Peak resident memory during the acquire-release windows of the same run, and CPU usage without clients, summed over each system's nodes.",
-    table,
-  ];
-}
-
-/** Returns nothing if the run did not measure failover. */
-function formatFailover(result: BenchResult): readonly string[] {
-  const table = failoverTable(result);
-  if (table === undefined) return [];
-  return [
-    "## Failover",
-    'The leader fails while 16 clients acquire and release locks. Times are in milliseconds, and each is the median over the rounds. "No grant"\nis the longest time in which no client acquired a lock, followed by its range. The client columns show the longest time that the median\nand the slowest client went without a grant. Redis is a single node and has no failover.',
-    table,
-    "When the process of Holdfast's leader is killed, its host refuses connections, so the followers start an election immediately. When the\nleader hangs or is cut off, they suspect it after a few missed heartbeats.",
-  ];
-}
-
-/** Returns nothing if the run did not include W8. */
-function formatCrowds(name: string, result: BenchResult): readonly string[] {
-  const { crowds, beside, machine, command } = result;
-  const [first] = crowds ?? [];
-  if (crowds === undefined || first === undefined) return [];
-  const systems = beside.map((one) => `${one.name} ${one.version}: ${one.description}.`);
-  return [
-    `## Failover with ${figure(first.clients)} clients`,
-    `The leader is killed while each client has one connection and holds one lock, with a TTL of ${figure(first.ttlMs / 1_000)} s. Clients connected to a follower keep\ntheir connection, except for the earliest ones, which had been redirected to the leader.`,
-    crowdTable(crowds.filter(({ busy }) => busy === 0)),
-    `${systems.join("\n")}\nThe clients shared ${machine.cores} cores with the three nodes.${formatBusySlowdown(crowds)}`.trim(),
-    `Commit ${commitOf(result)}, ${result.date.slice(0, 10)}, \`test/tools/bench/results/${name}\`:\n\`npm run bench -- ${command}\``,
-  ];
+    ...beside.map(({ name, version, description }) => `- ${name} ${version}: ${description}`),
+    `- Holdfast: commit ${commit?.slice(0, 12)}${isDirty ? " with uncommitted changes" : ""}, on Node.js ${machine.node}`,
+    `- Machine, shared by servers and clients: ${machine.cores} cores (${machine.cpu}), ${machine.memoryGiB} GiB of memory, median fdatasync latency ${figure(disk.p50, 2)} ms`,
+    `- Command, run on ${date.slice(0, 10)}: \`npm run bench -- ${command}\``,
+  ].join("\n");
 }
 
 /**
@@ -160,16 +83,15 @@ function formatBusySlowdown(crowds: readonly CrowdResult[]): string {
   if (longer.length === 0) return "";
   const lost = Math.max(...crowds.map((crowd) => (crowd.busy === 0 ? 0 : crowd.lost)));
   const times = figure(Math.max(...longer), 1);
-  return `\nWith ${processes} additional CPU-bound processes, recovery took up to ${times} times as long, and ${lost === 0 ? "no" : figure(lost)} locks were lost.`;
+  return `\n\nWith ${processes} additional CPU-bound processes, recovery took up to ${times} times as long, and ${lost === 0 ? "no" : figure(lost)} locks were lost.`;
 }
 
 /**
  * Returns the sizing table for operators. Each row comes from the first result that includes its workload.
  */
-function sizeTable(results: readonly NamedResult[]): string {
-  const all = results.map(({ result }) => result);
+function sizeTable(results: readonly BenchResult[]): string {
   const rows = [pairsSize, idleSize, crowdSize, watchSize, millionSize, yearsSize].flatMap((row) =>
-    all.flatMap(row).slice(0, 1),
+    results.flatMap(row).slice(0, 1),
   );
   return ["| Load | Resource usage | Reproduce with `npm run bench --` |", "|---|---|---|", ...rows].join(
     "\n",

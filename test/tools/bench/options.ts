@@ -72,7 +72,7 @@ Benchmarks a real cluster: three nodes of the current build on 127.0.0.1, with e
   --operations N        operations in W6 (default 10000000; with --quick 1000000)
   --sessions N          sessions in W7 and W8, one file descriptor each (default 6000; with --quick 1000)
   --tls                 use TLS for the clients in W8
-  --out FILE            result file (default test/.artifacts/bench-result.json); docs/reference/benchmarks.md is generated from
+  --out FILE            result file (default test/.artifacts/bench-result.json); the tables in the manual are generated from
                         the files in test/tools/bench/results
   --data DIR            parent of the data directories, which selects the disk under test (default: temporary directory)
   --beside NAME         measure etcd, ZooKeeper, Redis, Redis-shared (one connection for all clients) or Java (Holdfast with
@@ -80,7 +80,7 @@ Benchmarks a real cluster: three nodes of the current build on 127.0.0.1, with e
                         install if any are missing
   --beside NAME=COMMAND measure any other system through your own driver, see below
   --json                print the result as JSON instead of tables
-  --docs                only regenerate docs/reference/benchmarks.md and the sizing table in docs/operations/sizing.md from
+  --docs                only regenerate the tables in docs/reference/benchmarks.md and docs/operations/sizing.md from
                         test/tools/bench/results/*.json
 
 All nodes listen on free ports of 127.0.0.1, or in W4 on a private network that the host cannot reach.

@@ -20,7 +20,7 @@ export const systems: Readonly<Record<SystemName, System>> = {
 };
 
 /** Returns the command that installs everything the systems need on Debian 12. */
-export function installCommand(names: readonly SystemName[]): string {
+function installCommand(names: readonly SystemName[]): string {
   const packages = new Set(names.flatMap((name) => Object.keys(systems[name].requirements)));
   return `sudo apt-get install --no-install-recommends ${[...packages].join(" ")}`;
 }
