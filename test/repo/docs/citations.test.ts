@@ -145,7 +145,7 @@ it.each([
 const pages = [...manualPages, "CHANGELOG.md", ".github/SECURITY.md"];
 
 it("every repository path mentioned in the docs exists", () => {
-  const missing = manualPages.flatMap((page) =>
+  const missing = [...manualPages, "test/FAULTS.md"].flatMap((page) =>
     [...readFileSync(join(root, page), "utf8").matchAll(/`((?:src|test|docs|bin)\/[\w./-]+)`/g)]
       .filter(([, path = ""]) => !existsSync(join(root, path)))
       .map(([, path]) => `${page}: ${path}`),

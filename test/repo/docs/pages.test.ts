@@ -21,3 +21,7 @@ it("the changelog has a section for the current package version", () => {
   const { version } = JSON.parse(read("package.json")) as { readonly version: string };
   expect(read("CHANGELOG.md")).toContain(`\n## ${version}`);
 });
+
+it("no page has a file name that coding agents treat as an instruction file", () => {
+  expect(manualPages.filter((page) => /(^|\/)(agents|claude)\.md$/i.test(page))).toEqual([]);
+});
