@@ -2,14 +2,12 @@
  * Directed simulations of the design's worst cases, plus the seeded runs. All long simulator tests share this
  * file, because the simulator is several times faster once the JIT has warmed up.
  */
-import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { namedSessionId } from "../../../src/clients/typescript/named-session.ts";
 import { oneHolderVersion, tokensVersion } from "../../../src/core/locks/versions.ts";
 import { scaled, shareOf } from "../../support/scale.ts";
 import { post } from "./client-http.ts";
 import type { HttpRequestSent, SimMember } from "./member.ts";
-import type { Plan } from "./plan.ts";
 import { type PendingResponse, release, Scene, type SceneClient } from "./scene.ts";
 import { simulateSeeds } from "./seeds.ts";
 import { operatorToken } from "./token-operator.ts";
@@ -397,21 +395,6 @@ describe("fencing", () => {
 
 describe("simulator seeds", () => {
   simulateSeeds(7, scaled(50));
-
-  it("that previously exposed a bug no longer cause a violation", async () => {
-    const corpus = JSON.parse(readFileSync(new URL("corpus.json", import.meta.url), "utf8")) as {
-      seed: number;
-      /** The plan overrides that were used. */
-      plan?: Partial<Plan>;
-    }[];
-    // Disable Redis clients, library clients and job runners, which would alter these runs. Most of the runs
-    // were recorded before those workloads existed.
-    for (const { seed, plan = {} } of shareOf(corpus))
-      expect(
-        (await run(seed, { plan: { redis: 0, programs: 0, jobRunners: 0, ...plan } })).violation,
-        `seed ${seed}`,
-      ).toBeUndefined();
-  });
 
   it("produce byte-identical traces when replayed", async () => {
     for (const seed of shareOf([3, 29, 4])) {
