@@ -81,6 +81,7 @@ function poolsFor(
       tag === "change-keys" ? (state.resources.get(name)?.revision ?? 0) : (session?.lastRenewal ?? 0),
     ],
     ttlMs: [3_000, 10_000],
+    bytesMax: [1_000_000],
     hash: ["a".repeat(64), "b".repeat(64)],
     realm: realms.length > 0 ? realms : [undefined],
     ...(tag === "write-note" && { seen: [state.revision] }),

@@ -37,6 +37,8 @@ function featuresOf(release: Release): readonly string[] {
 function isWritten(feature: string, { newestVersion }: Release): boolean {
   // Only Redis keys end with this reason, and their claims are dropped as soon as they end.
   if (feature === "record(claim).end.reason=lease-over") return false;
+  // The flag is either true or absent.
+  if (feature === "record(note).isProgress=false") return false;
   return newestVersion > 1 || !feature.startsWith("command(raise-version)");
 }
 

@@ -41,7 +41,7 @@ export interface RecordedSnapshot {
 export const recordingsFolder = join(root, "test/compat/fixtures/histories");
 
 /** The released commits, oldest first. The rolling-upgrade test starts from the last two. */
-export const releases: readonly string[] = ["9d60ed4", "99c1c05", "6f405d41", "0aef9792"];
+export const releases: readonly string[] = ["9d60ed4", "99c1c05", "6f405d41", "0aef9792", "0810776a"];
 
 /**
  * Returns the path of the backup recorded for this release. It is a copy of whichever recorded snapshot uses

@@ -107,13 +107,16 @@ function expectLoaded(
 
 /** Tolerates an unset field added by a later build, because `toEqual` ignores undefined properties. */
 function expectState(state: LockState, { state: recorded }: RecordedSnapshot, where: string): void {
-  const records = Array.from(imageOf(state), withInlineTerms);
+  const records = Array.from(imageOf(state), normalize);
   const current = { version: state.version, hash: stateHash(state), records };
-  expect(current, where).toEqual({ ...recorded, records: recorded.records.map(withInlineTerms) });
+  expect(current, where).toEqual({ ...recorded, records: recorded.records.map(normalize) });
 }
 
-/** Flattens `terms`, because the first release stored a claim's terms among its other fields. */
-function withInlineTerms(record: object): object {
-  const { terms, ...rest } = record as { readonly terms?: object };
-  return { ...rest, ...terms };
+/**
+ * Flattens `terms`, because the first release stored a claim's terms among its other fields. An overdrawn sweep
+ * budget is stored as 0.
+ */
+function normalize(record: object): object {
+  const { terms, budgetLeft, ...rest } = record as { readonly terms?: object; readonly budgetLeft?: number };
+  return { ...rest, ...terms, budgetLeft: budgetLeft && Math.max(0, budgetLeft) };
 }

@@ -85,7 +85,7 @@ function recordTypes(folder: string): string {
   });
   return [
     "// A compiler error here names an export of this release that has changed incompatibly. `f.(1).x` is a key of the second argument.",
-    'import type { LostType, LostValues, Nothing } from "../../lost-types.ts";',
+    'import type { LostType, LostValues, Nothing } from "../lost-types.ts";',
     ...lines,
     "",
   ].join("\n");
