@@ -3,7 +3,7 @@
  * Exits with 1 if an invariant is violated or a seeded bug is not found.
  *
  *    npm run explore                                   the default scopes and all seeded bugs
- *    npm run explore -- --nightly                      larger scopes
+ *    npm run explore -- --nightly                      those, and larger scopes
  *    npm run explore -- timeouts=2 proposals=1         one scope
  *    npm run explore -- --fault "votes twice"          the shortest trace that exposes a seeded bug
  *    npm run explore -- --transcript --fault "..."     that trace as a file for test/core/raft/testdata
@@ -11,6 +11,7 @@
 import { spawn } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
+import { shellQuote } from "../../../src/base/shell-quote.ts";
 import { copyWithBug } from "../sim/patched.ts";
 import { scopeOf } from "./scope.ts";
 import { defaultScopes, nightlyScopes, type SeededRaftBug, seededRaftBugs } from "./scopes.ts";
@@ -24,15 +25,11 @@ interface Task {
   readonly fault?: SeededRaftBug;
 }
 
-/** Compiles the explorer against a core with the given bug. Returns the path of its entry point. */
-async function build(fault: SeededRaftBug): Promise<string> {
+/** Returns the path of an explorer whose core has the given bug. */
+function build(fault: SeededRaftBug): string {
   const copy = join(outDir, "faults", String(seededRaftBugs.indexOf(fault)));
-  copyWithBug(copy, fault);
-  // The patched code may not type-check.
-  const args = ["-p", join(copy, "test/tools/explore/tsconfig.json"), "--noCheck"];
-  const { code, text } = await run(["node_modules/typescript/bin/tsc", ...args]);
-  if (code !== 0) throw new Error(`${fault.name}: compilation failed: ${text}`);
-  return join(copy, outDir, main);
+  copyWithBug(outDir, copy, fault);
+  return join(copy, main);
 }
 
 function run(args: readonly string[]): Promise<{ readonly code: number | null; readonly text: string }> {
@@ -44,7 +41,7 @@ function run(args: readonly string[]): Promise<{ readonly code: number | null; r
 
 /** Runs each task in its own process, to use all CPU cores. */
 async function find({ scope, fault }: Task): Promise<ExplorationResult & { readonly seconds: number }> {
-  const program = fault === undefined ? join(outDir, main) : await build(fault);
+  const program = fault === undefined ? join(outDir, main) : build(fault);
   const { code, text } = await run([
     program,
     "--json",
@@ -65,8 +62,11 @@ async function explore(task: Task): Promise<boolean> {
       ? `${states.toLocaleString("en")} states, ${depth} steps deep`
       : `${fault.what}, after ${fault.way.length} steps`;
   console.log(`${isExpected ? "ok    " : "FAILED"} ${what}: ${result}, ${seconds.toFixed(1)} s`);
-  if (!isExpected && fault !== undefined) console.log(formatTrace(fault.way));
-  return isExpected;
+  if (isExpected) return true;
+  if (fault !== undefined) console.log(formatTrace(fault.way));
+  const args = task.fault === undefined ? task.scope : `--fault ${shellQuote(task.fault.name)}`;
+  console.log(`replay: npm run explore -- ${args}`);
+  return false;
 }
 
 function formatTrace(trace: readonly string[]): string {
@@ -119,9 +119,10 @@ if (flags.has("--json")) {
   if (flags.has("--transcript")) console.log(transcriptOf(fault, violation));
   else console.log(`${formatTrace(violation.way)}\n      ${violation.what}`);
 } else if (rest !== "") await exploreAll([{ scope: rest }]);
-else if (flags.has("--nightly")) await exploreAll(nightlyScopes.map((scope) => ({ scope })));
-else
+else {
+  const scopes = flags.has("--nightly") ? [...nightlyScopes, ...defaultScopes] : defaultScopes;
   await exploreAll([
-    ...defaultScopes.map((scope) => ({ scope })),
+    ...scopes.map((scope) => ({ scope })),
     ...seededRaftBugs.map((fault) => ({ scope: fault.scope, fault })),
   ]);
+}

@@ -7,7 +7,8 @@
  *
  * `--search` finds and records the first killing seed for every mutant. `--mend` does the same only for
  * mutants that survive their recorded seed. `--only TEXT` selects mutants whose name contains TEXT.
- * `--jobs N` sets the parallelism. Run from the repository root.
+ * `--shard K/N` selects every N-th mutant, starting with the K-th. `--jobs N` sets the parallelism.
+ * Run from the repository root.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
@@ -15,13 +16,13 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { shellQuote } from "../../../src/base/shell-quote.ts";
 import { type Kill, type Kills, type Mutant, mutants, seedsMax } from "./mutants.ts";
 import { copyWithBug } from "./patched.ts";
 import type { Plan } from "./plan.ts";
 
 const outDir = "test/.artifacts/mutants";
 const record = "test/tools/sim/mutants.json";
-const tsc = "node_modules/typescript/bin/tsc";
 /** Skip seed 1, which happens to generate 200 clients. It kills most mutants, but is slow. */
 const firstSeed = 2;
 /** A seed takes only seconds, even on a busy machine. A run that exceeds this limit is considered hung. */
@@ -81,13 +82,18 @@ async function main(): Promise<number> {
       search: { type: "boolean", default: false },
       mend: { type: "boolean", default: false },
       only: { type: "string", multiple: true, default: [""] },
+      shard: { type: "string", default: "1/1" },
       jobs: { type: "string", default: String(availableParallelism()) },
       /** The maximum number of seeds to search. */
       seeds: { type: "string", default: String(seedsMax) },
     },
   });
   const recorded = readRecord();
-  const chosen = mutants.filter(({ name }) => values.only.some((text) => name.includes(text)));
+  const [shard = 0, shards = 0] = values.shard.split("/").map(Number);
+  const chosen = mutants.filter(
+    ({ name }, i) => i % shards === shard - 1 && values.only.some((text) => name.includes(text)),
+  );
+  if (chosen.length === 0) throw new Error("--only and --shard select no mutant");
   const started = performance.now();
   const isSearch = values.search || values.mend;
   const known: Verdict[] = [];
@@ -138,7 +144,7 @@ async function testMutant(
   find: (main: string) => Promise<Omit<Verdict, "mutant">>,
 ): Promise<Verdict> {
   try {
-    return { mutant, ...(await find(await build(mutant))) };
+    return { mutant, ...(await find(build(mutant))) };
   } catch (error) {
     return { mutant, kill: undefined, failure: error instanceof Error ? error.message : String(error) };
   }
@@ -178,17 +184,11 @@ async function judge(mutant: Mutant, found: Found): Promise<Omit<Verdict, "mutan
   };
 }
 
-/** Compiles a patched copy of the sources. Returns the path of its simulator. */
-async function build(mutant: Mutant): Promise<string> {
+/** Returns the path of a simulator with the mutant's bug. */
+function build(mutant: Mutant): string {
   const copy = join(outDir, String(mutants.indexOf(mutant)));
-  copyWithBug(copy, mutant);
-  // The patched code may not type-check.
-  const built = await runNode([join(process.cwd(), tsc), "-p", "test/tools/sim/tsconfig.json", "--noCheck"], {
-    cwd: copy,
-    limitMs: seedMsMax,
-  });
-  if (built.status !== 0) throw new Error(`compilation failed: ${built.output}`);
-  return join(copy, "test/.artifacts/sim/test/tools/sim/main.js");
+  copyWithBug(join(outDir, "sound"), copy, mutant);
+  return join(copy, "test/tools/sim/main.js");
 }
 
 // ---- running ----------------------------------------------------------------------------------------------
@@ -226,7 +226,7 @@ async function firstKill(
     String(seeds),
     ...(untilMs === undefined ? [] : ["--until", String(untilMs)]),
   ];
-  const ran = await runNode([...forShortRuns, main, ...args], { limitMs: seedMsMax + 10_000 * seeds });
+  const ran = await runNode([...forShortRuns, main, ...args], seedMsMax + 10_000 * seeds);
   if (ran.status === 0) return undefined;
   try {
     return JSON.parse(ran.output) as Found;
@@ -242,12 +242,9 @@ interface ProcessResult {
 }
 
 /** Runs a Node.js process to completion, killing it after `limitMs`. */
-function runNode(
-  args: readonly string[],
-  { cwd, limitMs }: { readonly cwd?: string; readonly limitMs: number },
-): Promise<ProcessResult> {
+function runNode(args: readonly string[], limitMs: number): Promise<ProcessResult> {
   return new Promise((resolve, reject) => {
-    const child: ChildProcess = spawn(process.execPath, args, { cwd, timeout: limitMs });
+    const child: ChildProcess = spawn(process.execPath, args, { timeout: limitMs });
     let output = "";
     let errors = "";
     child.stdout?.on("data", (part: Buffer) => (output += part.toString()));
@@ -291,7 +288,9 @@ function report(verdicts: readonly Verdict[], isSearch: boolean): number {
     process.stdout.write(
       "Any behavior change alters what a seed does. To find new seeds, run: npm run mutants -- --mend\n",
     );
-  const skipped = mutants.length - verdicts.length;
-  process.stdout.write(`${verdicts.length - failed} passed, ${failed} failed, ${skipped} skipped\n`);
+  for (const { mutant, failure } of verdicts)
+    if (failure !== undefined)
+      process.stdout.write(`replay: npm run mutants -- --only ${shellQuote(mutant.name)}\n`);
+  process.stdout.write(`${verdicts.length - failed} passed, ${failed} failed, 0 skipped\n`);
   return failed === 0 ? 0 : 1;
 }
