@@ -185,7 +185,8 @@ async function showMany(
     writeFileSync(json, `${JSON.stringify({ from, ...totals, speed }, undefined, 1)}\n`);
   const skipped = isEndless ? 0 : count - totals.seeds;
   const missing = Object.keys(plan).length > 0 ? [] : missed(totals, isChanging);
-  return report(totals, { from, skipped, missing, more: isChanging ? " --changing" : "" });
+  const planOption = Object.keys(plan).length > 0 ? ` --plan '${JSON.stringify(plan)}'` : "";
+  return report(totals, { from, skipped, missing, more: `${isChanging ? " --changing" : ""}${planOption}` });
 }
 
 /**
@@ -247,7 +248,7 @@ function report(
     totals;
   const out = (line: string): void => void process.stdout.write(`${line}\n`);
   for (const [what, count] of Object.entries(counts).sort(([a], [b]) => (a < b ? -1 : 1)))
-    out(`${String(count).padStart(10)} ${what}`);
+    out(`${String(count).padStart(10)} in ${String(totals.seedsWith[what]).padStart(4)} seeds: ${what}`);
   out(
     `${seeds} seeds from ${from}: ${(simulatedMs / 3_600_000).toFixed(2)} h of cluster time, ${events} events, ${faults} faults`,
   );
@@ -256,7 +257,9 @@ function report(
       `${perSecond(calm).toFixed(0)}/s before faults, ${perSecond(quorumSafe).toFixed(0)}/s in quorum-safe fault windows`,
   );
   for (const { seed, message } of failed)
-    out(`FAILED seed ${seed}: ${message.split("\n")[0]}\n  npm run sim -- --seed ${seed} --trace${more}`);
+    out(
+      `FAILED seed ${seed}: ${message.split("\n")[0]}\nreplay: npm run sim -- --seed ${seed} --trace${more}`,
+    );
   for (const what of missing) out(`MISSED ${what}`);
   if (skipped > 0) out(`${skipped} seeds were not run, because time ran out or an earlier run hung`);
   out(`${seeds - failed.length} passed, ${failed.length + missing.length} failed, ${skipped} skipped`);

@@ -1,6 +1,6 @@
 /**
  * Aggregates the results of many runs and checks their coverage, because a run without faults proves nothing.
- * The minimums defined here are enforced by `main.ts` and the tests.
+ * The minimums defined here are enforced by `main.ts`.
  */
 import { faultKinds } from "./plan.ts";
 import type { RunResult, Traffic } from "./world.ts";
@@ -16,6 +16,8 @@ export interface Totals {
   quorumSafe: Traffic;
   faults: number;
   counts: Record<string, number>;
+  /** For each event, the number of seeds in which it occurred. */
+  seedsWith: Record<string, number>;
 }
 
 export function noTotals(): Totals {
@@ -30,6 +32,7 @@ export function noTotals(): Totals {
     quorumSafe: { operations: 0, ms: 0 },
     faults: 0,
     counts: {},
+    seedsWith: {},
   };
 }
 
@@ -40,6 +43,7 @@ export function addRun(totals: Totals, result: RunResult): void {
     seeds: 1,
     failed: violation === undefined ? [] : [{ seed, rule: violation.rule, message: violation.message }],
     counts: { ...result.counts },
+    seedsWith: Object.fromEntries(Object.entries(result.counts).map(([what, n]) => [what, Math.min(n, 1)])),
   });
 }
 
@@ -53,8 +57,9 @@ export function add(totals: Totals, more: Totals): void {
   totals.calm = plus(totals.calm, more.calm);
   totals.quorumSafe = plus(totals.quorumSafe, more.quorumSafe);
   totals.faults += more.faults;
-  for (const [what, count] of Object.entries(more.counts))
-    totals.counts[what] = (totals.counts[what] ?? 0) + count;
+  for (const key of ["counts", "seedsWith"] as const)
+    for (const [what, count] of Object.entries(more[key]))
+      totals[key][what] = (totals[key][what] ?? 0) + count;
 }
 
 function plus(a: Traffic, b: Traffic): Traffic {
@@ -90,7 +95,7 @@ export function coverageGaps(totals: Totals, options: { readonly withSeldom: boo
     problems.push(`${safe.toFixed(0)} operations/s in quorum-safe fault windows`);
   const share = totals.unknown / Math.max(1, totals.operations);
   if (share > floors.unknownShare) problems.push(`${(100 * share).toFixed(1)}% unknown outcomes`);
-  const kinds = totals.seeds >= 100 ? faultKinds.map((kind) => `fault ${kind}`) : [];
+  const kinds = faultKinds.map((kind) => `fault ${kind}`);
   const wanted = [...kinds, ...commonEvents, ...(options.withSeldom ? rareEvents : [])];
   return [...problems, ...neverIn(totals, wanted)];
 }
@@ -114,7 +119,10 @@ export const reconfigurationEvents: readonly string[] = [
   "started from a snapshot",
 ];
 
-/** Events that must occur about once in 50 seeds. With 100 seeds or more, every fault kind must occur too. */
+/**
+ * Events that must occur in 100 seeds, as must every fault kind. CI's seeds vary, so list an event only if at
+ * least 7% of the seeds have it. `npm run sim` prints that count.
+ */
 export const commonEvents: readonly string[] = [
   "a pipeline ended",
   "a program is told LockLostError",
@@ -201,7 +209,7 @@ export const commonEvents: readonly string[] = [
   "walked away",
 ];
 
-/** Events that must occur at least once in 1,000 seeds. */
+/** Events that must occur in 1,000 seeds. At least 0.7% of the seeds have each. */
 export const rareEvents: readonly string[] = [
   "a wait was served by another step",
   "crash: unsynced bytes zeroed",
