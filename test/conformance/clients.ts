@@ -1,7 +1,7 @@
 /** The clients in this repository, and how to start their drivers. */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { hasPython } from "../clients/python/python-program.ts";
+import { pythonSkipReason } from "../clients/python/python-program.ts";
 import { goEnvironment, goSkipReason } from "../interop/go/go.ts";
 import { compileDriver, javaSkipReason, quickStart } from "../interop/java/java.ts";
 import { root } from "../support/root.ts";
@@ -11,8 +11,10 @@ import type { Scenario } from "./scene.ts";
 
 export interface Client {
   readonly name: string;
-  /** Builds the driver if necessary. Returns undefined if the language is not installed. */
-  readonly prepare: () => DriverCommand | undefined;
+  /** Why the client cannot run on this machine, or undefined if it can. */
+  readonly skipReason?: string | undefined;
+  /** Builds the driver if necessary. */
+  readonly prepare: () => DriverCommand;
   /** The scenarios for a client behind a bridge, which the manual's table omits. Default: all. */
   readonly only?: readonly Scenario[];
 }
@@ -23,13 +25,12 @@ export const nodeDriver = (file: string): DriverCommand => ({
   command: `"${process.execPath}" "${join(drivers, file)}"`,
 });
 
-function pythonDriver(): DriverCommand | undefined {
+function pythonDriver(): DriverCommand {
   const environment = { PYTHONPATH: join(root, "src/clients/python") };
-  return hasPython ? { command: `python3 -B "${join(drivers, "python.py")}"`, environment } : undefined;
+  return { command: `python3 -B "${join(drivers, "python.py")}"`, environment };
 }
 
-function goDriver(): DriverCommand | undefined {
-  if (goSkipReason !== undefined) return undefined;
+function goDriver(): DriverCommand {
   const binary = join(root, "test/.artifacts/conformance/go-driver");
   const env = { ...process.env, ...goEnvironment };
   for (const command of [["vet"], ["build", "-buildvcs=false", "-o", binary]])
@@ -37,17 +38,16 @@ function goDriver(): DriverCommand | undefined {
   return { command: `"${binary}"` };
 }
 
-function javaDriver(): DriverCommand | undefined {
-  if (javaSkipReason() !== undefined) return undefined;
+function javaDriver(): DriverCommand {
   const classPath = compileDriver(join(drivers, "JavaDriver.java"));
   return { command: `java ${quickStart.join(" ")} -cp "${classPath}" JavaDriver` };
 }
 
 export const clients: readonly Client[] = [
   { name: "TypeScript", prepare: () => nodeDriver("typescript.mjs") },
-  { name: "Python", prepare: pythonDriver },
-  { name: "Go", prepare: goDriver },
-  { name: "Java", prepare: javaDriver },
+  { name: "Python", skipReason: pythonSkipReason, prepare: pythonDriver },
+  { name: "Go", skipReason: goSkipReason, prepare: goDriver },
+  { name: "Java", skipReason: javaSkipReason(), prepare: javaDriver },
   { name: "holdfast run", prepare: () => nodeDriver("run.mjs") },
   { name: "client.mjs", prepare: () => nodeDriver("example.mjs") },
   kazoo,

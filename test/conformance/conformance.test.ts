@@ -27,9 +27,11 @@ async function featuresOf(command: DriverCommand): Promise<readonly Feature[]> {
 }
 
 const prepared = await Promise.all(
-  chosen.map(async ({ name, prepare, only }) => {
-    const command = prepare();
-    return { name, command, only, features: command && (await featuresOf(command)) };
+  chosen.map(async ({ name, skipReason, prepare, only }) => {
+    if (skipReason !== undefined && !isFullRun)
+      throw new Error(`cannot test the ${name} client: ${skipReason}`);
+    const command = skipReason === undefined ? prepare() : undefined;
+    return { name, skipReason, command, only, features: command && (await featuresOf(command)) };
   }),
 );
 
@@ -78,10 +80,10 @@ describe("conformance:", () => {
   for (const bug of seededBugs) if (isFullRun && bug.hangs === true) testSeededBug(bug);
 
   for (const scenario of scenarios)
-    for (const { name, command, only, features } of prepared) {
+    for (const { name, skipReason, command, only, features } of prepared) {
       if (only?.includes(scenario) === false) continue;
       const title = `${name} ${scenario.title}`;
-      if (command === undefined) it.concurrent.skip(`${title} (the language is not installed)`);
+      if (command === undefined) it.concurrent.skip(`${title} (${skipReason})`);
       else if ((scenario.needs ?? []).every((feature) => features?.includes(feature)))
         it.concurrent(title, () => runScenario(scenario, command, shared));
     }

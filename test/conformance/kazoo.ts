@@ -6,11 +6,13 @@ import type { DriverCommand } from "./driver.ts";
 import { cluster } from "./scenarios/cluster.ts";
 import { loss } from "./scenarios/loss.ts";
 
-function prepare(): DriverCommand | undefined {
-  const python = find("python3");
+const python = find("python3");
+const skipReason = python === undefined ? "/usr/bin/python3 cannot import kazoo, redis and tooz" : undefined;
+
+function prepare(): DriverCommand {
   const driver = join(root, "test/conformance/drivers/zookeeper.py");
   const bridge = `"${process.execPath}" "${program}" bridge zookeeper`;
-  return python === undefined ? undefined : { command: `${python} -B "${driver}" ${bridge}` };
+  return { command: `${python} -B "${driver}" ${bridge}` };
 }
 
-export const kazoo = { name: "kazoo", prepare, only: [...loss, ...cluster] };
+export const kazoo = { name: "kazoo", skipReason, prepare, only: [...loss, ...cluster] };

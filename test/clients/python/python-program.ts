@@ -14,6 +14,8 @@ export const hasPython = ((): boolean => {
   }
 })();
 
+export const pythonSkipReason = hasPython ? undefined : "`python3` is not on the PATH";
+
 /** A running Python process, with its output so far and its exit code. */
 export class Program {
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
-import { hasPython } from "../../clients/python/python-program.ts";
+import { hasPython, pythonSkipReason } from "../../clients/python/python-program.ts";
 import { createGoProject, goEnvironment, goSkipReason } from "../../interop/go/go.ts";
 import { compileDriver, javaSkipReason, quickStart } from "../../interop/java/java.ts";
 import { root } from "../../support/root.ts";
@@ -26,6 +26,11 @@ interface Line {
 
 const drivers = join(root, "test/tools/chaos/drivers");
 
+/** Returns the reason for each language that cannot take part on this machine. */
+export function missingLanguages(): readonly string[] {
+  return [javaSkipReason(), pythonSkipReason, goSkipReason].flatMap((reason) => reason ?? []);
+}
+
 export class Languages {
   readonly #holds: LeaseInterval[] = [];
   readonly #complaints: string[] = [];
@@ -37,20 +42,15 @@ export class Languages {
     this.#resource = resource;
   }
 
-  /** Reports unavailable languages through `progress`. */
-  async start(
-    spec: Pick<WorkloadSpec, "urls" | "ttlMs" | "commonLocks">,
-    progress: (line: string) => void,
-  ): Promise<void> {
+  /** Leaves out the languages that are not installed. */
+  async start(spec: Pick<WorkloadSpec, "urls" | "ttlMs" | "commonLocks">): Promise<void> {
     // First, because compiling blocks the event loop that serves the running applications.
-    const reason = javaSkipReason();
-    if (reason === undefined) {
+    if (javaSkipReason() === undefined) {
       const classPath = compileDriver(join(drivers, "ChaosDriver.java"));
       this.#run("java", ["java", ...quickStart, "-cp", classPath, "ChaosDriver"], spec);
-    } else progress(`skipping the Java client: ${reason}`);
+    }
     if (hasPython) this.#run("python", ["python3", join(drivers, "driver.py")], spec);
-    else progress("skipping the Python client: `python3` is not on the PATH");
-    if (goSkipReason !== undefined) return progress(`skipping the Go client: ${goSkipReason}`);
+    if (goSkipReason !== undefined) return;
     createGoProject(this.#directory);
     copyFileSync(join(drivers, "driver.go"), join(this.#directory, "main.go"));
     const env = { ...process.env, ...goEnvironment };

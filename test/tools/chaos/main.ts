@@ -9,10 +9,11 @@ import { checkEach, checkers } from "../check/all.ts";
 import { decodeHistory, encodeHistory, formatFindings } from "../check/format.ts";
 import { probeDisks } from "./disks.ts";
 import { missingFor } from "./faults.ts";
+import { missingLanguages } from "./languages.ts";
 import { type ChaosOptions, help, parseOptions, UsageError } from "./options.ts";
 import { countsOf, type FaultCounts, formatEvents, formatRunResult, formatTimeline } from "./report.ts";
 import { type RunArtifacts, type RunResult, runCluster } from "./run.ts";
-import { shareOfKinds } from "./schedule.ts";
+import { faultKinds, shareOfKinds } from "./schedule.ts";
 
 /**
  * Resolves to the exit code: 0 if all checks passed, 1 if any failed, 64 for invalid arguments. On a signal,
@@ -81,19 +82,19 @@ class ChaosSession {
 
   async run(): Promise<number> {
     this.#stopOnSignals();
-    const { seed, minutes } = this.#options;
+    const { seed, rounds, minutes } = this.#options;
     const until = performance.now() + (minutes ?? 0) * 60_000;
+    let round = 0;
     try {
-      for (let round = 0; !this.#isStopping; round++) {
+      for (; !this.#isStopping && (round < rounds || performance.now() < until); round++)
         await this.#round(seed + round);
-        if (minutes === undefined || performance.now() >= until) break;
-      }
     } catch (error) {
       // Errors caused by a deliberate shutdown are not reported.
       if (!this.#isStopping)
         process.stderr.write(`chaos: ${error instanceof Error ? error.stack : String(error)}\n`);
       await this.#endAll();
       if (this.#isStopping) return 130;
+      this.#printReplay(seed + round);
       process.stdout.write("0 passed, 1 failed, 0 skipped\n");
       return 1;
     }
@@ -138,7 +139,16 @@ class ChaosSession {
       const summary = { seed, nodes: count, figures, checks, findings, faults: countsOf(result.done), kept };
       this.#summaries.push(summary);
       process.stdout.write(formatRunResult(summary));
+      if (isBroken) this.#printReplay(seed);
     }
+  }
+
+  /** The command injects the same faults. The timing of the workload differs from run to run. */
+  #printReplay(seed: number): void {
+    const { nodes, faults, kinds } = this.#options;
+    const size = nodes.length === 1 ? ` --nodes ${nodes[0]}` : "";
+    const only = kinds === faultKinds ? "" : ` --kinds ${kinds.join()}`;
+    process.stdout.write(`replay: npm run chaos -- --seed ${seed} --faults ${faults}${size}${only}\n`);
   }
 
   #directoryOf({ seed, nodes }: Pick<RunArtifacts, "seed" | "nodes">): string {
@@ -173,6 +183,10 @@ class ChaosSession {
     let passed = checks.filter(({ isKept }) => isKept).length;
     let failed = checks.length - passed;
     let skipped = 0;
+    for (const reason of missingLanguages()) {
+      skipped++;
+      process.stdout.write(`skipped: a client: ${reason}\n`);
+    }
     const lacking: string[] = [];
     const { kinds } = this.#options;
     for (const kind of kinds) {

@@ -11,7 +11,9 @@ export interface ChaosOptions {
   readonly faults: number;
   /** The fault kinds to inject. */
   readonly kinds: readonly FaultKind[];
-  /** If set, runs rounds with increasing seeds until this time has elapsed. Otherwise runs one round. */
+  /** The number of rounds, with increasing seeds. */
+  readonly rounds: number;
+  /** If set, runs further rounds until this time has elapsed. */
   readonly minutes: number | undefined;
   /** Keep the artifacts even if all checks pass. */
   readonly isKept: boolean;
@@ -32,7 +34,8 @@ Runs real clusters under process, network, disk and client faults, and checks th
   --seed S      determines the faults, their victims and their durations, but not the timing of the workload; default 1
   --faults N    total faults across the clusters of a round; default 34, or 120 with --minutes
   --kinds A,B   inject only these kinds: ${faultKinds.join(", ")}
-  --minutes M   run rounds with seeds S, S+1, … for M minutes, instead of a single round
+  --rounds N    run N rounds, with seeds S, S+1, …; default 1
+  --minutes M   run further rounds for M minutes
   --nodes 3|5   run only clusters of this size; default a 3-node cluster, then a 5-node cluster
   --keep        keep the history, logs and timeline even if all checks pass
   --json FILE   write the results to FILE as JSON
@@ -53,6 +56,7 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
       100_000,
     ),
     kinds: values.kinds === undefined ? faultKinds : values.kinds.split(",").map(parseKind),
+    rounds: parseInteger("--rounds", values.rounds, 1, 10_000),
     minutes: values.minutes === undefined ? undefined : parseInteger("--minutes", values.minutes, 1, 10_000),
     isKept: values.keep,
     json: values.json,
@@ -70,6 +74,7 @@ function parse(args: readonly string[]) {
         nodes: { type: "string" },
         faults: { type: "string" },
         kinds: { type: "string" },
+        rounds: { type: "string", default: "1" },
         minutes: { type: "string" },
         keep: { type: "boolean", default: false },
         json: { type: "string" },

@@ -145,7 +145,7 @@ class Run {
     this.#workers = workers;
     const languages = new Languages(workers.resource);
     this.#languages = languages;
-    await languages.start(spec, (text) => this.#report(text));
+    await languages.start(spec);
     await workers.begin();
     const watchers = new ChaosWatchers(members.urls);
     const control = this.#control(workers);
