@@ -4,23 +4,46 @@ on:
   push:
     branches: [main]
   pull_request:
+  # Nightly, and on request before a release: `.ci/run --full`.
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  ci:
+  list:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
-    # .ci/run installs Debian packages as root. Node.js 20 is the oldest supported version; the script adds newer ones.
+    outputs:
+      stages: ${{ steps.list.outputs.stages }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "stages=$(.ci/run --list | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
+
+  stage:
+    needs: list
+    name: ${{ matrix.stage }}
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: ${{ fromJSON(needs.list.outputs.stages) }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    # .ci/install installs Debian packages as root. Node.js 20 is the oldest supported version; it adds newer ones.
     container:
       image: node:20-bookworm
       # Reaps the processes that tests orphan.
       options: --init
+    env:
+      STAGE: ${{ matrix.stage }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -29,8 +52,11 @@ jobs:
           persist-credentials: false
       # The checkout belongs to the runner's user, and git would refuse to read it as root.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # Provides Go, OpenTofu and other versions of Node.js. Their tests are skipped without it.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run
+      - if: github.event_name == 'push' || github.event_name == 'pull_request'
+        run: .ci/run "$STAGE"
+      # The seed comes from the run, so that every night tries new ones even if the sources have not changed.
+      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: TEST_SEED=$((GITHUB_RUN_NUMBER * 100003 % 900000000)) .ci/run --full "$STAGE"

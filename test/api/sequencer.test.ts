@@ -5,6 +5,7 @@ import { encodeSequencer, parseSequencer, type Sequencer, sequencerMax } from ".
 import { createPrng } from "../../src/base/prng.ts";
 import { check } from "../support/prop.ts";
 import { scaled } from "../support/scale.ts";
+import { testSeed as seed } from "../support/seed.ts";
 
 const grant: Sequencer = {
   clusterId: "c-1",
@@ -110,7 +111,6 @@ describe("a sequencer", () => {
   });
 
   it("never makes the parser throw, even when corrupted", () => {
-    const seed = 41;
     const random = createPrng(seed, "sequencers");
     const alphabet = "hf1.ABCDEFxyz0123456789_-=+/ \n\u0000é🔒";
     let parsed = 0;

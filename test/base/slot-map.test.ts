@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { SlotMap } from "../../src/base/slot-map.ts";
 import { collect } from "../support/garbage.ts";
+import { scaled } from "../support/scale.ts";
 
 it("SlotMap behaves like a Map, including iteration order", () => {
   const step = fc.record({
@@ -29,6 +30,7 @@ it("SlotMap behaves like a Map, including iteration order", () => {
         expect(slotMap.get(key)).toBe(map.get(key));
       }
     }),
+    { numRuns: scaled(500, 100) },
   );
 });
 

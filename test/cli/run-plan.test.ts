@@ -20,6 +20,7 @@ import {
 import { isOfEndedRun } from "../../src/cli/run/session.ts";
 import { endSignals, forwardedSignals, parseSignal } from "../../src/cli/signals.ts";
 import type { ClaimStatus } from "../../src/clients/typescript/lease.ts";
+import { scaled } from "../support/scale.ts";
 
 function planOf(options: object, ...args: readonly string[]) {
   const dashes = args.indexOf("--");
@@ -198,6 +199,7 @@ describe("the SIGKILL deadline for the command's process group", () => {
         expect(killAtMs({ ...forced, knownUntilMs }, times)).toBeLessThanOrEqual(knownUntilMs);
         expect(clipGrace(graceMs, lockDelayMs)).toBeLessThanOrEqual(lockDelayMs);
       }),
+      { numRuns: scaled(500, 100) },
     );
   });
 

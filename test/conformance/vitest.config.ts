@@ -1,10 +1,8 @@
 /** `npm run conformance` is not part of `npm test`, because it needs the other clients' languages. */
 import { availableParallelism } from "node:os";
-import { systemProjectWith } from "../support/system-project.ts";
+import { projectOf } from "../support/project.ts";
 
-export default systemProjectWith({
-  name: "conformance",
-  include: ["test/conformance/*.test.ts"],
+export default projectOf("conformance", {
   reporters: ["verbose", "./test/support/reporter.ts"],
   // Most scenarios wait for a lease to run out.
   maxConcurrency: 5 * availableParallelism(),

@@ -9,10 +9,10 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { createPrng } from "../../src/base/prng.ts";
 import { Cluster, type ClusterNode, eventually } from "../support/cluster.ts";
 import { scaled } from "../support/scale.ts";
+import { testSeed as seed } from "../support/seed.ts";
 import { pause } from "../support/wait.ts";
 import { ClientLoad } from "./client-load.ts";
 
-const seed = Number(process.env["E2E_SEED"] ?? 1);
 const faultCount = scaled(20, 3);
 /** Snapshot often enough that some kills interrupt a snapshot being written. */
 const snapshotEveryBytes = 163_840 / scaled(20, 10);

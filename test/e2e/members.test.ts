@@ -14,10 +14,10 @@ import type { CliResult } from "../cli/process.ts";
 import { bodyOf, ClusterNode, eventually, holdfast } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
 import { scaled } from "../support/scale.ts";
+import { testSeed as seed } from "../support/seed.ts";
 import { pause } from "../support/wait.ts";
 import { ClientLoad, sessionsLost } from "./client-load.ts";
 
-const seed = Number(process.env["E2E_SEED"] ?? 1);
 const seconds = Number(process.env["MEMBERS_SECONDS"] ?? scaled(10, 2));
 const steps = 10;
 /** The cluster's largest size: five nodes in the deep run, otherwise four. */

@@ -1,37 +1,28 @@
-/** The external programs that these tests run, and the packages that provide them. */
+/** Finds the external programs that these tests run. `.ci/install` installs them. */
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
-/** Debian packages, keyed by the file that each one provides. */
-export const debian = {
-  "curator-recipes.jar": "libcurator-recipes-java",
-  gunicorn: "gunicorn",
-  haproxy: "haproxy",
-  ip: "iproute2",
-  javac: "default-jdk-headless",
-  logrotate: "logrotate",
-  nginx: "nginx-light",
-  promtool: "prometheus",
-  python3: "python3-kazoo python3-redis python3-tooz",
-  uwsgi: "uwsgi-plugin-python3",
-  "zkServer.sh": "zookeeper",
-} as const;
-
-/** conda-forge packages for programs that Debian lacks, keyed by the file that each one provides. */
-export const condaForge = {
-  etcd: "etcd",
-  helm: "kubernetes-helm",
-  "kube-apiserver": "kubernetes-server",
-  kubectl: "kubernetes-client",
-  // The tools for the Python client. They are pinned, because each release of a linter finds new problems.
-  ruff: "ruff=0.16.9 mypy=2.3.0 pytest=9.1.1 gevent=26.4.0 opentelemetry-sdk=1.44.0 pip",
-  terraform: "terraform",
-  tofu: "opentofu",
-  traefik: "traefik",
-} as const;
-
-export type ExternalProgram = keyof typeof debian | keyof typeof condaForge;
+type ExternalProgram =
+  | "curator-recipes.jar"
+  | "etcd"
+  | "gunicorn"
+  | "haproxy"
+  | "helm"
+  | "ip"
+  | "javac"
+  | "kube-apiserver"
+  | "kubectl"
+  | "logrotate"
+  | "nginx"
+  | "promtool"
+  | "python3"
+  | "ruff"
+  | "terraform"
+  | "tofu"
+  | "traefik"
+  | "uwsgi"
+  | "zkServer.sh";
 
 /**
  * Extra directories to search. System directories are missing from some users' `PATH`, and JAR directories

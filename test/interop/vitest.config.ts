@@ -1,15 +1,12 @@
 /**
  * `npm run clients` runs third-party clients and tools against a cluster. These tests are not part of
- * `npm test`, because the tools must be installed first.
+ * `npm test`, because the tools must be installed first. `.ci/run clients` does both.
  */
-import { systemProjectWith } from "../support/system-project.ts";
+import { projectOf } from "../support/project.ts";
 
-export default systemProjectWith({
-  name: "clients",
-  include: ["test/interop/**/*.test.ts"],
+export default projectOf("clients", {
   reporters: ["default", "./test/support/reporter.ts"],
-  globalSetup: ["./test/interop/install.ts"],
   // Some of these tests download packages, which may need the host's extra CAs.
   env: {},
-  maxWorkers: 1,
+  maxWorkers: 2,
 });

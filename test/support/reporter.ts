@@ -1,18 +1,44 @@
-/** Prints a one-line summary at the end of a run: `N passed, N failed, N skipped`. */
+/**
+ * Ends a run with a command that replays each failed file, and the line `N passed, N failed, N skipped`. In
+ * CI it also names each skipped test, for `.ci/run` to compare with `.ci/allowed-skips`.
+ */
+import { relative } from "node:path";
 import type { Reporter, TestModule } from "vitest/node";
+import { root } from "./root.ts";
 
 export default class SummaryReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     const counts = { passed: 0, failed: 0, skipped: 0 };
+    const lines: string[] = [];
     for (const module of modules) {
       for (const test of module.children.allTests()) {
-        const state = test.result().state;
-        if (state === "passed") counts.passed++;
-        else if (state === "failed") counts.failed++;
-        else counts.skipped++;
+        const result = test.result();
+        if (result.state === "passed" || result.state === "failed") counts[result.state]++;
+        else {
+          counts.skipped++;
+          const note = result.state === "skipped" && result.note ? ` (${result.note})` : "";
+          if (process.env["CI"]) lines.push(`skipped: ${pathOf(module)} > ${test.fullName}${note}`);
+        }
       }
-      if (module.state() === "failed" && module.errors().length > 0) counts.failed++;
+      if (module.state() !== "failed") continue;
+      if (module.errors().length > 0) counts.failed++;
+      lines.push(`replay: ${replayCommand(module)}`);
     }
-    process.stdout.write(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped\n`);
+    lines.push(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);
+    process.stdout.write(`${lines.join("\n")}\n`);
   }
+}
+
+function pathOf({ moduleId }: TestModule): string {
+  return relative(root, moduleId);
+}
+
+/** Replays the whole file, because its tests may share a cluster or a random number generator. */
+function replayCommand(module: TestModule): string {
+  const variables = ["TEST_SEED", "TEST_SCALE"].flatMap((name) =>
+    process.env[name] === undefined ? [] : [`${name}=${process.env[name]}`],
+  );
+  const config = relative(root, module.project.vitest.vite.config.configFile ?? "");
+  const options = config === "vitest.config.ts" ? [] : ["--config", config];
+  return [...variables, "npx vitest run", ...options, pathOf(module)].join(" ");
 }

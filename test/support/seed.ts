@@ -1,7 +1,15 @@
 /**
- * Gives every fast-check property the same seed. This makes failures reproducible and prevents random
- * failures on unrelated changes. `FC_SEED` overrides the seed.
+ * The seed of all randomized tests. It is fixed by default, so that `npm test` does not fail on an unrelated
+ * change. `.ci/run` sets `TEST_SEED` to a value that depends on the sources.
  */
-import fc from "fast-check";
+const given = process.env["TEST_SEED"] ?? "1";
 
-fc.configureGlobal({ seed: Number(process.env["FC_SEED"] ?? 1) });
+export const testSeed = Number(given);
+
+if (!/^\d{1,9}$/.test(given))
+  throw new Error(`TEST_SEED=${given} is invalid: use an integer of at most nine digits`);
+
+/** Returns `count` consecutive seeds, starting at the test seed. */
+export function testSeeds(count: number): readonly number[] {
+  return Array.from({ length: count }, (_, i) => testSeed + i);
+}

@@ -1,7 +1,7 @@
 /**
  * Fuzzes every decoder of untrusted bytes with more than 500,000 inputs. Each input must decode or throw
  * DecodeError; any other exception, or a hang, fails the test. A failure prints the input bytes and can be
- * replayed with `HOSTILE_SEED`.
+ * replayed with `TEST_SEED`.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { encodeSequencer, parseSequencer } from "../../../src/api/sequencer.ts";
@@ -17,9 +17,9 @@ import { defaultSettings } from "../../../src/core/locks/settings.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import type { Entry, Message } from "../../../src/core/raft/types.ts";
 import { scaled } from "../../support/scale.ts";
+import { testSeed as seed } from "../../support/seed.ts";
 import { busy } from "../locks/histories.ts";
 
-const seed = Number(process.env["HOSTILE_SEED"] ?? 31);
 const wallMs = 1_790_000_000_000;
 const claimFields = { wallMs, sessionId: "a-session-of-mine", claimId: "c_1" };
 const echo = { round: 7, sentTick: 70_000 };
@@ -182,7 +182,7 @@ function feed(
     } catch (error) {
       if (error instanceof DecodeError) continue;
       const hex = Buffer.from(bytes).toString("hex");
-      throw new Error(`${what}, HOSTILE_SEED=${seed}, input ${i}: ${hex}`, { cause: error });
+      throw new Error(`${what}, TEST_SEED=${seed}, input ${i}: ${hex}`, { cause: error });
     }
   }
   counts.set(what, count);

@@ -18,6 +18,7 @@ import { newerVersionFailure } from "../../../src/server/failures.ts";
 import { damageOr, SnapshotReader } from "../../../src/server/node/snapshot-reader.ts";
 import { check } from "../../support/prop.ts";
 import { scaled } from "../../support/scale.ts";
+import { testSeed } from "../../support/seed.ts";
 import { busy, history, play } from "../locks/histories.ts";
 
 const header: SnapshotHeader = {
@@ -201,7 +202,7 @@ describe("a corrupt snapshot", () => {
 });
 
 it("a mutated snapshot with valid checksums either decodes or throws DecodeError", () => {
-  const random = createPrng(Number(process.env["HOSTILE_SEED"] ?? 17), "snapshot");
+  const random = createPrng(testSeed, "snapshot");
   const chunks = chunksOf(bytesOf(busy()));
   let rejected = 0;
   for (let i = 0; i < scaled(8_000); i++) {

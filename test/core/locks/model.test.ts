@@ -6,6 +6,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { scaled } from "../../support/scale.ts";
+import { testSeeds } from "../../support/seed.ts";
 import type { ModelAcquire, ModelResource } from "./model.ts";
 import { Pair } from "./pair.ts";
 
@@ -258,22 +259,19 @@ function at<T>(items: readonly T[], n: number): T {
 let operations = 0;
 const outcomeCounts = new Map<string, number>();
 
-it.each([1, 2, 3, 4, 5])(
-  "the lock machine matches the naive model over random operations (seed %i)",
-  (seed) => {
-    const before = operations;
-    const property = fc.property(fc.array(step, { minLength: 250, maxLength: 250 }), (steps) => {
-      const play = new Play();
-      for (const s of steps) play.applyStep(s);
-      operations += play.pair.operations;
-      for (const [kind, times] of play.pair.outcomeCounts)
-        outcomeCounts.set(kind, (outcomeCounts.get(kind) ?? 0) + times);
-    });
-    fc.assert(property, { numRuns: scaled(90), seed });
+it.each(testSeeds(5))("the lock machine matches the naive model over random operations (seed %i)", (seed) => {
+  const before = operations;
+  const property = fc.property(fc.array(step, { minLength: 250, maxLength: 250 }), (steps) => {
+    const play = new Play();
+    for (const s of steps) play.applyStep(s);
+    operations += play.pair.operations;
+    for (const [kind, times] of play.pair.outcomeCounts)
+      outcomeCounts.set(kind, (outcomeCounts.get(kind) ?? 0) + times);
+  });
+  fc.assert(property, { numRuns: scaled(90), seed });
 
-    expect(operations - before).toBeGreaterThanOrEqual(scaled(20_000));
-  },
-);
+  expect(operations - before).toBeGreaterThanOrEqual(scaled(20_000));
+});
 
 it("the random operations produced every kind of outcome", () => {
   const kindsSeen = [...outcomeCounts.keys()].sort();

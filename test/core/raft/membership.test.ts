@@ -8,6 +8,7 @@ import { createPrng } from "../../../src/base/prng.ts";
 import { votersMax } from "../../../src/core/raft/configuration.ts";
 import type { ChangeResult, Configuration } from "../../../src/core/raft/types.ts";
 import { scaled } from "../../support/scale.ts";
+import { testSeeds } from "../../support/seed.ts";
 import { Group, type GroupOptions } from "./group.ts";
 
 /** Creates a group led by n1, in which an entry from n1's term is committed on every member. */
@@ -839,7 +840,7 @@ describe("membership change edge cases", () => {
 });
 
 describe("under random membership changes, crashes, partitions and slow disks", () => {
-  const seeds = Array.from({ length: scaled(60) }, (_, i) => i + 1);
+  const seeds = testSeeds(scaled(60));
 
   it(`each term has one leader, committed logs agree, and the group converges (${seeds.length} seeds)`, () => {
     let changes = 0;

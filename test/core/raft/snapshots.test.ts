@@ -8,6 +8,7 @@ import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import { chainOf } from "../../../src/core/raft/chain.ts";
 import type { LogBoundary, LogIndex } from "../../../src/core/raft/types.ts";
 import { scaled } from "../../support/scale.ts";
+import { testSeeds } from "../../support/seed.ts";
 import { Group, type Packet } from "./group.ts";
 
 /**
@@ -794,7 +795,7 @@ describe("under random compaction, crashes and message faults", () => {
   it("all members apply the same entries and eventually converge", () => {
     const seeds = scaled(100, 10);
     const totals = { committed: 0, compactions: 0, offers: 0, installs: 0, restarts: 0, lostFetches: 0 };
-    for (let seed = 1; seed <= seeds; seed++) {
+    for (const seed of testSeeds(seeds)) {
       const chaos = new Chaos(seed, seed % 3 === 0 ? 5 : 3);
       try {
         chaos.run(1_500);

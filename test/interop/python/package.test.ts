@@ -13,7 +13,7 @@ const examples = ["lock.py", "tracing.py"].map((name) => join(root, "docs/exampl
 const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
   readonly version: string;
 };
-/** The environment that `install.ts` creates has all the Python tools in one folder. */
+/** The environment that `.ci/install` creates has all the Python tools in one folder. */
 const tools = dirname(find("ruff") ?? "/missing/ruff");
 const hasTools = ["mypy", "pytest", "python"].every((name) => existsSync(join(tools, name)));
 

@@ -1,6 +1,6 @@
 /**
  * Runs a rolling upgrade from each of the last two releases (built from git) under random load. The old and
- * new builds each install a snapshot written by the other, and then serve that state as leader. `FC_SEED`
+ * new builds each install a snapshot written by the other, and then serve that state as leader. `TEST_SEED`
  * selects a different workload.
  */
 import { execFileSync } from "node:child_process";
@@ -17,22 +17,18 @@ import { addUsedFeatures } from "../../compat/features.ts";
 import { readRecording, releases } from "../../compat/recording.ts";
 import { Cluster, type ClusterNode, eventually } from "../../support/cluster.ts";
 import { program as currentProgram } from "../../support/root.ts";
+import { testSeed as seed } from "../../support/seed.ts";
 import { Api } from "./api.ts";
 import { createLongLivedClaims, type LongLivedClaims } from "./long-lived-claims.ts";
 import { moveLeadership, readSnapshot, restartBehindLog, takeSnapshot, versionOf } from "./nodes.ts";
 import { expectSharedJobs } from "./shared-jobs.ts";
 import { Workload } from "./workload.ts";
 
-const seed = Number(process.env["FC_SEED"] ?? 1);
-
 for (const release of releases.slice(-2))
   it(`a cluster on release ${release} loses no state in a rolling upgrade (seed ${seed})`, async ({
     skip,
   }) => {
-    if (!hasCommit(release)) {
-      console.warn(`Skipping the upgrade from ${release}: that commit is not in the git history.`);
-      skip();
-    }
+    skip(!hasCommit(release), "the release is not in the git history");
     const oldProgram = build(release);
     const oldVersion = newestVersionOf(release);
     const cluster = await startCluster(oldProgram);

@@ -11,11 +11,12 @@ import { checkSameTrace, traceOf } from "../../bridges/zookeeper/history.ts";
 import { endAll } from "../../cli/process.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
+import { testSeeds } from "../../support/seed.ts";
 import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { hasZooKeeper, startZooKeeper } from "./server.ts";
 
 const chosenSeed = process.env["ZOOKEEPER_SEED"];
-const seeds = chosenSeed === undefined ? Array.from({ length: 200 }, (_, i) => i + 1) : [Number(chosenSeed)];
+const seeds = chosenSeed === undefined ? testSeeds(200) : [Number(chosenSeed)];
 const recordedSeeds = [1, 2, 3, 4];
 
 /** Each replaces one string in a built module of the bridge. */

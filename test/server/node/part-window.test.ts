@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { PartWindow } from "../../../src/server/node/part-window.ts";
+import { scaled } from "../../support/scale.ts";
 
 const partBytes = 10;
 
@@ -44,5 +45,6 @@ it("snapshot parts are each requested once and reassembled in file order, whatev
       expect(taken).toEqual([...file.subarray(start)]);
       expect(replies).toBe(Math.ceil((file.length - start) / partBytes));
     }),
+    { numRuns: scaled(500, 100) },
   );
 });

@@ -35,6 +35,7 @@ import {
 } from "../../../src/server/node/snapshot-reader.ts";
 import { type OnDemandResult, type SnapshotEvent, Snapshots } from "../../../src/server/node/snapshots.ts";
 import type { SnapshotFiles, StoredState } from "../../../src/server/storage/contract.ts";
+import { testSeeds } from "../../support/seed.ts";
 import { MemoryFolder } from "../../tools/sim/memory-snapshots.ts";
 import { DriverFixture } from "./harness.ts";
 
@@ -689,7 +690,7 @@ describe("a snapshot transfer", () => {
   });
 
   it("completes over a link that drops and duplicates messages", () => {
-    for (let seed = 1; seed <= 15; seed++) {
+    for (const seed of testSeeds(15)) {
       pair = new Pair();
       const random = createPrng(seed);
       pair.lose = () => random.chance(0.4);
@@ -714,7 +715,7 @@ describe("a snapshot transfer", () => {
   it("resumes after a restart and detects writes torn by a crash", () => {
     const seen = new Set<string>();
     const whole = pair.from.disk.folder.whole(last.index)?.length ?? 0;
-    for (let seed = 1; seed <= 30; seed++) {
+    for (const seed of testSeeds(30)) {
       pair = new Pair();
       const random = createPrng(seed);
       // Use small parts, so that a transfer can be partly complete.

@@ -57,7 +57,7 @@ async function open(path) {
   }
 }
 
-/** Must match `digestOf` in damage.test.ts. */
+/** Must match `digestOf` in damage.slow.test.ts. */
 function digestOf({ hardState, boundary, snapshot, entries }) {
   const hash = createHash("sha1").update(`${hardState.currentTerm} ${hardState.votedFor}\n`);
   for (const { index, term, time, chain } of snapshot === undefined ? [boundary] : [boundary, snapshot]) {

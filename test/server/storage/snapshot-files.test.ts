@@ -20,6 +20,7 @@ import {
 import type { ReadDone } from "../../../src/server/storage/contract.ts";
 import { openSnapshotFiles } from "../../../src/server/storage/snapshot-files.ts";
 import { Bench } from "../../core/locks/bench.ts";
+import { testSeeds } from "../../support/seed.ts";
 import { MemoryFolder } from "../../tools/sim/memory-snapshots.ts";
 import { append, Files, finish, settled, snapshotFilesContract, textOf } from "./snapshot-files.ts";
 
@@ -123,7 +124,7 @@ it("closing the snapshot directory closes its open files", async () => {
 
 it("after a crash, a snapshot file is complete or absent, and finished files survive", async () => {
   const seen = new Set<string>();
-  for (let seed = 0; seed < 400; seed++) {
+  for (const seed of testSeeds(400)) {
     const random = createPrng(seed);
     const folder = new MemoryFolder();
     let steps = random.between(0, 40);

@@ -11,6 +11,7 @@ import {
 } from "../../../src/server/transport/bootstrap-decision.ts";
 import { checkHello } from "../../../src/server/transport/checks.ts";
 import type { Hello } from "../../../src/server/transport/hello.ts";
+import { scaled } from "../../support/scale.ts";
 import {
   bootstrappedIdentity,
   clusterIdA,
@@ -178,6 +179,7 @@ describe("the bootstrap digest", () => {
         const same = three.every((name) => a[name] === b[name]);
         expect(clusterIdOf(digest, a) === clusterIdOf(digest, b)).toBe(same);
       }),
+      { numRuns: scaled(500, 100) },
     );
   });
 });

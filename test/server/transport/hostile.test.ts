@@ -4,6 +4,7 @@ import { createPrng } from "../../../src/base/prng.ts";
 import { encodeFrame, framePayloadBytesMax } from "../../../src/core/codec/frame.ts";
 import { bootstrapDigest, type MemberAddress } from "../../../src/server/transport/bootstrap-decision.ts";
 import { encodeHello } from "../../../src/server/transport/hello.ts";
+import { testSeed } from "../../support/seed.ts";
 import { until } from "../../support/wait.ts";
 import {
   bootstrappedIdentity,
@@ -128,7 +129,7 @@ describe("invalid input on the peer port", () => {
   });
 
   it("does not stop the port when 50 connections each send 3,000 random bytes", async () => {
-    const prng = createPrng(7);
+    const prng = createPrng(testSeed);
     const garbage = Array.from({ length: 50 }, () => Uint8Array.from({ length: 3000 }, () => prng.uint32()));
 
     const all = await Promise.all(garbage.map((bytes) => attack(bytes)));

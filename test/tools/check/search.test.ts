@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { scaled } from "../../support/scale.ts";
+import { testSeeds } from "../../support/seed.ts";
 import { createRandom } from "./generate.ts";
 import type { Mode } from "./history.ts";
 import { type Step, search } from "./search.ts";
@@ -256,7 +257,7 @@ function hardCase(holders: number, unobserved: number): readonly Step[] {
 describe("the linearizability search", () => {
   it("agrees with brute force on small cases", () => {
     const counts = { yes: 0, no: 0 };
-    for (let seed = 1; seed <= scaled(30_000); seed++) {
+    for (const seed of testSeeds(scaled(30_000))) {
       const steps = createCase(seed);
 
       const isFound = search(steps, budget).kind === "linearizable";

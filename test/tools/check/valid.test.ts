@@ -2,13 +2,14 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { check } from "../../support/prop.ts";
 import { scaled } from "../../support/scale.ts";
+import { testSeeds } from "../../support/seed.ts";
 import { checkers, checkHistory } from "./all.ts";
 import { decodeHistory, encodeHistory, formatFindings } from "./format.ts";
 import { generateHistory } from "./generate.ts";
 
 describe("generated valid histories", () => {
   it("pass all checkers when they are short", () => {
-    for (let seed = 1; seed <= scaled(10_000); seed++) {
+    for (const seed of testSeeds(scaled(10_000))) {
       const history = generateHistory({ seed, clients: 2 + (seed % 4), operations: 10 + (seed % 40) });
 
       const findings = checkHistory(history);
@@ -18,7 +19,7 @@ describe("generated valid histories", () => {
   });
 
   it("pass all checkers when they are long", () => {
-    for (let seed = 1; seed <= scaled(20); seed++) {
+    for (const seed of testSeeds(scaled(20))) {
       const history = generateHistory({ seed, clients: 8, operations: 1_000 });
 
       const findings = checkHistory(history);

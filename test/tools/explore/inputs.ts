@@ -223,7 +223,7 @@ export function inputVariantsOf({ budget, isDiskSlow }: Scope): readonly InputVa
 /**
  * Maps deferrable events to their core methods. After such an event or a message, the host may process other
  * inputs before collecting the core's output. After any other event, the host collects the output
- * immediately. `driver.test.ts` checks this rule against the real driver.
+ * immediately. `driver.slow.test.ts` checks this rule against the real driver.
  */
 export const canWait: Partial<Record<EventName, keyof Raft>> = {
   lostLeader: "leaderLost",

@@ -7,6 +7,7 @@ import { expect, it } from "vitest";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import type { Envelope, MemberId, Message } from "../../../src/core/raft/types.ts";
 import { scaled } from "../../support/scale.ts";
+import { testSeeds } from "../../support/seed.ts";
 import { Cluster } from "./cluster.ts";
 import { copy, type Member, now, raftOf } from "./core.ts";
 import { type EventName, inputsOf, type Post, stickToLeader } from "./inputs.ts";
@@ -152,7 +153,7 @@ function runCluster(seed: number): {
 
 it("the state-space explorer covers every transition that a Raft member makes when driven by a clock", () => {
   const happened = new Set<string>();
-  for (let seed = 1; seed <= scaled(100); seed++) {
+  for (const seed of testSeeds(scaled(100))) {
     const run = runCluster(seed);
     expect(run.unknown, `seed ${seed}`).toEqual([]);
     for (const name of run.happened) happened.add(name);

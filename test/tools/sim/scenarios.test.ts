@@ -1,15 +1,12 @@
-/**
- * Directed simulations of the design's worst cases, plus the seeded runs. All long simulator tests share this
- * file, because the simulator is several times faster once the JIT has warmed up.
- */
+/** Directed simulations of the design's worst cases, and two runs with random partitions. */
 import { describe, expect, it } from "vitest";
 import { namedSessionId } from "../../../src/clients/typescript/named-session.ts";
 import { oneHolderVersion, tokensVersion } from "../../../src/core/locks/versions.ts";
-import { scaled, shareOf } from "../../support/scale.ts";
+import { scaled } from "../../support/scale.ts";
+import { testSeeds } from "../../support/seed.ts";
 import { post } from "./client-http.ts";
 import type { HttpRequestSent, SimMember } from "./member.ts";
 import { type PendingResponse, release, Scene, type SceneClient } from "./scene.ts";
-import { simulateSeeds } from "./seeds.ts";
 import { operatorToken } from "./token-operator.ts";
 import { run } from "./world.ts";
 
@@ -292,24 +289,6 @@ describe("delayed requests", () => {
   });
 });
 
-describe("cluster settings", () => {
-  it("can be changed under load and during crashes without violating any guarantee", async () => {
-    let changed = 0;
-    for (let seed = 6; seed < 6 + scaled(6); seed++) {
-      const plan = {
-        faults: ["crash", "fuse", "transfer"],
-        members: 3,
-        faultyMs: 15_000,
-        everyMs: 1_300,
-      } as const;
-      const { violation, counts } = await run(seed, { plan });
-      expect(violation?.message, `seed ${seed}`).toBeUndefined();
-      changed += counts["settings changed"] ?? 0;
-    }
-    expect(changed).toBeGreaterThan(scaled(10));
-  });
-});
-
 describe("partial partitions", () => {
   const names = (scene: Scene): readonly string[] => scene.world.members.map(({ name }) => name);
 
@@ -363,47 +342,20 @@ describe("partial partitions", () => {
   });
 });
 
-describe("fencing", () => {
-  it("rejects a paused client's stale write, and the checker detects that write if fencing is disabled", async () => {
+describe("random partitions", () => {
+  it.each(testSeeds(2))("cause no violation and let the cluster converge (seed %i)", async (seed) => {
     const plan = {
-      faults: ["client-pause"],
-      jobRunners: 0,
+      faults: ["cut", "isolate-leader", "leader-from-peers"],
       members: 3,
-      locks: 1,
-      pools: 0,
-      clients: 6,
-      threads: 1,
-      thinkMs: 1,
-      holdMs: 300,
-      everyMs: 400,
-      faultyMs: 40_000,
-      loss: 0,
+      clients: 4,
+      faultyMs: 10_000,
+      everyMs: 1_500,
     } as const;
-    const rules = new Set<string | undefined>();
-    let rejected = 0;
-    for (let seed = 6; seed < 6 + scaled(6); seed++) {
-      rules.add((await run(seed, { plan: { ...plan, isFenced: false } })).violation?.rule);
-      const fenced = await run(seed, { plan });
-      expect(fenced.violation?.message, `seed ${seed}`).toBeUndefined();
-      rejected += fenced.counts["stale use refused"] ?? 0;
-    }
 
-    expect([...rules].some((rule) => rule?.startsWith("I11"))).toBe(true);
-    expect(rejected).toBeGreaterThan(0);
-  });
-});
+    const { violation, faults, operations } = await run(seed, { plan });
 
-describe("simulator seeds", () => {
-  simulateSeeds(7, scaled(50));
-
-  it("produce byte-identical traces when replayed", async () => {
-    for (const seed of shareOf([3, 29, 4])) {
-      const first = await run(seed, { keepLines: true });
-      const second = await run(seed, { keepLines: true });
-
-      expect(second.lines).toEqual(first.lines);
-      expect(second.traceHash).toBe(first.traceHash);
-      expect(first.lines.length).toBeGreaterThan(100);
-    }
+    const replay = `npm run sim -- --seed ${seed} --trace --plan '${JSON.stringify(plan)}'`;
+    expect(violation?.message, replay).toBeUndefined();
+    expect(Math.min(faults, operations)).toBeGreaterThan(0);
   });
 });

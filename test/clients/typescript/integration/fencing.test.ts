@@ -19,6 +19,7 @@ import {
   type Presented,
 } from "../../../../src/fencing.ts";
 import { createAuthority, validFor } from "../../../../src/server/certs/issue.ts";
+import { scaled } from "../../../support/scale.ts";
 import { until } from "../../../support/wait.ts";
 
 const clusterId = "c".repeat(32);
@@ -132,6 +133,7 @@ describe("a fence guard", () => {
           done.push(use);
         }
       }),
+      { numRuns: scaled(500, 100) },
     );
   });
 });

@@ -9,6 +9,7 @@ import { createFenceGuard, FenceError } from "../../../../src/fencing.ts";
 import type { Holdfast } from "../../../../src/index.ts";
 import { createTestCluster, type TestCluster } from "../../../../src/testing.ts";
 import { scaled } from "../../../support/scale.ts";
+import { testSeed } from "../../../support/seed.ts";
 
 const rounds = scaled(200);
 const ttlMs = 6_000;
@@ -87,7 +88,7 @@ async function round(cluster: TestCluster, fault: Fault, random: Prng): Promise<
 it.each(Object.entries(faults))(
   "two clients never believe that they hold the same lock at once when %s",
   async (name, fault) => {
-    const random = createPrng(Number(process.env["VIRTUAL_SEED"] ?? 1), name);
+    const random = createPrng(testSeed, name);
     const gapsMs: number[] = [];
     let cluster = await createTestCluster();
     for (let i = 0; i < rounds; i++) {

@@ -1,6 +1,6 @@
 /**
  * Fuzzes the whole server except the socket layer. Inputs include unusual names, random requests, and wrong
- * types in every schema field. Set `HTTP_SEED` to replay a run. On failure, the test prints the request.
+ * types in every schema field. Set `TEST_SEED` to replay a run. On failure, the test prints the request.
  */
 import type { FastifyInstance } from "fastify";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -13,11 +13,11 @@ import { batchOperations } from "../../../../src/api/schemas.ts";
 import { createPrng } from "../../../../src/base/prng.ts";
 import { resolveResourceName } from "../../../../src/core/locks/names.ts";
 import { scaled } from "../../../support/scale.ts";
+import { testSeed as seed } from "../../../support/seed.ts";
 import { until } from "../../../support/wait.ts";
 import { expectDocumented, seenResponses } from "./documented.ts";
 import { appFor, type MemberFixture, startMember } from "./harness.ts";
 
-const seed = Number(process.env["HTTP_SEED"] ?? 20_000);
 const session = "a-session-of-mine";
 const bugs: unknown[] = [];
 const statuses = new Map<number, number>();
@@ -65,7 +65,7 @@ async function send(
   // The status page is HTML, not JSON.
   if (String(response.headers["content-type"]).startsWith("text/html")) return status;
   statuses.set(status, (statuses.get(status) ?? 0) + 1);
-  const request = `HTTP_SEED=${seed}: ${method} ${url} ${payload?.slice(0, 300)}`;
+  const request = `TEST_SEED=${seed}: ${method} ${url} ${payload?.slice(0, 300)}`;
   try {
     const body = response.json();
     expectDocumented(method, url, { status, body });
@@ -348,7 +348,7 @@ describe("a random request", () => {
         "x",
       ]);
       const sessionHeader = random.pick([undefined, session, "a", "\u00e9"]);
-      // Skip long polls. Also skip URLs that `inject` cannot send, which fuzz-sockets.test.ts covers.
+      // Skip long polls. Also skip URLs that `inject` cannot send, which fuzz-sockets.slow.test.ts covers.
       if (
         !URL.canParse(url, "http://x") ||
         (method === "GET" && url.includes("/claims") && !url.includes("pollMs=0"))

@@ -10,6 +10,7 @@ import { ClientConnection, Exchange } from "../../../../src/server/frontend/hand
 import { pageOf } from "../../../../src/server/frontend/handlers/render/pagination.ts";
 import { handlers } from "../../../../src/server/frontend/handlers/routes/table.ts";
 import { defaultLimits } from "../../../../src/server/frontend/listener/limits.ts";
+import { scaled } from "../../../support/scale.ts";
 import { optionsFor, stubNode } from "./harness.ts";
 
 describe("pagination", () => {
@@ -35,6 +36,7 @@ describe("pagination", () => {
           expect(shown).toEqual(keys.toSorted(compareStrings));
         },
       ),
+      { numRuns: scaled(500, 100) },
     );
   });
 });

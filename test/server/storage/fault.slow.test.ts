@@ -9,6 +9,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { present } from "../../../src/base/assert.ts";
 import { createPrng } from "../../../src/base/prng.ts";
 import { scaled } from "../../support/scale.ts";
+import { testSeed } from "../../support/seed.ts";
 import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
 import { bootstrapAt, expected, reopenAt } from "./log-builder.ts";
 
@@ -46,7 +47,7 @@ function lastAck(lines: readonly string[]): { step: number; lastIndex: number; t
 test("every acknowledged step survives repeated kill -9 during writes", {
   timeout: 240_000,
 }, async () => {
-  const random = createPrng(7, "kill");
+  const random = createPrng(testSeed, "kill");
   for (let round = 0; round < scaled(24, 3); round++) {
     const acked = lastAck(await writeAndKill(random.between(1, 40)));
 

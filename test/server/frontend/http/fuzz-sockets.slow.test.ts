@@ -1,17 +1,17 @@
 /**
  * Fuzzes the server over raw sockets. Inputs include random bytes, incorrect chunk sizes and lengths, and
  * mutated, truncated, duplicated or pipelined requests. The node must keep running, never respond with 500,
- * and never execute a request smuggled in a body. Set `HTTP_SEED` to replay a run. On failure, the test
+ * and never execute a request smuggled in a body. Set `TEST_SEED` to replay a run. On failure, the test
  * prints the bytes that it sent.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { errorCodes } from "../../../../src/api/errors.ts";
 import { createPrng, type Prng } from "../../../../src/base/prng.ts";
 import { scaled } from "../../../support/scale.ts";
+import { testSeed as seed } from "../../../support/seed.ts";
 import { until } from "../../../support/wait.ts";
 import { rawConnection, type ServerFixture, startServer } from "./harness.ts";
 
-const seed = Number(process.env["HTTP_SEED"] ?? 6_000);
 const concurrency = 40;
 const session = "a-session-of-mine";
 const bugs: unknown[] = [];
@@ -55,7 +55,7 @@ function check(received: string, bytes: Buffer): void {
     const status = Number(text);
     statuses.set(status, (statuses.get(status) ?? 0) + 1);
     if (status === 500)
-      throw new Error(`HTTP_SEED=${seed}: 500 to ${bytes.toString("latin1").slice(0, 2_000)}`);
+      throw new Error(`TEST_SEED=${seed}: 500 to ${bytes.toString("latin1").slice(0, 2_000)}`);
   }
   for (const [, code = ""] of received.matchAll(
     /"type":"urn:holdfast:error:[a-z-]+".*?"code":"([a-z-]+)"/g,

@@ -33,6 +33,7 @@ import type { RaftStorage, StoredState } from "../../../src/server/storage/contr
 import { openDataDirectory } from "../../../src/server/storage/data-directory.ts";
 import { writeIdentity } from "../../../src/server/storage/identity.ts";
 import { shareOf } from "../../support/scale.ts";
+import { testSeed } from "../../support/seed.ts";
 import {
   bootstrapParamsOf,
   boundaryOf,
@@ -107,7 +108,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
  * store twice, so that both the tables and the write-ahead log contain data.
  */
 async function buildHistory(): Promise<void> {
-  const random = createPrng(20, "damage");
+  const random = createPrng(testSeed, "damage");
   mkdirSync(closed);
   const incarnation = "1".repeat(32);
   const identity: Identity = { ...fresh, ...expected, incarnation };

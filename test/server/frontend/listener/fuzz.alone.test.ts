@@ -1,7 +1,7 @@
 /**
  * Sends random requests to three nodes that run with a small heap. The requests vary in size and protocol,
  * and use every kind of token or none. No node may crash, and a well-behaved client must keep making
- * progress. Set `DOOR_SEED` to replay the requests.
+ * progress, which is impossible while other tests starve the nodes of CPU.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
@@ -14,11 +14,11 @@ import { type CliResult, run, startFile } from "../../../cli/process.ts";
 import { Cluster } from "../../../support/cluster.ts";
 import { root } from "../../../support/root.ts";
 import { scaled } from "../../../support/scale.ts";
+import { testSeed as seed } from "../../../support/seed.ts";
 import { pause } from "../../../support/wait.ts";
 import { encoded } from "./harness.ts";
 import { bytesOf, requestOf } from "./requests.ts";
 
-const seed = Number(process.env["DOOR_SEED"] ?? 1);
 const attackMs = scaled(120_000);
 const security = "security: { anonymous: admin, open: true }";
 
