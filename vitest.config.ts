@@ -6,6 +6,8 @@ import { projectOf } from "./test/support/project.ts";
 /** The slowest files start first, so that the run does not end up waiting for a single one. */
 const longest = [
   "sim/seeds",
+  "integration/rounds",
+  "storage/damage",
   "sim/scenarios",
   "released/data",
   "e2e/recipes",

@@ -20,7 +20,7 @@ export const anyCharacter: fc.Arbitrary<string> = fc
     },
   );
 
-/** `runs` is the number of iterations in the deep run, and `least` the minimum in any run. */
+/** `runs` is the number of iterations at full depth, and `least` the minimum in any run. */
 export function check<T>(property: fc.IRawProperty<T>, runs = 100, least = 10): void {
   fc.assert(property, { numRuns: scaled(runs, least) });
 }
