@@ -72,7 +72,7 @@ export function createHttpClient(options: RequestsOptions, slow: () => void = ()
     },
     learnMembers: (): Promise<void> => requests.learnMembers(),
     request: async (request: ApiRequest): Promise<ApiResponse> => {
-      const timer = setTimeout(slow, slowNoticeMs + (request.heldMs ?? 0));
+      const timer = setTimeout(slow, slowNoticeMs + (request.pollMs ?? 0));
       try {
         return await requests.request(request);
       } catch (error) {

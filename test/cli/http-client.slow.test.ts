@@ -182,7 +182,7 @@ describe("the CLI's HTTP client", () => {
     expect(failure).toMatchObject({ exitCode: 69, code: "timeout" });
 
     const slow = await stub(() => success);
-    await createHttpClient({ endpoints: [slow.origin], timeoutMs: 200 }).request({ ...post, heldMs: 10_000 });
+    await createHttpClient({ endpoints: [slow.origin], timeoutMs: 200 }).request({ ...post, pollMs: 10_000 });
     expect(slow.requests).toHaveLength(1);
   });
 

@@ -36,7 +36,7 @@ describe("planRun", () => {
       file: "cmd",
       args: ["-x", "--", "y"],
       waitMs: undefined,
-      refusalCodes: { held: 75, other: 75 },
+      notAcquiredCodes: { held: 75, other: 75 },
       onLost: "TERM",
       ignored: [],
       graceMs: 5000,
@@ -49,11 +49,11 @@ describe("planRun", () => {
     [{ permits: 2, capacity: 5 }, { wanted: { semaphore: "a", permits: 2, capacity: 5 } }],
     [
       { nonblock: true, conflictExitCode: 9 },
-      { waitMs: 0, refusalCodes: { held: 9, other: 9 } },
+      { waitMs: 0, notAcquiredCodes: { held: 9, other: 9 } },
     ],
-    [{ wait: 10 }, { waitMs: 10, refusalCodes: { held: 75, other: 75 } }],
-    [{ ifHeld: "skip" }, { waitMs: 0, refusalCodes: { held: 0, other: 75 } }],
-    [{ ifHeld: "fail" }, { waitMs: 0, refusalCodes: { held: 75, other: 75 } }],
+    [{ wait: 10 }, { waitMs: 10, notAcquiredCodes: { held: 75, other: 75 } }],
+    [{ ifHeld: "skip" }, { waitMs: 0, notAcquiredCodes: { held: 0, other: 75 } }],
+    [{ ifHeld: "fail" }, { waitMs: 0, notAcquiredCodes: { held: 75, other: 75 } }],
     [{ grace: 0 }, { graceMs: 0 }],
   ])("maps options %j to %j", (options, parts) => {
     expect(planOf(options, "a", "--", "cmd")).toMatchObject(parts);

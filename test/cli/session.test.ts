@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from "vitest";
-import { borrowSession, openSession } from "../../src/cli/claiming.ts";
+import { borrowSession, openSession } from "../../src/cli/claims.ts";
 import { createHttpClient } from "../../src/cli/http-client.ts";
 import type { ClientSession } from "../../src/clients/typescript/session.ts";
 import { until } from "../support/wait.ts";

@@ -152,7 +152,7 @@ export class Feed {
   }
 
   async #poll(since: number | undefined): Promise<ChangesView> {
-    const get = (path: string, heldMs: number) => this.#requests.request({ method: "GET", path, heldMs });
+    const get = (path: string, pollMs: number) => this.#requests.request({ method: "GET", path, pollMs });
     return expectView(await pollChanges(get, `${filter}&eager=${this.#isEager()}`, since));
   }
 

@@ -203,9 +203,9 @@ export class RecipeLocks {
     if (this.#isCurrent(claim)) this.#host.rivalLeft(claim.contender.rivalPath);
   }
 
-  async #poll(claim: Claim, heldMs: number): Promise<ClaimResponse> {
-    const path = `/v1/claims/${claimIdOf(claim)}?pollMs=${heldMs}`;
-    return parseClaim(await this.#lease.request({ method: "GET", path, heldMs }));
+  async #poll(claim: Claim, pollMs: number): Promise<ClaimResponse> {
+    const path = `/v1/claims/${claimIdOf(claim)}?pollMs=${pollMs}`;
+    return parseClaim(await this.#lease.request({ method: "GET", path, pollMs }));
   }
 
   /** Updates the claim's state. Returns false if this attempt has ended. */

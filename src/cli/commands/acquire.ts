@@ -21,7 +21,7 @@ import {
   openSession,
   releaseMsMax,
   sessionLost,
-} from "../claiming.ts";
+} from "../claims.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";

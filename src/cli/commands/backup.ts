@@ -197,10 +197,10 @@ export async function recover({
   const { to } = options;
   checkFree(to, options.force);
   const [
-    { createTempDirectory: createWorkshop },
+    { createTempDirectory },
     { BackupError },
     { examineDirectory },
-    { mostUpToDate: furthest, findRecoverable: lookFor, salvage },
+    { mostUpToDate, findRecoverable, salvage },
   ] = await Promise.all([
     import("../doctor/copy.ts"),
     import("../../server/snapshots/backup-file.ts"),
@@ -210,7 +210,7 @@ export async function recover({
   const failed = (error: unknown): never => {
     throw error instanceof BackupError ? unusableFileFailure(error) : error;
   };
-  const tempDir = createWorkshop();
+  const tempDir = createTempDirectory();
   try {
     const examined: Examination[] = [];
     for (const [i, path] of paths.entries()) {
@@ -222,9 +222,9 @@ export async function recover({
     if (newer !== undefined) throw newerFormatFailure(newer);
     checkOneCluster(examined);
     const found: RecoverySource[] = [];
-    for (const one of examined) found.push(await lookFor(one).catch(failed));
+    for (const one of examined) found.push(await findRecoverable(one).catch(failed));
     const directories = found.map(directoryOf);
-    const best = furthest(found);
+    const best = mostUpToDate(found);
     if (best === undefined) throw unrecoverableFailure(directories);
     const { backup, missing, isWhole } = await salvage(best, found, to).catch(failed);
     const { clusterId, last } = backup.loaded;

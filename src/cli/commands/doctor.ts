@@ -20,11 +20,11 @@ async function withExamination<Result>(
   inspect: (examination: Examination) => Promise<Result>,
 ): Promise<Result> {
   const path = pathOf(operand, "data directory");
-  const [{ createTempDirectory: createWorkshop }, { examineDirectory }] = await Promise.all([
+  const [{ createTempDirectory }, { examineDirectory }] = await Promise.all([
     import("../doctor/copy.ts"),
     import("../doctor/examine.ts"),
   ]);
-  const tempDir = createWorkshop();
+  const tempDir = createTempDirectory();
   try {
     return await inspect(await examineDirectory(path, tempDir));
   } finally {

@@ -11,16 +11,16 @@ import type { Hold } from "../../clients/typescript/hold.ts";
 import { type JobHold, recordJob } from "../../clients/typescript/jobs.ts";
 import { endClaim } from "../../clients/typescript/long-poll.ts";
 import type { ClientSession } from "../../clients/typescript/session.ts";
-import { type HeldClaim, sessionLost } from "../claiming.ts";
+import { type HeldClaim, sessionLost } from "../claims.ts";
 import type { Invocation } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
 import { age, formatNoteLine } from "../messages.ts";
 import { Acquisition, enclosingHolder, isKeptByNamedHolder, type RunParts } from "../run/acquisition.ts";
 import { checkCommand, isOnTerminal, startGroup, startWitness } from "../run/child-group.ts";
-import { CoverWatch } from "../run/cover-watch.ts";
 import { isDue } from "../run/once.ts";
 import { childExitCode, exitCodeBeforeStart, planRun, type RunOptions, type RunPlan } from "../run/plan.ts";
+import { ReleaseWatch } from "../run/release-watch.ts";
 import { createRunReport } from "../run/report.ts";
 import { retryUntilDecided } from "../run/retry.ts";
 import { type Acquired, childEnvironment } from "../run/session.ts";
@@ -82,7 +82,7 @@ async function runUnder(
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     const { failure } = error;
-    const exitCode = exitCodeBeforeStart(failure, plan?.refusalCodes);
+    const exitCode = exitCodeBeforeStart(failure, plan?.notAcquiredCodes);
     // Always warn on `superseded`: a skipped deploy must not look like a completed one.
     const log = failure.code === "superseded" ? report.warn : report.hint;
     if (exitCode === exitCodes.ok)
@@ -176,7 +176,7 @@ class Run {
       if (status?.kind === "over") throw sessionLost(status.over);
     const watch =
       isCovered || isKeptByNamedHolder(this.#parts)
-        ? new CoverWatch(client, session, hold.claimId)
+        ? new ReleaseWatch(client, session, hold.claimId)
         : undefined;
     const isOwnGroup = !isTerminal && !isNested;
     const group = await startGroup({ file, args, ignored, environment, isOwnGroup });
@@ -196,12 +196,12 @@ class Run {
       report,
     });
     const poll = (): void => {
-      if (session.isOfName) void session.verify(verifyIntervalMs);
+      if (session.isNamedHolder) void session.verify(verifyIntervalMs);
       void watch?.poll(verifyIntervalMs);
     };
-    const isPolling = session.isOfName || watch !== undefined;
+    const isPolling = session.isNamedHolder || watch !== undefined;
     const pollTimer = isPolling
-      ? setInterval(poll, session.isOfName ? verifyIntervalMs : coveredPollIntervalMs)
+      ? setInterval(poll, session.isNamedHolder ? verifyIntervalMs : coveredPollIntervalMs)
       : undefined;
     const end = await supervising
       .catch((error: unknown) => {
@@ -214,7 +214,7 @@ class Run {
     return await this.#finish(held, end, watch);
   }
 
-  async #finish(held: HeldClaim, end: SupervisionEnd, watch: CoverWatch | undefined): Promise<number> {
+  async #finish(held: HeldClaim, end: SupervisionEnd, watch: ReleaseWatch | undefined): Promise<number> {
     const { client, report, signals } = this.#parts;
     const stopped = signals.untilStopped();
     const { hold, isCovered } = held;
@@ -224,7 +224,10 @@ class Run {
     const isKept = watch !== undefined;
     // No release will be sent, so check explicitly that the lock was held until the end.
     if (isKept && cause === undefined)
-      await Promise.all([session.isOfName && session.verify(acknowledgeMsMax), watch.poll(acknowledgeMsMax)]);
+      await Promise.all([
+        session.isNamedHolder && session.verify(acknowledgeMsMax),
+        watch.poll(acknowledgeMsMax),
+      ]);
     watch?.stop();
     // The command no longer relies on the hold, so it is safe to acknowledge that the hold has ended.
     session.remove(hold);

@@ -59,8 +59,8 @@ async function watch(collect: Collector, client: HttpClient, intervalMs: number)
   const stop = watchForStop();
   const { controller, release } = deriveController(stop.signal);
   const { signal } = controller;
-  const poll = (path: string, heldMs: number) =>
-    client.plain.request({ method: "GET", path, heldMs, signal });
+  const poll = (path: string, pollMs: number) =>
+    client.plain.request({ method: "GET", path, pollMs, signal });
   let sample: TopSample | undefined;
   let failure: string | undefined;
   const screen = openScreen(() => draw());

@@ -28,10 +28,10 @@ export async function watch({ operands, options, output }: Online<WatchOptions>)
     prefix: operands[0] ?? "",
     since: options.since,
     signal,
-    get: async (path, heldMs) => {
+    get: async (path, pollMs) => {
       // A node that was down may be missing changes that other nodes still retain.
       const isEnough = (response: RawResponse): boolean => viewOf<ChangesView>(response)?.forgotten !== true;
-      const response = await client.plain.request({ method: "GET", path, heldMs, signal, isEnough });
+      const response = await client.plain.request({ method: "GET", path, pollMs, signal, isEnough });
       mustSucceed(response);
       if (!hasConnected) await client.learnMembers();
       hasConnected = true;

@@ -93,7 +93,7 @@ async function examineCopy(path: string, copy: DirectoryCopy): Promise<Examinati
   });
   const { verdict } = tried;
   if (verdict.kind === "missing") throw failure("missing", path, verdict.text.split("\n")[0] ?? "");
-  const startupBlock = refusalVerdictOf(path);
+  const startupBlock = startupBlockOf(path);
   const report: DoctorReport = {
     path,
     verdict: startupBlock ?? verdict,
@@ -103,7 +103,7 @@ async function examineCopy(path: string, copy: DirectoryCopy): Promise<Examinati
     store: describeStore(copy, survey),
     snapshots: whole.map((one) => describeSnapshot(one, survey)),
     unfinished,
-    refused: startupBlock && { text: readRefusalFile(path), without: verdict },
+    refused: startupBlock && { text: readStartupBlock(path), without: verdict },
   };
   return { report, storeCopy: survey && copy.store, copy: copy.path };
 }
@@ -173,7 +173,7 @@ function isOfLog(last: LogBoundary, { positions, summary: details }: Survey): bo
   return held === undefined ? details.faults.length > 0 : isSamePrefix(held, last);
 }
 
-function refusalVerdictOf(path: string): DoctorVerdict | undefined {
+function startupBlockOf(path: string): DoctorVerdict | undefined {
   try {
     checkNotRejected(path);
     return undefined;
@@ -183,7 +183,7 @@ function refusalVerdictOf(path: string): DoctorVerdict | undefined {
   }
 }
 
-function readRefusalFile(path: string): string {
+function readStartupBlock(path: string): string {
   try {
     return readFileSync(join(path, rejectionFileName), "utf8").trim();
   } catch (error) {

@@ -10,7 +10,7 @@ import { deriveController } from "../../clients/typescript/abort.ts";
 import { isOnlyPermits, requestedResources } from "../../clients/typescript/resources.ts";
 import { isInvalidField, parseProblem } from "../../clients/typescript/responses.ts";
 import type { ClientSession } from "../../clients/typescript/session.ts";
-import { abandon, type ClaimRequest, claim, type HeldClaim, openSession } from "../claiming.ts";
+import { abandon, type ClaimRequest, claim, type HeldClaim, openSession } from "../claims.ts";
 import { CliError } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import { age, formatWaiting } from "../messages.ts";

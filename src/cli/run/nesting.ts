@@ -14,7 +14,7 @@ import { namesIn, resourcesIn } from "../../clients/typescript/resources.ts";
 import { parseProblem } from "../../clients/typescript/responses.ts";
 import { isScopedClaim } from "../../clients/typescript/session.ts";
 import { mustSucceed } from "../api-failure.ts";
-import { type ClaimRequest, claim, coveredBy, type HeldClaim } from "../claiming.ts";
+import { type ClaimRequest, claim, coveredBy, type HeldClaim } from "../claims.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import { newOwner } from "./session.ts";
@@ -54,7 +54,7 @@ export async function claimNested(
   const holds = enclosing.holds.filter(({ sessionRef }) => sessionRef === session.ref);
   const covered = coverOf(request, { ...enclosing, holds });
   if (covered !== undefined) return { ...covered, owner: request.owner };
-  if (session.isOfName) return { ...(await claim(request)), owner: request.owner };
+  if (session.isNamedHolder) return { ...(await claim(request)), owner: request.owner };
   // If an enclosing run holds the same lock, use that hold's owner, so that the cluster rejects an upgrade
   // from shared to exclusive as a deadlock.
   const names = namesIn(wanted);
@@ -76,7 +76,7 @@ export async function claimNested(
 function coverOf({ session, wanted }: ClaimRequest, { holds, sentAtMs }: Enclosing): HeldClaim | undefined {
   const locks = resourcesIn(wanted).filter((resource) => "lock" in resource);
   const view = holds
-    .filter(({ claimId }) => !session.isOfName || isScopedClaim(claimId))
+    .filter(({ claimId }) => !session.isNamedHolder || isScopedClaim(claimId))
     .find((one) => locks.some((lock) => hasResource(one, lock)));
   try {
     const hold = view && holdOfOwner(session, wanted, view, sentAtMs);

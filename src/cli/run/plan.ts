@@ -44,7 +44,7 @@ export interface RunPlan {
   readonly args: readonly string[];
   /** In milliseconds. 0 is a try-lock; undefined waits indefinitely. */
   readonly waitMs: number | undefined;
-  readonly refusalCodes: NotAcquiredCodes;
+  readonly notAcquiredCodes: NotAcquiredCodes;
   readonly onLost: EndSignal;
   /** Signals ignored by this process, the command and all its descendants. */
   readonly ignored: readonly ForwardedName[];
@@ -95,7 +95,7 @@ export function planRun(options: RunOptions, operands: readonly string[], argv: 
     file,
     args,
     waitMs: isTry ? 0 : wait,
-    refusalCodes: { held: ifHeld === "skip" ? exitCodes.ok : other, other },
+    notAcquiredCodes: { held: ifHeld === "skip" ? exitCodes.ok : other, other },
     onLost,
     ignored,
     graceMs: options.grace ?? defaultGraceMs,

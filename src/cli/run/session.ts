@@ -11,7 +11,7 @@ import { ownerOf } from "../../clients/typescript/named-session.ts";
 import { isOnlyPermits, type RequestedResources } from "../../clients/typescript/resources.ts";
 import { parseProblem, viewOf } from "../../clients/typescript/responses.ts";
 import type { ClientSession } from "../../clients/typescript/session.ts";
-import { borrowSession, type HeldClaim, openNamed, openSession } from "../claiming.ts";
+import { borrowSession, type HeldClaim, openNamed, openSession } from "../claims.ts";
 import { CliError, type CliFailure, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import { holderOf, sessionIdOf } from "../operands.ts";
@@ -83,10 +83,10 @@ export async function openRunSession(request: {
  * acquires only permits under a named holder: it gets a new owner, so that its permits are not shared with
  * other runs. `name` is the named holder, if any.
  */
-function ownerIn({ id, isOfName }: ClientSession, wanted: RequestedResources, name?: string): string {
+function ownerIn({ id, isNamedHolder }: ClientSession, wanted: RequestedResources, name?: string): string {
   const { HOLDFAST_SESSION, HOLDFAST_OWNER } = process.env;
   const inherited = HOLDFAST_SESSION === id ? HOLDFAST_OWNER : undefined;
-  const isNew = isOfName && isOnlyPermits(wanted) && inherited?.startsWith(ownPrefix) !== true;
+  const isNew = isNamedHolder && isOnlyPermits(wanted) && inherited?.startsWith(ownPrefix) !== true;
   const known = isNew ? undefined : (inherited ?? (name && ownerOf(name)));
   return known ?? newOwner();
 }

@@ -160,7 +160,7 @@ class Supervision {
     } else {
       this.#jumps.sawGood();
       this.#reportJeopardy(status.phase === "jeopardy", status.untilMs - nowMs);
-      this.#noteRevoke(nowMs);
+      this.#applyRevoke(nowMs);
       if (this.#ending === undefined && this.#maxHold !== undefined && nowMs >= this.#maxHold.signalAtMs) {
         const cause =
           this.#revoke === undefined ? { kind: "max-hold" } : { kind: "revoked", note: this.#revoke.note };
@@ -175,7 +175,7 @@ class Supervision {
   }
 
   /** Enforces a revocation deadline like a maximum hold time, if the revocation deadline comes first. */
-  #noteRevoke(nowMs: number): void {
+  #applyRevoke(nowMs: number): void {
     const { hold, plan, report } = this.#parts;
     const revoke = this.#session.revokeOf(hold.claimId);
     if (revoke === undefined || revoke.untilMs >= (this.#revoke?.untilMs ?? Infinity)) return;

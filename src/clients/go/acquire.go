@@ -95,7 +95,7 @@ func (a *acquisition) attempt(ctx context.Context, s *session) (*Lock, response,
 		body["owner"], body["onDisconnect"] = l.owner.id, "keep"
 	}
 	sent := a.client.clock.now()
-	last, err := a.client.nodes.ask(ctx, request{method: "POST", path: "/v1/claims", session: s.id, body: body})
+	last, err := a.client.nodes.request(ctx, request{method: "POST", path: "/v1/claims", session: s.id, body: body})
 	isRejected := last.Code != "" && hasCode(err, last.Code) && last.Code != "internal" && !last.isRetried
 	if err == nil && last.State == "waiting" {
 		a.reportWait(ctx, last.claimView)
@@ -160,7 +160,7 @@ func (a *acquisition) prepareRetry(ctx context.Context, s *session, last respons
 		last.Code == "claim-ended" && last.Reason != "revoked":
 		return nil
 	case last.Code == "invalid" && strings.Contains(rejection.Detail, "waitMs"):
-		cluster, failure := a.client.nodes.ask(ctx, request{method: "GET", path: "/v1/cluster", isDirect: true})
+		cluster, failure := a.client.nodes.request(ctx, request{method: "GET", path: "/v1/cluster", isDirect: true})
 		if longest := milliseconds(cluster.Settings.WaitMsMax); failure == nil && longest < a.wait {
 			a.wait = longest
 			return nil

@@ -71,7 +71,7 @@ func (c *Client) watch(ctx context.Context, filter string, since int64, handle f
 			r.path += fmt.Sprintf("&since=%d&pollMs=%d", since, pollDuration.Milliseconds())
 			r.held = pollDuration
 		}
-		page, err := c.nodes.ask(ctx, r)
+		page, err := c.nodes.request(ctx, r)
 		if err == nil {
 			since, hasCursor = page.Revision, true
 			err = handle(ctx, page)

@@ -63,8 +63,8 @@ func (c *Client) Observe(ctx context.Context, name string, handle func(*Leader) 
 	}
 	reported := int64(-1)
 	return c.watch(ctx, "name="+queryEscape(name), FromNow, func(ctx context.Context, _ response) error {
-		found, err := c.nodes.ask(ctx, request{method: "GET", path: lockPath(name)})
-		for ; isTransient(err); found, err = c.nodes.ask(ctx, request{method: "GET", path: lockPath(name)}) {
+		found, err := c.nodes.request(ctx, request{method: "GET", path: lockPath(name)})
+		for ; isTransient(err); found, err = c.nodes.request(ctx, request{method: "GET", path: lockPath(name)}) {
 			if err := c.pauseAfter(ctx, err); err != nil {
 				return err
 			}

@@ -11,7 +11,7 @@ func (c *Client) Health(ctx context.Context) error {
 	if c.ctx.Err() != nil {
 		return ErrClosed
 	}
-	view, err := c.nodes.ask(ctx, request{method: "GET", path: "/v1/cluster", timeout: 2 * time.Second, isDirect: true})
+	view, err := c.nodes.request(ctx, request{method: "GET", path: "/v1/cluster", timeout: 2 * time.Second, isDirect: true})
 	if err == nil && view.Leader == "" {
 		return fmt.Errorf("%w: it has no leader", ErrUnavailable)
 	}

@@ -119,7 +119,7 @@ func (c *Client) Close() error {
 		s.end(ErrClosed) // Holders must be notified before the cluster can reassign their locks.
 		if !c.isNamed() {
 			r := request{method: "DELETE", path: "/v1/sessions/" + s.id, timeout: 2 * time.Second, canPassOn: true}
-			if _, err = c.nodes.ask(context.Background(), r); isSessionOver(err) {
+			if _, err = c.nodes.request(context.Background(), r); isSessionOver(err) {
 				err = nil
 			}
 		}

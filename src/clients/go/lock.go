@@ -76,7 +76,7 @@ func (l *Lock) accept(ctx context.Context, requested []Resource, claim claimView
 		}
 		granted := claim.Resources[i]
 		if granted.NoteOmitted {
-			found, err := s.client.nodes.ask(ctx, request{method: "GET", path: lockPath(granted.Lock)})
+			found, err := s.client.nodes.request(ctx, request{method: "GET", path: lockPath(granted.Lock)})
 			if err != nil {
 				return err
 			}
@@ -237,7 +237,7 @@ func (l *Lock) release(report func(error)) {
 	s := l.session
 	r := request{method: "DELETE", path: "/v1/claims/" + l.claim, session: s.id, timeout: 24 * time.Hour, canPassOn: true}
 	for s.ctx.Err() == nil {
-		released, err := s.client.nodes.ask(s.ctx, r)
+		released, err := s.client.nodes.request(s.ctx, r)
 		if err == nil || slices.Contains([]int{404, 409, 410}, released.status) && released.Code != "" {
 			if err != nil || errors.Is(context.Cause(l.ctx), ErrLost) {
 				s.renewSoon()
@@ -253,7 +253,7 @@ func (l *Lock) release(report func(error)) {
 	}
 	report(fmt.Errorf("%w: %w", ErrUnavailable, context.Cause(s.ctx)))
 	if !isSessionOver(context.Cause(s.ctx)) { // Cluster time stops during an outage, so the session may outlive its lease.
-		_, _ = s.client.nodes.ask(s.client.ctx, r)
+		_, _ = s.client.nodes.request(s.client.ctx, r)
 	}
 }
 

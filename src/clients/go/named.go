@@ -48,7 +48,7 @@ func (c *Client) ReleaseAll(ctx context.Context) error {
 		c.session.end(&Error{Code: "session-expired", Reason: "closed", Detail: "ReleaseAll was called"})
 	}
 	path := "/v1/sessions/" + namedSessionID(c.options.As)
-	found, err := c.nodes.ask(ctx, request{method: "GET", path: path})
+	found, err := c.nodes.request(ctx, request{method: "GET", path: path})
 	if found.Code == "not-found" {
 		return nil
 	} else if err != nil && found.Code != "session-expired" {
@@ -65,7 +65,7 @@ func (c *Client) ReleaseAll(ctx context.Context) error {
 	if err != nil {
 		body["createdAt"] = found.Ended.session.CreatedAt
 	}
-	if _, err = c.nodes.ask(ctx, request{method: "DELETE", path: path, body: body, canPassOn: true}); isSessionOver(err) {
+	if _, err = c.nodes.request(ctx, request{method: "DELETE", path: path, body: body, canPassOn: true}); isSessionOver(err) {
 		err = nil
 	}
 	return errors.Join(loss, err)

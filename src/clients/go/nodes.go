@@ -167,7 +167,7 @@ func (n *nodes) checkCluster(ctx context.Context, timeout time.Duration) (hasRes
 func (n *nodes) discover(ctx context.Context) {
 	for pause := time.Duration(0); sleep(ctx, pause); {
 		pause = 5 * time.Second
-		if cluster, err := n.ask(ctx, request{method: "GET", path: "/v1/cluster", timeout: 2 * time.Second, isDirect: true}); err == nil {
+		if cluster, err := n.request(ctx, request{method: "GET", path: "/v1/cluster", timeout: 2 * time.Second, isDirect: true}); err == nil {
 			n.mutex.Lock()
 			n.adoptMembers(cluster.Members)
 			n.mutex.Unlock()

@@ -38,9 +38,9 @@ type retries struct {
 	hasListener bool            // Some endpoint has done more than refuse the connection.
 }
 
-// ask retries the request, unchanged, until a response is final. It follows redirects, and tries another node after a failure. A rejection
+// request retries the request, unchanged, until a response is final. It follows redirects, and tries another node after a failure. A rejection
 // is returned as an *Error, together with its response.
-func (n *nodes) ask(ctx context.Context, r request) (response, error) {
+func (n *nodes) request(ctx context.Context, r request) (response, error) {
 	if r.timeout == 0 {
 		r.timeout = n.timeout
 	}

@@ -58,7 +58,7 @@ func (c *Client) open(ctx context.Context) (*session, error) {
 	for isRepeated := false; ; isRepeated = true {
 		body["sessionId"] = id
 		sent := c.clock.now()
-		opened, err := c.nodes.ask(ctx, request{method: "POST", path: "/v1/sessions", body: body})
+		opened, err := c.nodes.request(ctx, request{method: "POST", path: "/v1/sessions", body: body})
 		if err == nil && !hasResponded { // The nodes have started since the first check.
 			hasResponded = true
 			_, err = c.nodes.checkCluster(ctx, firstCheckTimeout)
@@ -215,7 +215,7 @@ func (s *session) sendRenewal(ctx context.Context, seen int64) (response, error)
 	s.mutex.Unlock()
 	r := request{method: "POST", path: "/v1/sessions/" + s.id + ":keepalive", timeout: timeout, isRenewal: true, canPassOn: true}
 	r.body = map[string]any{"seen": seen}
-	renewal, err := s.client.nodes.ask(ctx, r)
+	renewal, err := s.client.nodes.request(ctx, r)
 
 	s.mutex.Lock()
 	defer s.mutex.Unlock()

@@ -1,7 +1,7 @@
 /** The inputs to `acquire`: the request, and the services that `acquire` needs from the client. */
 import type { ElapsedClock } from "./elapsed-clock.ts";
 import type { LockEventListener } from "./lock-events.ts";
-import type { Undoing } from "./owners.ts";
+import type { TrackCleanup } from "./owners.ts";
 import type { Queueing } from "./queueing.ts";
 import type { RequestedResources } from "./resources.ts";
 import type { ClientSession } from "./session.ts";
@@ -23,12 +23,12 @@ export interface AcquireRequest {
    * True if other processes may use the same owner. If so, the acquire succeeds when that owner already holds
    * the lock.
    */
-  readonly isOneOfMany?: boolean;
+  readonly sharesOwner?: boolean;
   /**
    * True if the permits belong to this process rather than to its named holder. They are then freed when the
    * process releases them, instead of when the named holder's session ends.
    */
-  readonly isForWork?: boolean;
+  readonly isProcessScoped?: boolean;
   /**
    * True if the claim uses a session that was opened elsewhere, and is released as soon as the caller's work
    * ends (see `isScopedClaim`).
@@ -37,7 +37,7 @@ export interface AcquireRequest {
   /** Lets a caller that retries `acquire` preserve the time at which it first started waiting. */
   readonly waitOrigin?: WaitOrigin;
   readonly signal: AbortSignal | undefined;
-  readonly undoing: Undoing;
+  readonly trackCleanup: TrackCleanup;
   readonly onEvent?: LockEventListener | undefined;
 }
 

@@ -108,13 +108,13 @@ async function afterDenial(
     case "wait-over":
       return leftMsOf(call) > 0 ? "retry" : "fail";
     case "lost":
-      if (!session.isOfName) return "fail";
+      if (!session.isNamedHolder) return "fail";
       await checkLosses(session, request);
       return "retry";
     case "already-held":
       return afterAlreadyHeld(call, session, denial.claim, sentAtMs);
     case "already-waiting":
-      return request.isOneOfMany === true && leftMsOf(call) > 0 ? retryAfter(call, ownerBusyPauseMs) : "fail";
+      return request.sharesOwner === true && leftMsOf(call) > 0 ? retryAfter(call, ownerBusyPauseMs) : "fail";
     case "final":
       return "fail";
     default:
@@ -128,14 +128,14 @@ async function afterAlreadyHeld(
   claim: HeldClaimView,
   sentAtMs: number,
 ): Promise<Next> {
-  const { wanted, isOneOfMany, waitMs } = call.request;
+  const { wanted, sharesOwner, waitMs } = call.request;
   if (!isScopedClaim(claim.claimId))
-    return isOneOfMany === true
+    return sharesOwner === true
       ? (holdOfOwner(session, wanted, claim, sentAtMs) ?? retryAfter(call, ownerBusyPauseMs))
       : "fail";
   // The cluster does not queue a claim behind a hold of the same named holder, so a named holder polls
   // instead. Any other caller fails immediately, and can retry under a different owner.
-  if (!session.isOfName) return "fail";
+  if (!session.isNamedHolder) return "fail";
   if (leftMsOf(call) > 0) return retryAfter(call, ownerBusyPauseMs);
   throw new NotAcquiredError(wantedName(wanted), {
     code: waitMs === 0 ? "locked" : "wait-timeout",
@@ -154,7 +154,7 @@ async function retryAfter({ context, request }: Call, ms: number): Promise<"retr
  */
 function checkClosed(session: ClientSession, { wanted }: AcquireRequest): void {
   const status = session.statusOf(undefined);
-  if (!session.isOfName || status.kind !== "over") return;
+  if (!session.isNamedHolder || status.kind !== "over") return;
   const { over } = status;
   if (over.kind !== "session-ended" || over.reason !== "closed") return;
   throw new NotAcquiredError(wantedName(wanted), { code: "locked", reason: "session-closed" });

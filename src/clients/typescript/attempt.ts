@@ -16,7 +16,7 @@ export interface ApiRequest {
    * How long the server may hold the request open, in milliseconds. Default: 0. If this is set and the node
    * reports the request as queued, the timeout is cancelled. Pings then monitor the connection instead.
    */
-  readonly heldMs?: number;
+  readonly pollMs?: number;
   /**
    * Called when a node has queued the claim and is holding the request open until the claim is granted or
    * denied.
@@ -98,7 +98,7 @@ export interface AttemptLimits {
   /** Whether to ask a follower to proxy the request to the leader. Default: false. */
   readonly passOn?: boolean;
   /** Called if a node queued the request but the attempt ended before the claim was granted or denied. */
-  readonly held: () => void;
+  readonly onQueued: () => void;
   /**
    * Called when the attempt becomes slow. `giveUp` aborts the attempt. Returns a cleanup function, which is
    * called when the attempt ends.
@@ -111,13 +111,13 @@ export async function attempt(
   host: ClientHost,
   origin: string,
   request: ApiRequest,
-  { timeoutMs, held, slow, passOn = false }: AttemptLimits,
+  { timeoutMs, onQueued, slow, passOn = false }: AttemptLimits,
 ): Promise<Attempt> {
-  const { signal, heldMs, body } = request;
+  const { signal, pollMs, body } = request;
   const ending: Ending = {};
   const abort = (): void => ending.end?.();
   let isLate = false;
-  let isHeld = false;
+  let isQueued = false;
   let hasEnded = false;
   const giveUp = (): void => {
     if (hasEnded) return;
@@ -129,13 +129,13 @@ export async function attempt(
   let isSlow = false;
   let stopWatching: (() => void) | undefined;
   let cancelTimer = host.after(slowAfterMs, () => {
-    if (!isHeld && slowAfterMs === timeoutMs) return giveUp();
+    if (!isQueued && slowAfterMs === timeoutMs) return giveUp();
     isSlow = true;
-    if (!isHeld) cancelTimer = host.after(timeoutMs - slowAfterMs, giveUp);
+    if (!isQueued) cancelTimer = host.after(timeoutMs - slowAfterMs, giveUp);
     stopWatching = slow?.(giveUp);
   });
   const undecided = (result: Attempt): Attempt => {
-    if (isHeld) held();
+    if (isQueued) onQueued();
     return result;
   };
   const httpRequest: ClientHttpRequest = {
@@ -144,12 +144,12 @@ export async function attempt(
     ...(request.isDirect === true && { isDirect: true }),
     headers: headersOf(request, passOn),
     ...(body === undefined ? undefined : { body: JSON.stringify(body) }),
-    ...(heldMs === undefined
+    ...(pollMs === undefined
       ? undefined
       : {
           queued() {
             if (isSlow) cancelTimer();
-            isHeld = true;
+            isQueued = true;
             request.queued?.();
           },
         }),

@@ -17,8 +17,8 @@ export interface MissedChanges {
   readonly revision: number;
 }
 
-/** Sends a GET request. `heldMs` is how long the node may hold it open. */
-export type LongPollGet = (path: string, heldMs: number) => Promise<ApiResponse>;
+/** Sends a GET request. `pollMs` is how long the node may hold it open. */
+export type LongPollGet = (path: string, pollMs: number) => Promise<ApiResponse>;
 
 export interface FollowOptions {
   readonly prefix: string;

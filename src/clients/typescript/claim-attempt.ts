@@ -79,7 +79,7 @@ export class ClaimAttempt {
       ...omitUndefined({ maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside, metadata, owner }),
       // Have the cluster cancel a named holder's claim on disconnect. Other clients keep renewing the
       // session, so the claim would otherwise stay queued after this process is killed.
-      ...(this.#session.isOfName && { onDisconnect: "cancel" }),
+      ...(this.#session.isNamedHolder && { onDisconnect: "cancel" }),
       ...(since !== undefined && { latestSince: since }),
     };
   }
@@ -154,7 +154,7 @@ export class ClaimAttempt {
 
   #hold(claim: HeldClaimView): AttemptResult {
     const session = this.#session;
-    const { wanted, onEvent, isForWork } = this.#request;
+    const { wanted, onEvent, isProcessScoped } = this.#request;
     const name = wantedName(wanted);
     const { clock } = this.#context;
     const grantedAtMs = onEvent === undefined ? 0 : clock.now();
@@ -170,7 +170,7 @@ export class ClaimAttempt {
       claim,
       sentAtMs: this.#sentAtMs,
       ended,
-      isForWork,
+      isProcessScoped,
     });
     const loss = hold.checkLoss();
     if (loss === undefined) {
@@ -188,10 +188,10 @@ export class ClaimAttempt {
   async #giveUp(): Promise<void> {
     // Do not release a named holder's claim, because another client with the same name may already be working
     // under it. If no client received the grant, the cluster cancels it.
-    const { isForWork, isScoped } = this.#request;
-    if (this.#session.isOfName && isForWork !== true && isScoped !== true) return;
+    const { isProcessScoped, isScoped } = this.#request;
+    if (this.#session.isNamedHolder && isProcessScoped !== true && isScoped !== true) return;
     const released = this.#session.releaseInTheEnd(this.#claimId);
-    this.#request.undoing(released);
+    this.#request.trackCleanup(released);
     return released;
   }
 }

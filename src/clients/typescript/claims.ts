@@ -64,13 +64,13 @@ export function createClaims(options: {
   };
   return {
     acquire(fields, queued) {
-      const isHeld = fields["waitMs"] !== 0 && host.holdsRequests?.() === true;
-      const body = { onDisconnect: "keep", ...fields, ...(isHeld ? {} : { pollMs: 0 }) };
-      return send({ method: "POST", path: "/v1/claims", body, ...(isHeld ? { heldMs: 0, queued } : {}) });
+      const isLongPoll = fields["waitMs"] !== 0 && host.holdsRequests?.() === true;
+      const body = { onDisconnect: "keep", ...fields, ...(isLongPoll ? {} : { pollMs: 0 }) };
+      return send({ method: "POST", path: "/v1/claims", body, ...(isLongPoll ? { pollMs: 0, queued } : {}) });
     },
     get: (claimId, pollMs = 0) => {
       const path = `/v1/claims/${claimId}?pollMs=${pollMs}`;
-      return send({ method: "GET", path, ...(pollMs > 0 ? { heldMs: pollMs } : {}) });
+      return send({ method: "GET", path, ...(pollMs > 0 ? { pollMs } : {}) });
     },
     end: ({ sessionId, claimId }) =>
       send({ method: "DELETE", path: `/v1/claims/${claimId}`, body: { sessionId } }),
@@ -121,6 +121,6 @@ export function noResponseOf(error: unknown): NoResponse | undefined {
 }
 
 /** Returns true if a node had queued the claim before the cluster stopped responding. */
-export function wasHeld(error: unknown): boolean {
-  return noResponseOf(error)?.wasHeld === true;
+export function wasQueued(error: unknown): boolean {
+  return noResponseOf(error)?.wasQueued === true;
 }

@@ -29,7 +29,10 @@ export function findOtherCluster(
   let first: EndpointCluster | undefined;
   return new Promise((resolve) => {
     const query = async (origin: string): Promise<void> => {
-      const result = await attempt(host, origin, request, { timeoutMs: queryMsMax, held: () => undefined });
+      const result = await attempt(host, origin, request, {
+        timeoutMs: queryMsMax,
+        onQueued: () => undefined,
+      });
       const { clusterId, name } = (result.kind === "response" && viewOf<ClusterView>(result.response)) || {};
       if (typeof clusterId !== "string") return;
       first ??= { clusterId, name, origin };

@@ -46,7 +46,7 @@ function shuffled<T>(items: readonly T[]): readonly T[] {
 /** If the handshake takes longer than this, a proxy is probably blocking WebSockets. */
 const handshakeMsMax = 3_000;
 /** Must exceed the longest time that a node holds an HTTP request open. */
-const heldMsMax = 30_000;
+const queuedMsMax = 30_000;
 /** How long to use HTTP before trying a WebSocket again. */
 const httpOnlyMs = 60_000;
 /** Kept below the nodes' limits, which are 256 requests and at least 64 KiB per frame. */
@@ -343,10 +343,10 @@ class Connection {
   #overHttp(waiting: readonly PendingRequest[]): void {
     this.#parts.unsupported();
     for (const { path, request, resolve, reject } of waiting) {
-      // Disable the caller's timeout and apply `heldMsMax` instead. The node may hold this request open for
+      // Disable the caller's timeout and apply `queuedMsMax` instead. The node may hold this request open for
       // up to 25 s, and it sends no "queued" notification over HTTP.
       request.queued?.();
-      const limit = setTimeout(() => request.ending?.end?.(), heldMsMax);
+      const limit = setTimeout(() => request.ending?.end?.(), queuedMsMax);
       this.#parts
         .sendOverHttp(this.#origin + path, request)
         .finally(() => clearTimeout(limit))

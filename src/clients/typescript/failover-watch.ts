@@ -88,14 +88,14 @@ export class FailoverWatch {
     const used = this.members.find((member) => slow.some((one) => one.origin === originOf(member)));
     const query = `?afterTerm=${afterTerm}${used === undefined ? "" : `&member=${used.id}`}&pollMs=${pollMs}`;
     // A long poll needs the term and the member list. If either is unknown, fetch them first.
-    const isHeld = !Number.isNaN(afterTerm) && this.members.length > 0;
+    const isLongPoll = !Number.isNaN(afterTerm) && this.members.length > 0;
     const request = {
       method: "GET",
-      path: `/v1/cluster${isHeld ? query : ""}`,
+      path: `/v1/cluster${isLongPoll ? query : ""}`,
       isDirect: true,
       signal,
     } as const;
-    const limits = { timeoutMs: (isHeld ? pollMs : 0) + responseMsMax, held: () => undefined };
+    const limits = { timeoutMs: (isLongPoll ? pollMs : 0) + responseMsMax, onQueued: () => undefined };
     return attempt(this.#host, origin, request, limits);
   }
 

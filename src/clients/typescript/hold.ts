@@ -109,8 +109,8 @@ export interface HoldOptions {
   readonly sentAtMs: number;
   /** Called once, when the hold is lost or released. */
   readonly ended?: ((loss?: LockLostError) => void) | undefined;
-  /** See `AcquireRequest.isForWork`. */
-  readonly isForWork?: boolean | undefined;
+  /** See `AcquireRequest.isProcessScoped`. */
+  readonly isProcessScoped?: boolean | undefined;
 }
 
 export class Hold implements Lock, Dependent {
@@ -290,7 +290,7 @@ export class Hold implements Lock, Dependent {
    * `write`.
    */
   async checkJob(job: Job): Promise<Exclude<JobCheck, { kind: "rejected" }>> {
-    const check = await this.#options.session.claims.checkJob(this.#noteHold(this.names[0] ?? ""), job);
+    const check = await this.#options.session.claims.checkJob(this.#jobHold(this.names[0] ?? ""), job);
     if (check.kind === "rejected") throw await this.#failureIn(check.response);
     return check;
   }
@@ -305,7 +305,7 @@ export class Hold implements Lock, Dependent {
     guard.signal.addEventListener("abort", () => this.checkLoss(), { once: true });
   }
 
-  #noteHold(lock: string): JobHold {
+  #jobHold(lock: string): JobHold {
     const { claimId } = this;
     return {
       sessionId: this.#options.session.id,
@@ -331,7 +331,7 @@ export class Hold implements Lock, Dependent {
     // release may be waiting for this write.
     const loss = this.checkLoss() ?? this.#lossNow();
     if (loss !== undefined) throw loss;
-    const response = await send(this.#noteHold(lock));
+    const response = await send(this.#jobHold(lock));
     if (response.status !== 200) throw await this.#failureIn(response);
     this.#claim = expectView<HeldClaimView>(response);
   }
@@ -362,7 +362,7 @@ export class Hold implements Lock, Dependent {
   }
 
   async #release(loss: LockLostError | undefined): Promise<void> {
-    const { session, isForWork } = this.#options;
+    const { session, isProcessScoped } = this.#options;
     this.#cancelTimer?.();
     if (loss === undefined && this.#writing !== undefined) await this.#writing;
     // The caller has stopped using this hold, so the session may acknowledge that it has ended.
@@ -373,7 +373,7 @@ export class Hold implements Lock, Dependent {
         throw loss;
       }
       // The hold belongs to a named holder, and other processes may be working under it.
-      if (isForWork !== true) return;
+      if (isProcessScoped !== true) return;
     }
     if (loss !== undefined) {
       // The hold is no longer in use, so release it and acknowledge its end. The cluster may still consider

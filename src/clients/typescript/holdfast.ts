@@ -252,7 +252,7 @@ class Client implements Holdfast {
 
   async #get(
     path: string,
-    limits: Pick<ApiRequest, "timeoutMs" | "heldMs" | "signal"> = {},
+    limits: Pick<ApiRequest, "timeoutMs" | "pollMs" | "signal"> = {},
   ): Promise<ApiResponse> {
     if (this.#closing !== undefined) throw new ClosedError("the client is closed");
     return this.#requests.request({ method: "GET", path, ...limits }).catch((error: unknown) => {
@@ -313,12 +313,12 @@ class Client implements Holdfast {
 
   // ---- acquiring and holding ------------------------------------------------------------------------------
 
-  /** `isForWork` is true if the hold is released when its callback ends. */
+  /** `isProcessScoped` is true if the hold is released when its callback ends. */
   async #acquire(
     wanted: RequestedResources,
     options: AnyOptions,
     owner: ClientOwner | undefined,
-    isForWork = false,
+    isProcessScoped = false,
   ): Promise<Hold> {
     const names = namesIn(wanted);
     for (const name of names.length === 0 ? [""] : names) {
@@ -333,21 +333,26 @@ class Client implements Holdfast {
     const request = { wanted, ...limits, metadata, signal, onEvent };
     const { as } = this.#options;
     if (as !== undefined) {
-      const ofWork = isForWork && isOnlyPermits(wanted);
-      if (owner !== undefined) owner.hasPermits ||= ofWork;
+      const isScopedPermits = isProcessScoped && isOnlyPermits(wanted);
+      if (owner !== undefined) owner.hasPermits ||= isScopedPermits;
       // Once a callback holds permits, its nested claims use the same owner, so that the cluster knows that
       // the permits stay held while those claims wait.
       const around = owner?.hasPermits === true ? owner.id : ownerOf(as);
-      const named = { ...request, isOneOfMany: true, isForWork: ofWork, undoing: () => undefined };
+      const named = {
+        ...request,
+        sharesOwner: true,
+        isProcessScoped: isScopedPermits,
+        trackCleanup: () => undefined,
+      };
       return acquire(this.#context(), {
         ...named,
-        owner: isOnlyPermits(wanted) && !ofWork ? undefined : around,
+        owner: isOnlyPermits(wanted) && !isScopedPermits ? undefined : around,
       });
     }
-    return runInOrder(owner, signal, async (undoing) => {
+    return runInOrder(owner, signal, async (trackCleanup) => {
       const held = owner && heldAlready(owner, locksIn(wanted));
       if (held !== undefined) throw alreadyHeld(held);
-      const hold = await acquire(this.#context(), { ...request, owner: owner?.id, undoing });
+      const hold = await acquire(this.#context(), { ...request, owner: owner?.id, trackCleanup });
       owner?.holds.add(hold);
       return hold;
     });
@@ -484,7 +489,7 @@ class Client implements Holdfast {
         return expectView<LockView>(await this.#get(path, { signal }));
       },
       change: async (name, since, signal) => {
-        const get = (path: string, heldMs: number) => this.#get(path, { heldMs, signal });
+        const get = (path: string, pollMs: number) => this.#get(path, { pollMs, signal });
         const response = await pollChanges(get, `name=${encodeURIComponent(name)}`, since);
         return viewOf<ChangesView>(response)?.revision;
       },
@@ -516,7 +521,7 @@ class Client implements Holdfast {
       prefix: normalizeName(prefix),
       since: options.since,
       signal,
-      get: (path, heldMs) => this.#get(path, { heldMs, signal }),
+      get: (path, pollMs) => this.#get(path, { pollMs, signal }),
       failed: (error) => {
         if (!(error instanceof HoldfastError) || !error.retryable) throw error;
         warnOnce(`failed to watch changes, retrying: ${error.message}`);

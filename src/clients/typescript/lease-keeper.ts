@@ -58,7 +58,7 @@ export interface LeaseKeeperOptions {
    */
   readonly sentAtMs: number;
   /** Sends one keepalive. Rejects only if the signal is aborted. */
-  readonly ask: (request: KeepAliveRequest) => Promise<KeepAliveReply>;
+  readonly send: (request: KeepAliveRequest) => Promise<KeepAliveReply>;
 }
 
 export function createLeaseKeeper(options: LeaseKeeperOptions): LeaseKeeper {
@@ -67,12 +67,12 @@ export function createLeaseKeeper(options: LeaseKeeperOptions): LeaseKeeper {
 
 class Keeper implements LeaseKeeper {
   readonly clock: ElapsedClock;
-  readonly #send: LeaseKeeperOptions["ask"];
+  readonly #send: LeaseKeeperOptions["send"];
   #lease: Lease;
   /** The in-flight request. Never rejects. */
   #inFlight: Promise<unknown> | undefined;
 
-  constructor({ clock, grant, sentAtMs, ask: send }: LeaseKeeperOptions) {
+  constructor({ clock, grant, sentAtMs, send }: LeaseKeeperOptions) {
     this.clock = clock;
     this.#send = send;
     this.#lease = beginLease({ grant, sentAtMs, nowMs: clock.now() });
@@ -106,7 +106,7 @@ class Keeper implements LeaseKeeper {
    */
   async #request(seen: number | undefined, signal: AbortSignal | undefined): Promise<Lease> {
     while (this.#inFlight !== undefined) await untilAborted(this.#inFlight, signal);
-    const { validUntilMs, nowMs } = this.#step({ kind: "asked", nowMs: this.clock.now() });
+    const { validUntilMs, nowMs } = this.#step({ kind: "sent", nowMs: this.clock.now() });
     if (isOver(this.#lease)) return this.#lease;
     try {
       const pending = this.#send({ leftMs: validUntilMs - nowMs, seen, signal });

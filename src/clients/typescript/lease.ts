@@ -125,7 +125,7 @@ export type LeaseInput =
    * A keepalive was sent. Only one may be in flight, because the lease in the next response is measured from
    * this keepalive's send time.
    */
-  | { readonly kind: "asked"; readonly nowMs: number }
+  | { readonly kind: "sent"; readonly nowMs: number }
   | { readonly kind: "responded"; readonly nowMs: number; readonly grant: LeaseGrant }
   /** The request got no response, or an inconclusive one. */
   | { readonly kind: "no-response"; readonly nowMs: number; readonly why?: string | undefined }
@@ -201,14 +201,14 @@ export function beginLease(start: {
 function endOf(
   { claimId, reason, revision, note }: EndedHold,
   knownUntilMs: number,
-  toldAtMs: number,
+  reportedAtMs: number,
 ): ClaimEnd {
   return {
     claimId,
     reason,
     revision,
     knownUntilMs,
-    reportedAtMs: toldAtMs,
+    reportedAtMs,
     ...(note !== undefined && { note }),
   };
 }
@@ -235,7 +235,7 @@ export function stepLease(before: Lease, input: LeaseInput): Lease {
   switch (input.kind) {
     case "checked":
       return lease;
-    case "asked":
+    case "sent":
       return { ...lease, isRenewing: true, attemptSinceMs: lease.attemptSinceMs ?? lease.nowMs };
     case "responded":
       return renewed(lease, input.grant);
@@ -276,11 +276,11 @@ export function nextEndMs({ validUntilMs, revokes, nowMs }: Lease): number {
 /** Returns when to check the lease next if nothing else happens, or undefined if it has ended. */
 export function wakeAtMs(lease: Lease): number | undefined {
   if (isOver(lease)) return undefined;
-  const { attemptSinceMs, phase, isRenewing: isAsking, renewAtMs } = lease;
+  const { attemptSinceMs, phase, isRenewing, renewAtMs } = lease;
   const validUntilMs = nextEndMs(lease);
   const jeopardyAtMs =
     phase === "healthy" && attemptSinceMs !== undefined ? jeopardyFrom(lease, attemptSinceMs) : validUntilMs;
-  return Math.min(validUntilMs, jeopardyAtMs, isAsking ? validUntilMs : renewAtMs);
+  return Math.min(validUntilMs, jeopardyAtMs, isRenewing ? validUntilMs : renewAtMs);
 }
 
 /**
@@ -345,7 +345,7 @@ function renewed(lease: Lease, grant: LeaseGrant): Lease {
   if (attemptSinceMs === undefined) return lease;
   const repeated = new Set(grant.ended.map(({ claimId }) => claimId));
   const remembered = lease.ended.filter(
-    ({ claimId, reportedAtMs: toldAtMs }) => repeated.has(claimId) || nowMs - toldAtMs < endRememberedMs,
+    ({ claimId, reportedAtMs }) => repeated.has(claimId) || nowMs - reportedAtMs < endRememberedMs,
   );
   const newlyEnded = grant.ended.filter(({ claimId }) => !lease.ended.some((one) => one.claimId === claimId));
   const next: Lease = {

@@ -28,7 +28,7 @@ export function longPollQueueing(options: {
   /** Called for every response, with everything that the cluster has reported about the claim. */
   readonly onResponse: (response: ApiResponse) => void;
 }): Queueing {
-  const { send, signal, beforeRequest: asking, waiting } = options;
+  const { send, signal, beforeRequest, waiting } = options;
   let last: ApiResponse | undefined;
   const record = (response: ApiResponse): void => {
     last = response;
@@ -36,7 +36,7 @@ export function longPollQueueing(options: {
   };
   return {
     async submit(_, { lock, semaphore, ...fields }) {
-      asking?.(fields.claimId);
+      beforeRequest?.(fields.claimId);
       // The path already identifies the lock or semaphore, so the name is omitted from the body.
       const route =
         lock !== undefined
@@ -53,7 +53,7 @@ export function longPollQueueing(options: {
       let pollMs = Math.min(firstPollMs, (first.waitLeftMs ?? Infinity) / 2);
       for (;;) {
         const path = `/v1/claims/${claimId}?pollMs=${Math.floor(pollMs)}`;
-        const poll = { method: "GET", path, sessionId: session.id, heldMs: pollMs, signal } as const;
+        const poll = { method: "GET", path, sessionId: session.id, pollMs, signal } as const;
         const raw = await untilAborted(send(poll), session.ended).catch((error: unknown) => {
           if (!session.isOver || signal.aborted) throw error;
         });

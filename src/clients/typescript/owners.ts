@@ -80,7 +80,7 @@ export function heldAlready({ holds }: ClientOwner, names: readonly string[]): s
 }
 
 /** Registers cleanup that continues in the background after a call has been aborted. */
-export type Undoing = (work: Promise<unknown>) => void;
+export type TrackCleanup = (work: Promise<unknown>) => void;
 
 /**
  * Runs `send` after all of this owner's earlier requests have been granted or denied. `send` is skipped if
@@ -89,17 +89,17 @@ export type Undoing = (work: Promise<unknown>) => void;
 export function runInOrder<T>(
   owner: ClientOwner | undefined,
   signal: AbortSignal | undefined,
-  send: (undoing: Undoing) => Promise<T>,
+  send: (trackCleanup: TrackCleanup) => Promise<T>,
 ): Promise<T> {
-  const undone: Promise<unknown>[] = [];
-  const undoing: Undoing = (work) => void undone.push(work);
-  if (owner === undefined) return send(undoing);
+  const cleanups: Promise<unknown>[] = [];
+  const trackCleanup: TrackCleanup = (work) => void cleanups.push(work);
+  if (owner === undefined) return send(trackCleanup);
   const before = owner.tail;
-  const result = untilAborted(before, signal).then(() => send(undoing));
+  const result = untilAborted(before, signal).then(() => send(trackCleanup));
   // Even if this request is aborted, later requests must still wait for the earlier ones. Discard the result,
   // so that the promise chain does not retain memory.
   owner.tail = Promise.allSettled([before, result])
-    .then(() => Promise.allSettled(undone))
+    .then(() => Promise.allSettled(cleanups))
     .then(() => undefined);
   return result;
 }

@@ -1,7 +1,7 @@
 /** The library's strategy for waiting on a queued claim. The CLI's strategy is in `long-poll.ts`. */
 import type { WaitingClaimView } from "../../api/types.ts";
 import { sleep } from "./abort.ts";
-import { type ClaimFields, wasHeld } from "./claims.ts";
+import { type ClaimFields, wasQueued } from "./claims.ts";
 import { HoldfastError } from "./errors.ts";
 import type { RawResponse } from "./responses.ts";
 import type { ClientSession } from "./session.ts";
@@ -31,7 +31,7 @@ export const persistentQueueing: Queueing = {
       try {
         return await session.whileAlive(session.claims.acquire(fields, queued));
       } catch (error) {
-        isQueued ||= wasHeld(error);
+        isQueued ||= wasQueued(error);
         if (!isQueued || !(error instanceof HoldfastError)) throw error;
         await sleep(retryMs, undefined, session.clock.host);
       }

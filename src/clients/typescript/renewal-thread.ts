@@ -55,7 +55,7 @@ function renew(task: RenewalTask): void {
     clock,
     grant,
     sentAtMs: clock.now() - passedMs(sentAt, readHostClocks()),
-    ask: (request) =>
+    send: (request) =>
       clock.now() - aliveAtMs > maxStallMs ? Promise.resolve({ kind: "no-response" }) : send(request),
   });
 

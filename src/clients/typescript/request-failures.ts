@@ -13,18 +13,18 @@ export class NoResponse extends Error {
   /** True if a node may have executed the request. If false, the request had no effect and never will. */
   readonly isInDoubt: boolean;
   /** True if a node queued the request and then failed, and no other node responded afterwards. */
-  readonly wasHeld: boolean;
+  readonly wasQueued: boolean;
 
   constructor(
     failure: AttemptFailure,
     tried: readonly string[],
-    known: Pick<NoResponse, "isInDoubt" | "wasHeld">,
+    known: Pick<NoResponse, "isInDoubt" | "wasQueued">,
   ) {
     super(failure.text);
     this.failure = failure;
     this.tried = tried;
     this.isInDoubt = known.isInDoubt;
-    this.wasHeld = known.wasHeld;
+    this.wasQueued = known.wasQueued;
   }
 }
 
@@ -52,12 +52,12 @@ export class RequestFailures {
   /** True once a node has responded or accepted a connection, which shows that the cluster is running. */
   isAnyReached = false;
   /** True if a node queued the request and then failed. */
-  wasHeld = false;
+  wasQueued = false;
   #isInDoubt = false;
   /** Origins that would fail the same way on every retry. */
-  readonly #hopeless = new Set<string>();
+  readonly #permanentlyFailed = new Set<string>();
   /** The last failure of each kind. */
-  readonly #last: Partial<Record<"response" | "unreachedLeader" | "hopeless" | "complete", AttemptFailure>> =
+  readonly #last: Partial<Record<"response" | "unreachedLeader" | "permanent" | "complete", AttemptFailure>> =
     {};
 
   /**
@@ -83,23 +83,26 @@ export class RequestFailures {
     // Before the first response, a TLS error probably means that the CA is wrong. Once a node has responded,
     // a TLS error may instead be caused by certificate rotation.
     if (kind === "foreign" || (kind === "untrusted" && !hasResponded) || failure.code === "tls-required") {
-      this.#hopeless.add(origin);
-      last.hopeless = failure;
+      this.#permanentlyFailed.add(origin);
+      last.permanent = failure;
     } else if (kind !== "refused") this.isAnyReached = true;
   }
 
-  areAllHopeless(endpoints: readonly string[]): boolean {
-    return endpoints.every((origin) => this.#hopeless.has(origin));
+  haveAllFailedPermanently(endpoints: readonly string[]): boolean {
+    return endpoints.every((origin) => this.#permanentlyFailed.has(origin));
   }
 
   /** Returns the most informative failure. A node's response is preferred to a connection error. */
   mostInformative(): AttemptFailure | undefined {
-    const { response, unreachedLeader, hopeless, complete } = this.#last;
-    return response ?? unreachedLeader ?? (this.isAnyReached ? undefined : hopeless) ?? complete;
+    const { response, unreachedLeader, permanent, complete } = this.#last;
+    return response ?? unreachedLeader ?? (this.isAnyReached ? undefined : permanent) ?? complete;
   }
 
   toError(failure: AttemptFailure, tried: Iterable<string>): NoResponse {
-    return new NoResponse(failure, [...tried].sort(), { isInDoubt: this.#isInDoubt, wasHeld: this.wasHeld });
+    return new NoResponse(failure, [...tried].sort(), {
+      isInDoubt: this.#isInDoubt,
+      wasQueued: this.wasQueued,
+    });
   }
 }
 

@@ -160,8 +160,8 @@ class RotatingRequests implements Requests {
       // Charge the request's time budget at most the attempt's timeout. An attempt takes longer than that
       // only if this process was too busy to run its timer.
       time.spend(Math.min(this.#nowMs() - sentMs, limitMs));
-      if (limits.wasHeld) {
-        failures.wasHeld = true;
+      if (limits.wasQueued) {
+        failures.wasQueued = true;
         time.restart();
       }
       if (result.kind === "response") {
@@ -181,10 +181,13 @@ class RotatingRequests implements Requests {
       const hasFailedOver = this.#failovers > failovers && this.#origin !== origin;
       const pauseMs = hasFailedOver ? 0 : this.#pauseMs(failures.count, failure);
       failures.add(origin, failure, { isCutShort, hasResponded: this.#hasResponded });
-      const isHopeless = failures.areAllHopeless(this.#endpoints);
-      if (isHopeless || this.#isNothingListening(failures) || pauseMs >= time.leftMs) {
+      const isPermanent = failures.haveAllFailedPermanently(this.#endpoints);
+      if (isPermanent || this.#isNothingListening(failures) || pauseMs >= time.leftMs) {
         if (fallback !== undefined) return fallback;
-        throw failures.toError((isHopeless ? undefined : failures.mostInformative()) ?? failure, route.tried);
+        throw failures.toError(
+          (isPermanent ? undefined : failures.mostInformative()) ?? failure,
+          route.tried,
+        );
       }
       time.spend(pauseMs);
       await sleep(pauseMs, signal, this.#host);
@@ -196,13 +199,13 @@ class RotatingRequests implements Requests {
   #limitsOf(
     { origin, passOn }: RequestRoute,
     timeoutMs: number,
-  ): AttemptLimits & { readonly wasHeld: boolean } {
+  ): AttemptLimits & { readonly wasQueued: boolean } {
     const sentInTerm = this.#watch.term;
     const limits = {
       timeoutMs,
       passOn,
-      wasHeld: false,
-      held: (): void => void (limits.wasHeld = true),
+      wasQueued: false,
+      onQueued: (): void => void (limits.wasQueued = true),
       slow: (giveUp: () => void) => this.#watch.add({ origin, sentInTerm, giveUp }),
     };
     return limits;
@@ -249,7 +252,10 @@ class RotatingRequests implements Requests {
   checkCluster(): Promise<void> {
     this.#check ??= findOtherCluster(this.#host, this.#options.endpoints).then((failure) => {
       if (failure === undefined) return;
-      this.mismatch = new NoResponse(failure, this.#options.endpoints, { isInDoubt: false, wasHeld: false });
+      this.mismatch = new NoResponse(failure, this.#options.endpoints, {
+        isInDoubt: false,
+        wasQueued: false,
+      });
       throw this.mismatch;
     });
     return this.#check;
@@ -273,12 +279,12 @@ class RequestTime {
 
   constructor(request: ApiRequest, options: RequestsOptions) {
     const {
-      heldMs = 0,
+      pollMs = 0,
       timeoutMs = options.timeoutMs,
       attemptMs = options.attemptMs ?? defaultAttemptMs,
     } = request;
-    this.#totalMs = timeoutMs + heldMs;
-    this.#attemptMs = attemptMs === "half" ? attemptMs : Math.min(attemptMs, timeoutMs) + heldMs;
+    this.#totalMs = timeoutMs + pollMs;
+    this.#attemptMs = attemptMs === "half" ? attemptMs : Math.min(attemptMs, timeoutMs) + pollMs;
     this.leftMs = this.#totalMs;
   }
 

@@ -210,10 +210,10 @@ export class ClientSession {
     const { endpoints } = requests;
     const { ca, token } = clock.host;
     const trust = { ca, token };
-    const task = { endpoints, sessionId: id, grant, sentAt, maxStallMs, trust, clock, ask: send, learned };
+    const task = { endpoints, sessionId: id, grant, sentAt, maxStallMs, trust, clock, send, learned };
     const keeper =
       (maxStallMs > 0 ? createThreadKeeper(task) : undefined) ??
-      createLeaseKeeper({ clock, grant, sentAtMs, ask: send });
+      createLeaseKeeper({ clock, grant, sentAtMs, send });
     const session = new ClientSession(options, { ...beginning, response, keeper });
     void session.#keep();
     return session;
@@ -355,7 +355,7 @@ export class ClientSession {
   }
 
   /** True for a named holder's session. */
-  get isOfName(): boolean {
+  get isNamedHolder(): boolean {
     return this.id.startsWith(namedPrefix);
   }
 

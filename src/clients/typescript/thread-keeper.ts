@@ -49,7 +49,7 @@ export interface ThreadKeeperOptions extends Omit<RenewalTask, "port"> {
   /** The main thread's clock. */
   readonly clock: ElapsedClock;
   /** Sends a keepalive from the main thread. Used if the worker has exited. */
-  readonly ask: LeaseKeeperOptions["ask"];
+  readonly send: LeaseKeeperOptions["send"];
   /**
    * Called when the worker discovers new endpoints. The main thread may not have sent a request for days, so
    * its own list may be stale.
@@ -76,7 +76,7 @@ export function createThreadKeeper(options: ThreadKeeperOptions): LeaseKeeper | 
 class ThreadKeeper implements LeaseKeeper {
   readonly clock: ElapsedClock;
   readonly #clock: ElapsedClock;
-  readonly #send: LeaseKeeperOptions["ask"];
+  readonly #send: LeaseKeeperOptions["send"];
   readonly #learned: ThreadKeeperOptions["learned"];
   readonly #port: MessagePort;
   readonly #thread: SharedThread;
@@ -91,7 +91,7 @@ class ThreadKeeper implements LeaseKeeper {
   #isEnded = false;
   readonly #timer = new WakeableSleep();
 
-  constructor(thread: URL, { ask: send, learned, clock, ...task }: ThreadKeeperOptions) {
+  constructor(thread: URL, { send, learned, clock, ...task }: ThreadKeeperOptions) {
     const { grant, sentAt, endpoints } = task;
     this.#clock = clock;
     this.clock = {
@@ -220,7 +220,7 @@ class ThreadKeeper implements LeaseKeeper {
         })),
       },
       sentAtMs: lease.renewedAtMs,
-      ask: this.#send,
+      send: this.#send,
     });
     this.#end();
     this.#timer.wake();

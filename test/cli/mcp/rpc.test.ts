@@ -37,7 +37,7 @@ function createRpc() {
     await rpc.settled();
     return lines.pop();
   };
-  return { rpc, lines, aborted, ask: send };
+  return { rpc, lines, aborted, send };
 }
 
 it("a JSON-RPC message is handled once its line is complete, regardless of how the input is chunked", async () => {
@@ -66,7 +66,7 @@ it.each([
   ['{"jsonrpc":"2.0","id":1,"method":"fail"}', 1, -32603],
   ['{"jsonrpc":"2.0","id":1,"method":"refuse"}', 1, -32602],
 ])("%s gets an error response, and the next message is handled normally", async (line, id, code) => {
-  const { ask: send } = createRpc();
+  const { send } = createRpc();
 
   expect(await send(`${line}\n`)).toEqual({
     jsonrpc: "2.0",
@@ -82,13 +82,13 @@ it.each([
   '{"jsonrpc":"2.0","id":1,"result":{}}',
   '[{"jsonrpc":"2.0","method":"echo"}]',
 ])("%s gets no response", async (line) => {
-  const { ask: send } = createRpc();
+  const { send } = createRpc();
 
   expect(await send(`${line}\n`)).toBeUndefined();
 });
 
 it("a batch request gets a single batch response", async () => {
-  const { ask: send } = createRpc();
+  const { send } = createRpc();
 
   expect(
     await send('[{"jsonrpc":"2.0","id":1,"method":"echo"},{"jsonrpc":"2.0","method":"echo"},2]\n'),
@@ -99,7 +99,7 @@ it("a batch request gets a single batch response", async () => {
 });
 
 it("a cancelled request is aborted and gets no response", async () => {
-  const { ask: send, aborted } = createRpc();
+  const { send, aborted } = createRpc();
 
   const hang = '{"jsonrpc":"2.0","id":5,"method":"hang"}\n';
   const cancel = '{"jsonrpc":"2.0","method":"notifications/cancelled","params":{"requestId":5}}\n';

@@ -85,7 +85,7 @@ async function clientOfSilentLeader() {
 
 it("pending requests share one poll for a new leader, and are resent to that leader as soon as it is elected", async () => {
   const requests = await clientOfSilentLeader();
-  const queued = { method: "POST", path: "/v1/claims", heldMs: 0 } as const;
+  const queued = { method: "POST", path: "/v1/claims", pollMs: 0 } as const;
   const pending = [requests.request(listLocks), requests.request(queued)];
   await vi.advanceTimersByTimeAsync(4_000);
 
@@ -107,7 +107,7 @@ it("a waiting request polls for a new leader at most once a minute if the nodes 
   const requests = await clientOfSilentLeader();
   cluster.holdsPolls = false;
 
-  void requests.request({ method: "POST", path: "/v1/claims", heldMs: 0 });
+  void requests.request({ method: "POST", path: "/v1/claims", pollMs: 0 });
   await vi.advanceTimersByTimeAsync(100_000);
 
   expect(sent.filter((line) => line.includes("/v1/cluster"))).toHaveLength(2);
@@ -119,7 +119,7 @@ it("a request proxied by an unresponsive follower is resent to the node that rep
   await vi.advanceTimersByTimeAsync(5_001);
   await first;
   [cluster.silent, sent] = [n2, []];
-  const pending = requests.request({ method: "POST", path: "/v1/claims", heldMs: 0 });
+  const pending = requests.request({ method: "POST", path: "/v1/claims", pollMs: 0 });
   await vi.advanceTimersByTimeAsync(1_000);
 
   cluster.down = n2;

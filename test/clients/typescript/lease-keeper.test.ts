@@ -19,11 +19,11 @@ function clocks() {
 }
 
 function keeperWith(
-  ask: (request: KeepAliveRequest) => Promise<KeepAliveReply>,
+  send: (request: KeepAliveRequest) => Promise<KeepAliveReply>,
   overrides: Partial<LeaseGrant> = {},
 ) {
   const { clock, skip } = clocks();
-  const keeper = createLeaseKeeper({ clock, grant: { ...grant, ...overrides }, sentAtMs: 0, ask });
+  const keeper = createLeaseKeeper({ clock, grant: { ...grant, ...overrides }, sentAtMs: 0, send });
   return { keeper, skip };
 }
 

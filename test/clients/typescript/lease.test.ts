@@ -30,7 +30,7 @@ function after(lease: Lease, ...inputs: readonly LeaseInput[]): Lease {
   return inputs.reduce(stepLease, lease);
 }
 
-const sent = (nowMs: number): LeaseInput => ({ kind: "asked", nowMs });
+const sent = (nowMs: number): LeaseInput => ({ kind: "sent", nowMs });
 const timedOut = (nowMs: number): LeaseInput => ({ kind: "no-response", nowMs });
 const checked = (nowMs: number): LeaseInput => ({ kind: "checked", nowMs });
 const responded = (nowMs: number, overrides: Partial<LeaseGrant> = {}): LeaseInput => ({
@@ -294,7 +294,7 @@ function history(events: readonly (typeof event extends fc.Arbitrary<infer T> ? 
       case "ask":
         if (isOver(lease)) break;
         sentTrueMs ??= trueMs;
-        step("asked");
+        step("sent");
         break;
       case "answer": {
         if (sentTrueMs !== undefined) {

@@ -31,8 +31,8 @@ async function phaseWith(responseTimesMs: readonly number[]): Promise<string> {
     });
   const host = { ...machineHost, readClocks, exchange };
   const clock = createElapsedClock(host);
-  const ask = renewalOver(createRequests({ endpoints, timeoutMs: grant.leaseMs, host }), "s1");
-  const keeper = createLeaseKeeper({ clock, grant, sentAtMs: clock.now(), ask });
+  const send = renewalOver(createRequests({ endpoints, timeoutMs: grant.leaseMs, host }), "s1");
+  const keeper = createLeaseKeeper({ clock, grant, sentAtMs: clock.now(), send });
   const ended = new AbortController();
   const kept = keeper.keep(ended.signal, () => {});
   await vi.advanceTimersByTimeAsync(120_000);

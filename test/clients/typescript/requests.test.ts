@@ -219,7 +219,7 @@ it("an unconfigured client tries the three local nodes that `npm start` runs", a
 
 it("the error for a cluster without a leader states that a node did respond", () => {
   const failure = { kind: "responded", text: "No leader.", code: "no-leader", retryAfterMs: 1 } as const;
-  const error = new NoResponse(failure, three.slice(0, 1), { isInDoubt: false, wasHeld: false });
+  const error = new NoResponse(failure, three.slice(0, 1), { isInDoubt: false, wasQueued: false });
 
   const { message } = failureOfRequest(error);
 

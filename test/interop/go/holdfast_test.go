@@ -75,7 +75,7 @@ func look(t *testing.T, name string) (view lockView) {
 // operate sends a request of an operator.
 func operate(t *testing.T, client *Client, path string, body map[string]any) {
 	t.Helper()
-	if _, err := client.nodes.ask(background, request{method: "POST", path: path, body: body}); err != nil {
+	if _, err := client.nodes.request(background, request{method: "POST", path: path, body: body}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -206,7 +206,7 @@ func TestAloneGoesOnWhereTheLastOneStopped(t *testing.T) {
 		t.Error(second.Note())
 	}
 	// Its client does not know that the hold is over.
-	if _, err := two.nodes.ask(background, request{method: "DELETE", path: "/v1/claims/" + second.claim, session: second.session.id}); err != nil {
+	if _, err := two.nodes.request(background, request{method: "DELETE", path: "/v1/claims/" + second.claim, session: second.session.id}); err != nil {
 		t.Fatal(err)
 	}
 	if err := second.Write("late"); !errors.Is(err, ErrLost) || second.Err() == nil {
@@ -335,7 +335,7 @@ func TestAloneOpensAnotherSessionWhenTheFirstWasOverUnheard(t *testing.T) {
 		leader.ServeHTTP(recorder, r)
 		var opened struct{ SessionID string }
 		json.NewDecoder(recorder.Body).Decode(&opened)
-		operator.nodes.ask(background, request{method: "DELETE", path: "/v1/sessions/" + opened.SessionID})
+		operator.nodes.request(background, request{method: "DELETE", path: "/v1/sessions/" + opened.SessionID})
 		panic(http.ErrAbortHandler)
 	})
 	mustLock(t, newClient(t, Options{Endpoints: []string{server.URL}}), "late session")
@@ -428,7 +428,7 @@ func TestAloneWaitsLongerThanTheClusterLets(t *testing.T) {
 	holder, client := newClient(t, Options{}), newClient(t, Options{})
 	held := mustLock(t, holder, "long")
 	setting := func(most int) {
-		_, err := client.nodes.ask(background, request{method: "PUT", path: "/v1/cluster/settings", body: map[string]any{"waitMsMax": most}})
+		_, err := client.nodes.request(background, request{method: "PUT", path: "/v1/cluster/settings", body: map[string]any{"waitMsMax": most}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -96,13 +96,13 @@ with Holdfast() as h:
             except NotAcquired as error: print(error.code)
         each = threading.Thread(target=older)
         each.start()
-        while h._nodes.ask("GET", "/v1/locks/py%2Fdeploy")[1]["queueLength"] == 0: time.sleep(0.01)
+        while h._nodes.request("GET", "/v1/locks/py%2Fdeploy")[1]["queueLength"] == 0: time.sleep(0.01)
         try: h.lock("py/deploy", wait=1, latest="web").__enter__()
         except NotAcquired as error: print(error.code)
         each.join()
     try:
         with h.lock("py/taken") as lock:
-            h._nodes.ask("POST", "/v1/claims/%s:revoke" % lock._claim, {"reason": "hotfix", "inMs": 8000})
+            h._nodes.request("POST", "/v1/claims/%s:revoke" % lock._claim, {"reason": "hotfix", "inMs": 8000})
             print("lost", lock.lost.wait(20))
     except LockLost as error: print(error)
     with h.permits("py/phones", 2, capacity=3, slots=True) as two, h.permits("py/phones", slots=True) as one: print(two.slots, one.slots)`);
@@ -151,7 +151,7 @@ with a.lock("py/named") as one, b.lock("py/named") as two:
 with b.lock("py/named") as two: print(two.note)
 b.release_all()
 late = other.lock("py/late").__enter__()
-other._nodes.ask("DELETE", "/v1/claims/" + late._claim, session=late._session.id)
+other._nodes.request("DELETE", "/v1/claims/" + late._claim, session=late._session.id)
 try: late.write("x")
 except LockLost as error: print(error, late.lost.is_set())
 print("end")`);
@@ -187,10 +187,10 @@ def wait():
     except NotAcquired as error: ended.append(error.code)
 waiting = threading.Thread(target=wait)
 waiting.start()
-while h._nodes.ask("GET", "/v1/locks/py%2Feu")[1]["queueLength"] < 1: time.sleep(0.01)
+while h._nodes.request("GET", "/v1/locks/py%2Feu")[1]["queueLength"] < 1: time.sleep(0.01)
 with b.lock("py/us", wait=0): print("us")
 with a.permits("py/handsets", capacity=2, slots=True) as one, b.permits("py/handsets", slots=True) as two: print(one.slots, two.slots)
-print(h._nodes.ask("GET", "/v1/semaphores/py%2Fhandsets")[0])
+print(h._nodes.request("GET", "/v1/semaphores/py%2Fhandsets")[0])
 b.release_all()
 waiting.join(20)
 print(ended)`);
@@ -245,7 +245,7 @@ with h.lock("py/child", wait=0): print("free")`);
 
   it("reuses a named holder's locks across clients and reports a lost lock once", async () => {
     const program = python(`
-def seen(): return h._nodes.ask("GET", "/v1/locks/py%2Fnamed")[1]
+def seen(): return h._nodes.request("GET", "/v1/locks/py%2Fnamed")[1]
 with Holdfast(as_="release 42", ttl=60, lock_delay=0) as h:
     with h.lock("py/named") as first: print(seen()["holders"][0]["owner"])
 with Holdfast(as_="release 42") as h:
@@ -263,7 +263,7 @@ with Holdfast(as_="release 42") as h:
             with h.lock("py/named") as lock: print("held")
         except LockLost as error: print(error)
     reference = seen()["holders"][0]["sessionRef"]
-    h._nodes.ask("POST", "/v1/sessions/%s:kill" % reference, {"reason": "stuck", "holderIsGone": True})
+    h._nodes.request("POST", "/v1/sessions/%s:kill" % reference, {"reason": "stuck", "holderIsGone": True})
 with Holdfast(as_="release 42") as h:
     for call in (h.lock("other").__enter__, h.release_all, h.lock("other").__enter__, h.release_all):
         try: print(type(call()).__name__)
@@ -312,9 +312,9 @@ for wrong in ("redis://127.0.0.1:6379", "127.0.0.1:port", "http://", "7400", ","
 from holdfast._nodes import Nodes
 for named in ("https://a", "https://a,http://b"):
     nodes = Nodes(named, None, None, 1)
-    nodes.ask = lambda *_, **__: (200, {"members": [{"http": "http://c"}, {"http": "https://d"}, {"id": "e"}]})
+    nodes.request = lambda *_, **__: (200, {"members": [{"http": "http://c"}, {"http": "https://d"}, {"id": "e"}]})
     nodes._learn()
-    nodes.ask = lambda *_, **__: (403, {"code": "forbidden"})
+    nodes.request = lambda *_, **__: (403, {"code": "forbidden"})
     nodes._learn()
     print(*nodes.origins)`);
 
@@ -375,10 +375,10 @@ for failure in (lambda: time.sleep(20), lambda: (_ for _ in ()).throw(http.clien
     h = Holdfast(ttl=6)
     lock = h.lock("cut off")
     lock.__enter__()
-    ask = h._nodes.ask
-    h._nodes.ask = lambda method, path, *rest, **more: failure() if "keepalive" in path else ask(method, path, *rest, **more)
+    request = h._nodes.request
+    h._nodes.request = lambda method, path, *rest, **more: failure() if "keepalive" in path else request(method, path, *rest, **more)
     print("told", lock.lost.wait(7))
-    h._nodes.ask = ask
+    h._nodes.request = request
 print("threads", threading.active_count() < 9)`);
 
     expect(await program.ended, program.output).toBe(0);
@@ -418,7 +418,7 @@ h = Holdfast()
 def work(number):
     with h, h.lock("worker/%d" % number) as lock:
         lock.check()
-        return h._nodes.ask("GET", "/v1/locks/worker/%d" % number)[1]["holders"][0]["sessionRef"]
+        return h._nodes.request("GET", "/v1/locks/worker/%d" % number)[1]["holders"][0]["sessionRef"]
 if __name__ == "__main__":
     with h.lock("master") as lock:
         with multiprocessing.get_context("${variant}").Pool(3, maxtasksperchild=1) as pool:
@@ -434,17 +434,17 @@ if __name__ == "__main__":
     const program = python(`
 import os
 h = Holdfast()
-ask, opening, forked = h._nodes.ask, threading.Event(), threading.Event()
+request, opening, forked = h._nodes.request, threading.Event(), threading.Event()
 def slow(*rest, **more):
     opening.set()
     forked.wait()
-    return ask(*rest, **more)
-h._nodes.ask = slow
+    return request(*rest, **more)
+h._nodes.request = slow
 thread = threading.Thread(target=lambda: h.lock("opened/parent").__enter__())
 thread.start()
 opening.wait()
 if os.fork() == 0:
-    h._nodes.ask = ask
+    h._nodes.request = request
     with h.lock("opened/child"): print("child")
     os._exit(0)
 os.wait()
@@ -470,7 +470,7 @@ with Holdfast() as h:
             return hold.fence
     with ThreadPoolExecutor(8) as pool: fences = list(pool.map(work, range(24)))
     print("turns", len(set(fences)))
-    print(h._nodes.ask("GET", "/v1/locks/by%20eight")[1]["state"])`);
+    print(h._nodes.request("GET", "/v1/locks/by%20eight")[1]["state"])`);
 
     expect(await program.ended, program.output).toBe(0);
     expect(program.output).toBe("turns 24\nfree\n");
@@ -528,7 +528,7 @@ with Holdfast() as h, warnings.catch_warnings(record=True) as warned:
         for _ in range(3):
             lock.__exit__(None, None, None)
             held(paired, a, b, c)
-    print(h._nodes.ask("GET", "/v1/locks/py%2Fexplicit")[1]["state"], [each.category.__name__ for each in warned if each.filename == __file__])`);
+    print(h._nodes.request("GET", "/v1/locks/py%2Fexplicit")[1]["state"], [each.category.__name__ for each in warned if each.filename == __file__])`);
 
     expect(await program.ended, program.output).toBe(0);
     expect(program.output.split("\n")).toEqual([
@@ -555,7 +555,7 @@ with Holdfast() as h:
         running.close()
         os._exit(0)
     os.wait()
-    print(h._nodes.ask("GET", "/v1/locks/py%2Finherited")[1]["state"])
+    print(h._nodes.request("GET", "/v1/locks/py%2Finherited")[1]["state"])
     running.close()`);
 
     expect(await program.ended, program.output).toBe(0);
@@ -591,7 +591,7 @@ async def main():
                 await asyncio.sleep(0)
                 lock.check()
                 turns.append(hold.fence == lock.fence)
-        def seen(): return h._nodes.ask("GET", "/v1/locks/async")[1]
+        def seen(): return h._nodes.request("GET", "/v1/locks/async")[1]
         await asyncio.gather(*(work() for _ in range(40)))
         print("turns", turns.count(True))
         async with lock:

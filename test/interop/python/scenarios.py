@@ -30,7 +30,7 @@ h, other = Holdfast(lock_delay=0, label="h"), Holdfast(lock_delay=0, label="othe
 
 
 def view(name):
-    return other._nodes.ask("GET", f"/v1/locks/{name}")[1]
+    return other._nodes.request("GET", f"/v1/locks/{name}")[1]
 
 
 def until(condition):
@@ -49,7 +49,7 @@ def wait_for_queue(name, length=1):
 
 def revoke(name):
     claim_id = view(name)["holders"][0]["claimId"]
-    assert other._nodes.ask("POST", f"/v1/claims/{claim_id}:revoke", {"reason": "test"})[0] < 300
+    assert other._nodes.request("POST", f"/v1/claims/{claim_id}:revoke", {"reason": "test"})[0] < 300
 
 
 def spawn(work, *arguments):
@@ -301,7 +301,7 @@ async def test_named_waiters():
             pass
 
     def queue_length():
-        return other._nodes.ask("GET", f"/v1/semaphores/{B}")[1]["queueLength"]
+        return other._nodes.request("GET", f"/v1/semaphores/{B}")[1]["queueLength"]
 
     with other.lock(A), other.permits(B, 6, capacity=6):
         waiter = asyncio.ensure_future(named.lock(A).acquire_async())

@@ -464,7 +464,7 @@ export class SimClient implements LeaseHolder {
       }
       const { seen, id } = session;
       call ??= this.#o.history.call({ kind: "keepalive", client: this.name, sessionId: id, seen });
-      this.#step(session, { kind: "asked", nowMs: this.#now() });
+      this.#step(session, { kind: "sent", nowMs: this.#now() });
       const sent = post(`/v1/sessions/${id}:keepalive`, seen === undefined ? {} : { seen });
       const response = yield* until(
         this.#http.attempt(sent, Math.min(attemptMs, lease.validUntilMs - lease.nowMs + 1)),

@@ -133,7 +133,7 @@ class Acquisition:
             fields["onDisconnect"] = "keep"
             session.poller.expect(claim)
         sent = now()
-        status, body = session.nodes.ask("POST", self._target.path, fields, session.id)
+        status, body = session.nodes.request("POST", self._target.path, fields, session.id)
         session.poller.observe(body.get("revision", 0))
         if status == 202 and "latest" in fields and self._latest_since is None:
             self._latest_since = fields["latestSince"] = body["revision"]
@@ -148,7 +148,7 @@ class Acquisition:
             return self._fetch(session, claim, 0)
         if status == 200 and body.get("reason") == "wait-timeout" and self._deadline < math.inf:
             # The rejection of a resent acquire lists the blocking claims.
-            again = session.nodes.ask("POST", self._target.path, fields, session.id)
+            again = session.nodes.request("POST", self._target.path, fields, session.id)
             if again[0] == 423:
                 status, body = again
             elif again[0] < 300 and session.give_up(claim):  # The cluster had forgotten the claim.
@@ -194,7 +194,7 @@ class Acquisition:
 
         path, sent = f"/v1/claims/{claim.id}?pollMs={seconds * 1000}", now()
         try:
-            status, body = session.nodes.ask("GET", path, session=session.id, held=seconds, stop=stop)
+            status, body = session.nodes.request("GET", path, session=session.id, held=seconds, stop=stop)
         except Abandoned:
             return None
         if status == 404:
@@ -210,7 +210,9 @@ class Acquisition:
             if "lock" in resource:
                 name = resource["lock"]
                 is_omitted = resource.get("noteOmitted")  # The response had no room for the note.
-                source = expect_success(session.nodes.ask("GET", lock_path(name))) if is_omitted else resource
+                source = (
+                    expect_success(session.nodes.request("GET", lock_path(name))) if is_omitted else resource
+                )
                 notes[name] = source.get("note", "")
         if session.is_over:
             return False
@@ -240,7 +242,7 @@ class Acquisition:
             return 0
         if status == 422 and "/waitMs" in str(body.get("errors")):
             if self._deadline == math.inf and self._wait_max == _WAIT_SECONDS_MAX:
-                settings = session.nodes.ask("GET", "/v1/cluster")[1].get("settings", {})
+                settings = session.nodes.request("GET", "/v1/cluster")[1].get("settings", {})
                 self._wait_max = min(settings.get("waitMsMax", 60_000) / 1000, _WAIT_SECONDS_MAX - 1)
                 return 0
         elif code in ("already-held", "already-waiting"):

@@ -39,10 +39,10 @@ class ChangeSource:
 
     def __call__(self, stop: Stop) -> list[Json]:
         if self.since is None:
-            view = expect_success(self._nodes.ask("GET", self._path, stop=stop))
+            view = expect_success(self._nodes.request("GET", self._path, stop=stop))
         else:
             path = f"{self._path}&since={self.since}&pollMs={POLL_SECONDS * 1000}"
-            view = expect_success(self._nodes.ask("GET", path, held=POLL_SECONDS, stop=stop))
+            view = expect_success(self._nodes.request("GET", path, held=POLL_SECONDS, stop=stop))
         self.since = view["revision"]
         changes: list[Json] = view["changes"]
         if not view.get("forgotten"):
@@ -61,7 +61,7 @@ class LeaderSource:
         # The first poll returns at once. The read follows the poll, so that no change falls between them.
         if self._reported or self._changes.since is None:
             self._changes(stop)
-        holders = expect_success(self._nodes.ask("GET", lock_path(self._name), stop=stop))["holders"]
+        holders = expect_success(self._nodes.request("GET", lock_path(self._name), stop=stop))["holders"]
         leaders: list[Leader | None] = [
             Leader(each.get("metadata", {}).get("value"), each["label"], each["fence"]) for each in holders
         ]

@@ -99,7 +99,7 @@ class ClaimPoller:
         oldest = min((revision for _, revision in list(self._pending.values())), default=0)
         query = f"since={max(self._cursor, oldest)}&pollMs={POLL_SECONDS * 1000}"
         path, sent = f"/v1/sessions/{self._session_id}/claims?{query}", now()
-        status, body = self._nodes.ask("GET", path, held=POLL_SECONDS, stop=lambda: self._is_stopped)
+        status, body = self._nodes.request("GET", path, held=POLL_SECONDS, stop=lambda: self._is_stopped)
         if status == 410:
             self._end_session(body.get("detail", "its session has ended"))
             return

@@ -227,7 +227,7 @@ class Holdfast:
             raise HoldfastError("invalid", "release_all() needs a named holder (as_). Use close() instead.")
         self._runtime.get().close_session(is_release=True)
         path = f"/v1/sessions/{named_session_id(self._name)}"
-        status, view = self._nodes.ask("GET", path)
+        status, view = self._nodes.request("GET", path)
         session = view["ended"] if status == 410 else view
         loss = rejection_error(view, self._name) if status == 410 and session.get("lostHolds") else None
         if status == 200 and session.get("ended"):
@@ -236,7 +236,7 @@ class Holdfast:
             )
         if status in (200, 410):
             # With `createdAt`, a delayed duplicate cannot end the named holder's next session.
-            status, view = self._nodes.ask("DELETE", path, {"createdAt": session["createdAt"]})
+            status, view = self._nodes.request("DELETE", path, {"createdAt": session["createdAt"]})
         if loss is not None:
             raise loss
         if status >= 400 and status != 404:

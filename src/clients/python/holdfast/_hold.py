@@ -144,7 +144,7 @@ class Hold:
     def _post(self, verb: str, body: Json) -> tuple[int, Json]:
         self.check()
         session = self._session
-        status, view = session.nodes.ask("POST", f"/v1/claims/{self._claim}:{verb}", body, session.id)
+        status, view = session.nodes.request("POST", f"/v1/claims/{self._claim}:{verb}", body, session.id)
         if status == 410 or view.get("code") == "claim-lost":
             self.lose(view["detail"])
             self.check()

@@ -58,7 +58,7 @@ class Nodes:
         credentials.load()
         self._transport = PerProcess(lambda: Transport(credentials.renewed(), lambda: self.origins))
 
-    def ask(
+    def request(
         self,
         method: str,
         path: str,
@@ -111,7 +111,7 @@ class Nodes:
     ) -> tuple[int, Json]:
         started, pause, redirects = time.monotonic(), 0.05, 0
         origin = turn = self._current
-        hopeless: set[str] = set()
+        permanently_failed: set[str] = set()
         is_all_refused = True
         while True:
             if stop is not None and stop():
@@ -141,11 +141,11 @@ class Nodes:
                 if time.monotonic() < deadline:
                     continue
             except (OSError, ValueError) as error:
-                reason, is_hopeless = explain_failure(origin, error)
+                reason, is_permanent = explain_failure(origin, error)
                 is_all_refused &= isinstance(error, (ConnectionRefusedError, socket.gaierror))
                 self._pass_on_until = time.monotonic() + _PASS_ON_SECONDS
-                if is_hopeless:
-                    hopeless.add(origin)
+                if is_permanent:
+                    permanently_failed.add(origin)
             origin = turn = self._rotate(turn, origin)
             redirects, now = 0, time.monotonic()
             is_late = now + pause >= deadline
@@ -155,7 +155,7 @@ class Nodes:
                 remedy = "Start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS"
                 text = f"no node is responding ({reason}); tried: {', '.join(self.origins)}. {remedy}"
                 raise HoldfastError("unavailable", text)
-            if is_late or (is_new and hopeless.issuperset(self.origins)):
+            if is_late or (is_new and permanently_failed.issuperset(self.origins)):
                 raise HoldfastError("unavailable", f"no node completed the request: {reason}")
             time.sleep(pause)
             pause = min(0.4, 2 * pause)
@@ -201,7 +201,7 @@ class Nodes:
 
     def _learn(self) -> None:
         try:
-            members = self.ask("GET", "/v1/cluster", timeout=2)[1]["members"]
+            members = self.request("GET", "/v1/cluster", timeout=2)[1]["members"]
             learned = [parse_address(each["http"]) for each in members if "http" in each]
         except Exception:  # The known nodes stay in use.
             return

@@ -76,5 +76,5 @@ def _parse_number(note: str) -> int | None:
 def _current_note(hold: Hold) -> str:
     """The note in the grant may be stale, because a named holder's processes share the hold."""
     key = hold._note_key(None)
-    hold.notes[key] = expect_success(hold._session.nodes.ask("GET", lock_path(key))).get("note", "")
+    hold.notes[key] = expect_success(hold._session.nodes.request("GET", lock_path(key))).get("note", "")
     return hold.notes[key]

@@ -63,7 +63,7 @@ class Session:
     def _open(self, fields: Json) -> tuple[float, Json]:
         while True:
             sent = now()
-            response = self.nodes.ask("POST", "/v1/sessions", {**fields, "sessionId": self.id})
+            response = self.nodes.request("POST", "/v1/sessions", {**fields, "sessionId": self.id})
             if response[0] != 410 or self.name is not None:
                 return sent, expect_success(response)
             # An earlier attempt opened the session, its response was lost, and the session has ended since.
@@ -126,7 +126,9 @@ class Session:
     def release(self, claim_id: str, timeout: float | None = None) -> tuple[int, Json] | None:
         """Returns the response, or None if no node responded."""
         try:
-            response = self.nodes.ask("DELETE", f"/v1/claims/{claim_id}", session=self.id, timeout=timeout)
+            response = self.nodes.request(
+                "DELETE", f"/v1/claims/{claim_id}", session=self.id, timeout=timeout
+            )
         except HoldfastError:
             return None
         if response[0] in _RELEASED:
@@ -178,7 +180,7 @@ class Session:
     def _renew(self) -> None:
         sent = now()
         timeout = max(0.5, (self.until - sent) / 2)  # Leaves time to try another route.
-        status, view = self.nodes.ask("POST", self._keepalive_path, {"seen": self._seen}, timeout=timeout)
+        status, view = self.nodes.request("POST", self._keepalive_path, {"seen": self._seen}, timeout=timeout)
         if status in (404, 410):
             self.was_released |= view.get("ended", {}).get("reason") == "closed"
             self.end(view.get("detail", "its session has ended"))
@@ -216,10 +218,10 @@ class Session:
 
     def acknowledge_losses(self) -> list[str]:
         """Lets a named holder acquire its lost locks again, and returns their names."""
-        status, view = self.nodes.ask("POST", self._keepalive_path, {})
+        status, view = self.nodes.request("POST", self._keepalive_path, {})
         if status != 200:  # The session has ended since.
             return []
-        self.nodes.ask("POST", self._keepalive_path, {"seen": view["revision"]})
+        self.nodes.request("POST", self._keepalive_path, {"seen": view["revision"]})
         return [name for each in view.get("ended", []) for name in each.get("names", [])]
 
     def end(self, reason: str) -> None:
@@ -242,7 +244,7 @@ class Session:
             self._retry_releases()  # The process may exit next, and the session lives on.
             return
         with contextlib.suppress(HoldfastError):  # The session then expires.
-            self.nodes.ask("DELETE", f"/v1/sessions/{self.id}", timeout=2)
+            self.nodes.request("DELETE", f"/v1/sessions/{self.id}", timeout=2)
 
 
 def _describe_end(ended: Json) -> str:

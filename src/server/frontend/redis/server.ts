@@ -150,13 +150,13 @@ export class RedisServer implements OtherProtocol {
 
   #proxy(open: OpenConnection, address: Pick<RedisConnectionHost, "host" | "port">): void {
     const { socket } = open;
-    const { tls, onProxyError: cut } = this.#options;
+    const { tls, onProxyError } = this.#options;
     const upstream =
       tls === undefined
         ? connect(address)
         : connectSecurely({ ...address, secureContext: clientContext(tls.certificates.current) });
     upstream.setNoDelay(true).write(Buffer.of(plus));
-    upstream.on("error", ({ message }) => cut(`${address.host}:${address.port}`, message));
+    upstream.on("error", ({ message }) => onProxyError(`${address.host}:${address.port}`, message));
     upstream.on("close", () => this.#end(open));
     socket.on("close", () => upstream.destroy());
     socket.pipe(upstream).pipe(socket);
@@ -164,7 +164,7 @@ export class RedisServer implements OtherProtocol {
 
   #serveLocally(open: OpenConnection, address: Pick<RedisConnectionHost, "host" | "port">): void {
     const { socket } = open;
-    const { access, node, onDenied: denied, onUnsupported: refused } = this.#options;
+    const { access, node, onDenied, onUnsupported } = this.#options;
     const senderOf = (token: string | undefined): Sender => ({
       headers: token === undefined ? {} : { "holdfast-token": token },
       socket,
@@ -183,8 +183,8 @@ export class RedisServer implements OtherProtocol {
       followers: () => (node()?.status().configuration.quorum ?? 1) - 1,
       unread: () => socket.writableLength,
       unreadMax: this.#limits.responseBytes,
-      onDenied: (why, token) => denied(why, senderOf(token)),
-      onUnsupported: (command) => refused(`command ${command.slice(0, 64)}`, "unknown"),
+      onDenied: (why, token) => onDenied(why, senderOf(token)),
+      onUnsupported: (command) => onUnsupported(`command ${command.slice(0, 64)}`, "unknown"),
     };
     const flow = (): void =>
       void (connection.isFull || socket.writableNeedDrain ? socket.pause() : socket.resume());

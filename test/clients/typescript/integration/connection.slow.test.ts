@@ -87,7 +87,7 @@ function createClient(
   return { requests: createRequests({ endpoints, timeoutMs: 5_000, host }), host };
 }
 
-const claim = { method: "POST", path: "/v1/claims", body: { claimId: "c" }, heldMs: 0 } as const;
+const claim = { method: "POST", path: "/v1/claims", body: { claimId: "c" }, pollMs: 0 } as const;
 
 describe("a request over the WebSocket connection", () => {
   it("is matched to its own response, even if concurrent responses arrive out of order", async () => {

@@ -432,7 +432,7 @@ it("the error for an immediately closed connection suggests that the endpoint ma
   const { port } = peer.address() as AddressInfo;
 
   const request = { method: "GET", path: "/v1/cluster" } as const;
-  const timing = { timeoutMs: 60_000, held: () => undefined };
+  const timing = { timeoutMs: 60_000, onQueued: () => undefined };
   const result = await attempt(createConnectedHost(), `http://127.0.0.1:${port}`, request, timing);
 
   expect(result).toMatchObject({

@@ -24,7 +24,7 @@ final class Call {
   private final long timeoutMs;
   private final Set<String> tried = new HashSet<>();
   /** Endpoints that will always fail in the same way. */
-  private final Set<String> hopeless = new HashSet<>();
+  private final Set<String> permanentlyFailed = new HashSet<>();
   /** The node of the attempt in flight, or null. */
   private String pendingAt;
   private String redirect;
@@ -137,7 +137,7 @@ final class Call {
     }
     hasListener |= !Transport.isRefused(failure);
     if (isPermanent) {
-      hopeless.add(origin);
+      permanentlyFailed.add(origin);
     }
     if (isFutile()) {
       giveUp();
@@ -155,7 +155,7 @@ final class Call {
    */
   private boolean isFutile() {
     boolean isAbsent = !hasListener && !cluster.hasOwnTimeout && Clock.now() - begun > 2_000;
-    return !nodes.hasResponded && (isAbsent || hopeless.containsAll(nodes.known));
+    return !nodes.hasResponded && (isAbsent || permanentlyFailed.containsAll(nodes.known));
   }
 
   private void handleTimeout() {

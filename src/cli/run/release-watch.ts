@@ -10,7 +10,7 @@ import { viewOf } from "../../clients/typescript/responses.ts";
 import type { ClientSession } from "../../clients/typescript/session.ts";
 import type { HttpClient } from "../http-client.ts";
 
-export class CoverWatch {
+export class ReleaseWatch {
   /** Undefined until the hold is known to have been released. */
   status: ClaimStatus | undefined;
   readonly #client: HttpClient;

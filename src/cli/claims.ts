@@ -187,7 +187,7 @@ async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Pro
         waiting: request.waiting.bind(request),
         onResponse: (response) => {
           seen.last = response;
-          if (session.isOfName) reportNestedHolder(request, problemOf(response).claim);
+          if (session.isNamedHolder) reportNestedHolder(request, problemOf(response).claim);
         },
         send: async (apiRequest) => checkDecisive(await client.request(apiRequest)),
       }),
@@ -201,8 +201,8 @@ async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Pro
       ...request,
       metadata,
       waitMs,
-      undoing: trackCleanup,
-      isOneOfMany: true,
+      trackCleanup,
+      sharesOwner: true,
     });
     const response = present(seen.last, "the response that granted the claim");
     const { claim: covering } = problemOf(response);
@@ -215,7 +215,9 @@ async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Pro
     if (!session.isOwn) await Promise.race([Promise.all(cleanups), sleep(cancelMsMax)]);
     if (!(error instanceof HoldfastError)) throw error;
     if (error instanceof LockLostError)
-      throw session.isOfName ? lossOf(error) : sessionLost({ kind: "claim-ended", reason: error.reason });
+      throw session.isNamedHolder
+        ? lossOf(error)
+        : sessionLost({ kind: "claim-ended", reason: error.reason });
     if (error.code === "unavailable" || error.code === "indeterminate")
       throw new CliError({ exitCode: exitCodes.unavailable, code: error.code, detail: error.message }, error);
     const last = present(seen.last, "the response that decided the claim");

@@ -1,6 +1,6 @@
 /** Tests that a command waiting for a lock keeps its queue position across consecutive long polls. */
 import { expect, it, vi } from "vitest";
-import { claim, openSession } from "../../src/cli/claiming.ts";
+import { claim, openSession } from "../../src/cli/claims.ts";
 import { createHttpClient } from "../../src/cli/http-client.ts";
 import { withServerForEach } from "../clients/typescript/integration/server.ts";
 import { until } from "../support/wait.ts";
@@ -27,8 +27,8 @@ it("a command waiting for a lock keeps each long poll shorter than a proxy's idl
   await holder.release();
   await (await waiting).hold.release();
 
-  for (const { heldMs, sessionId } of polls()) {
-    expect(heldMs).toBeLessThanOrEqual(maxPollMs);
+  for (const { pollMs, sessionId } of polls()) {
+    expect(pollMs).toBeLessThanOrEqual(maxPollMs);
     // The poll carries the session ID, so the claim leaves the queue immediately if the process is killed.
     expect(sessionId).toBe(session.id);
   }
