@@ -1,252 +1,143 @@
 /**
- * Opens a command's session and acquires a claim in it. The client library sends the claim, tracks the lease,
- * renews the session and retries. While waiting, a command keeps one long poll in flight. If the command is
- * killed, the cluster sees the connection close and dequeues the claim immediately. Each response also lists
- * the blocking claims.
+ * Acquires a command's claim, and turns a denial into a message. While waiting, a command keeps one long poll
+ * in flight. If the command is killed, the cluster sees the connection close and dequeues the claim
+ * immediately. Each response also lists the blocking claims.
  */
 
-import type { ClaimView, HeldClaimView, WaitingClaimView } from "../api/types.ts";
-import { present } from "../base/assert.ts";
+import type { EndedClaimView, HeldClaimView, WaitingClaimView } from "../api/types.ts";
 import { printable } from "../base/printable.ts";
-import { shellQuote } from "../base/shell-quote.ts";
 import { sleep } from "../clients/typescript/abort.ts";
-import { acquire, waitMsMaxIn } from "../clients/typescript/acquire.ts";
+import type { AcquireResult } from "../clients/typescript/acquire.ts";
 import type { AcquireRequest } from "../clients/typescript/acquire-request.ts";
-import { createClaims } from "../clients/typescript/claims.ts";
-import { createElapsedClock, type ElapsedClock } from "../clients/typescript/elapsed-clock.ts";
-import {
-  HoldfastError,
-  LockLostError,
-  NotAcquiredError,
-  RefusedError,
-} from "../clients/typescript/errors.ts";
+import { HoldfastError, LockLostError, NotAcquiredError } from "../clients/typescript/errors.ts";
 import type { Hold } from "../clients/typescript/hold.ts";
-import { machineHost } from "../clients/typescript/host.ts";
-import type { LeaseOver } from "../clients/typescript/lease.ts";
-import { endClaim, longPollQueueing } from "../clients/typescript/long-poll.ts";
-import { parseProblem, problemOf } from "../clients/typescript/responses.ts";
-import { type BaseSessionOptions, ClientSession, isScopedClaim } from "../clients/typescript/session.ts";
-import { apiFailure, mustSucceed, rejectionFailure, type TypedResponse } from "./api-failure.ts";
+import { acquireByLongPoll, endClaim } from "../clients/typescript/long-poll.ts";
+import { type ProblemBody, parseProblem } from "../clients/typescript/responses.ts";
+import type { ClientSession } from "../clients/typescript/session.ts";
+import { apiFailure } from "./api-failure.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
-import { type ApiResponse, type HttpClient, withOutageAdvice } from "./http-client.ts";
-import { formatBlockers, formatLapse, formatSessionEnd } from "./messages.ts";
-
-export interface CliSessionOptions {
-  readonly ttlMs: number | undefined;
-  readonly label: string | undefined;
-  readonly signal: AbortSignal;
-  /**
-   * Defaults to a new clock. Deadlines from different sessions are comparable only if the sessions share a
-   * clock.
-   */
-  readonly clock?: ElapsedClock;
-}
-
-/** Opens a new session. Rejects with CliError, or with the signal's reason. */
-export function openSession(client: HttpClient, options: CliSessionOptions): Promise<ClientSession> {
-  const none = { lockDelayMs: undefined, metadata: undefined };
-  return withCliErrors(
-    ClientSession.open({ ...sessionContext(client, options.signal), ...none, ...options }),
-  );
-}
-
-/**
- * Joins a named holder's session, opening it if necessary. Rejects in the same cases as `openSession`. Also
- * rejects with exit code 90 if the previous session ended while holding a lock and that loss has not been
- * acknowledged.
- */
-export async function openNamed(
-  client: HttpClient,
-  options: CliSessionOptions & { readonly name: string },
-): Promise<ClientSession> {
-  const { name, signal } = options;
-  const none = { lockDelayMs: undefined, metadata: undefined };
-  return withCliErrors(
-    ClientSession.openNamed({ ...sessionContext(client, signal), ...none, ...options }, name),
-  ).catch((error: unknown) => {
-    const { ended } = parseProblem(error instanceof CliError ? error.failure.body : undefined);
-    if (ended?.lostHolds !== true) throw error;
-    const next = `Acknowledge the loss with \`holdfast release --as ${shellQuote(name)}\` before using this name again.`;
-    const detail = `named holder ${printable(name)} lost its locks (session ${ended.reason}); other clients may have acquired them since\n${next}`;
-    throw new CliError({ exitCode: exitCodes.lost, code: "hold-lost", detail }, error);
-  });
-}
-
-/**
- * Attaches to a session that was opened elsewhere. Rejects with CliError if the session is not live. On
- * abort, rejects with the signal's reason.
- */
-export function borrowSession(client: HttpClient, id: string, signal: AbortSignal): Promise<ClientSession> {
-  return withCliErrors(ClientSession.borrow(sessionContext(client, signal), id));
-}
-
-function sessionContext({ plain, timeoutMs }: HttpClient, signal: AbortSignal): BaseSessionOptions {
-  return {
-    requests: plain,
-    // The signal does not abort these requests, because an interrupted command must still release its claims.
-    // They are bounded only by their timeout.
-    claims: createClaims({ requests: plain, host: machineHost, timeoutMs }),
-    clock: createElapsedClock(),
-    timeoutMs,
-    maxStallMs: 0,
-    signal,
-  };
-}
-
-function withCliErrors<T>(opening: Promise<T>): Promise<T> {
-  return opening.catch((error: unknown) => {
-    throw error instanceof RefusedError ? rejectionFailure(error) : withOutageAdvice(error);
-  });
-}
-
-/** Timeout for releasing a claim. */
-export const releaseMsMax = 5_000;
-
-/**
- * Releases the claim and closes the session on a best-effort basis. Call this only after all work that relies
- * on them has stopped. `held` is undefined if no claim was granted.
- */
-export async function abandon(client: HttpClient, session: ClientSession, held?: HeldClaim): Promise<void> {
-  if (held?.isCovered === false && !session.isOwn)
-    await endClaim(client.request, session.id, held.hold.claimId, releaseMsMax).catch(() => {});
-  await session.close();
-}
+import type { ApiRequest, ApiResponse, HttpClient } from "./http-client.ts";
+import { formatBlockers } from "./messages.ts";
+import { sessionLost } from "./sessions.ts";
 
 export interface ClaimRequest
   extends Pick<
     AcquireRequest,
-    | "wanted"
-    | "waitMs"
-    | "lockDelayMs"
-    | "maxHoldMs"
-    | "minHoldMs"
-    | "latest"
-    | "latestNumber"
-    | "owner"
-    | "isScoped"
-    | "waitOrigin"
+    "wanted" | "lockDelayMs" | "maxHoldMs" | "minHoldMs" | "latest" | "latestNumber" | "owner" | "isScoped"
   > {
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   readonly client: HttpClient;
   readonly session: ClientSession;
+  readonly deadline: WaitDeadline;
+  /** True if the session's named holder keeps the claim after the command has exited. */
+  readonly isKept?: boolean;
   readonly signal: AbortSignal;
   /** Called before a claim with this ID is requested. */
-  beforeRequest?(claimId: string): void;
+  readonly beforeRequest?: (claimId: string) => void;
   /** Called for every response that reports the claim as waiting. */
-  waiting(claim: Partial<WaitingClaimView>): void;
+  readonly waiting: (claim: Partial<WaitingClaimView>) => void;
 }
+
+/** The `--wait` time that all of a command's claims share. It starts when the first one is sent. */
+export class WaitDeadline {
+  readonly #waitMs: number | undefined;
+  #startedMs: number | undefined;
+
+  /** 0 is a try-lock, and undefined waits indefinitely. */
+  constructor(waitMs: number | undefined) {
+    this.#waitMs = waitMs;
+  }
+
+  leftMs(): number | undefined {
+    const nowMs = performance.now();
+    this.#startedMs ??= nowMs;
+    return this.#waitMs && Math.max(0, this.#waitMs - Math.floor(nowMs - this.#startedMs));
+  }
+}
+
+/** Whose hold a command relies on, and therefore who ends it. */
+export type Ownership =
+  /** The command opened the session. It releases the claim and closes the session. */
+  | "own-session"
+  /** The command releases the claim, but the session is another process's. */
+  | "borrowed-session"
+  /** The command acquired the claim for a named holder, which keeps it. */
+  | "named-holder"
+  /** An enclosing run or the named holder already had the hold, and keeps it. */
+  | "enclosing-hold";
 
 export interface HeldClaim {
   readonly hold: Hold;
-  /**
-   * The response that reported the claim as `held`. If the owner already holds the lock, this value is built
-   * from the claim in the 409 response.
-   */
-  readonly response: TypedResponse<HeldClaimView>;
-  /**
-   * True if the same owner already holds the lock through this claim. Nothing new was acquired, so the caller
-   * must not release it.
-   */
-  readonly isCovered: boolean;
+  readonly view: HeldClaimView;
+  readonly ownership: Ownership;
 }
 
-/** Delay before a claim is retried. */
-const retryDelayMs = 500;
+/** Returns true if the hold outlives the command, which must therefore not release it. */
+export function outlivesCommand(ownership: Ownership): boolean {
+  return ownership === "named-holder" || ownership === "enclosing-hold";
+}
 
-/** Timeout for cancelling a claim. */
-const cancelMsMax = 5_000;
+/** Timeout for releasing or cancelling a claim. */
+export const releaseMsMax = 5_000;
 
 /**
  * Acquires a claim. Rejects with CliError, using exit code 75 if the claim was not acquired or the session
  * was lost. On abort, rejects with the signal's reason.
  */
 export async function claim(request: ClaimRequest): Promise<HeldClaim> {
-  const { session, waitMs } = request;
-  const startedMs = session.clock.now();
-  const sharedRequest = { since: undefined };
-  for (;;) {
-    const passedMs = session.clock.now() - startedMs;
-    const leftMs = waitMs === undefined ? undefined : Math.max(0, waitMs - passedMs);
-    const result = await claimOnce({ ...request, waitOrigin: sharedRequest }, leftMs);
-    if (result !== "again") return result;
-    await sleep(retryDelayMs, request.signal);
-  }
-}
-
-/** Makes one attempt. Returns `again` if the connection broke and the claim must be retried. */
-async function claimOnce(request: ClaimRequest, waitMs: number | undefined): Promise<HeldClaim | "again"> {
-  const { client, session, signal } = request;
-  const seen: { last?: ApiResponse } = {};
+  const { client, session, deadline, metadata, isKept, signal, beforeRequest, waiting } = request;
   const cleanups: Promise<unknown>[] = [];
   try {
-    const context = {
-      clock: session.clock,
-      queueing: longPollQueueing({
-        signal,
-        beforeRequest: request.beforeRequest?.bind(request),
-        waiting: request.waiting.bind(request),
-        onResponse: (response) => {
-          seen.last = response;
-          if (session.isNamedHolder) reportNestedHolder(request, problemOf(response).claim);
-        },
-        send: async (apiRequest) => checkDecisive(await client.request(apiRequest)),
-      }),
-      session: async () => checkLive(session),
-      waitMsMax: async () =>
-        waitMsMaxIn(await client.request({ method: "GET", path: "/v1/cluster", signal })),
-    };
-    const trackCleanup = (work: Promise<unknown>) => void cleanups.push(work);
-    const { metadata } = request;
-    const hold = await acquire(context, {
-      ...request,
-      metadata,
-      waitMs,
-      trackCleanup,
-      sharesOwner: true,
-    });
-    const response = present(seen.last, "the response that granted the claim");
-    const { claim: covering } = problemOf(response);
-    return covering?.state === "held"
-      ? coveredBy(hold, covering)
-      : { hold, response: mustSucceed(response), isCovered: false };
+    const result = await acquireByLongPoll(
+      () => checkLive(session),
+      {
+        ...request,
+        metadata,
+        waitMs: deadline.leftMs(),
+        sharesOwner: true,
+        trackCleanup: (work) => void cleanups.push(work),
+        onScopedHold: (blocker) => waiting(waitingBehind(blocker)),
+      },
+      { signal, beforeRequest, waiting, send: (apiRequest) => sendDecisive(client, apiRequest) },
+    );
+    if (result.kind === "denied") throw denialFailure(result, session);
+    const { hold, claim: view } = result;
+    if (result.kind === "already-held") return { hold, view, ownership: "enclosing-hold" };
+    if (isKept === true) return { hold, view, ownership: "named-holder" };
+    return { hold, view, ownership: session.isOwn ? "own-session" : "borrowed-session" };
   } catch (error) {
     // A session opened for this claim is closed afterward, which also ends the claim. If the session is
     // borrowed, wait until the claim has been released.
-    if (!session.isOwn) await Promise.race([Promise.all(cleanups), sleep(cancelMsMax)]);
-    if (!(error instanceof HoldfastError)) throw error;
-    if (error instanceof LockLostError)
-      throw session.isNamedHolder
-        ? lossOf(error)
-        : sessionLost({ kind: "claim-ended", reason: error.reason });
-    if (error.code === "unavailable" || error.code === "indeterminate")
-      throw new CliError({ exitCode: exitCodes.unavailable, code: error.code, detail: error.message }, error);
-    const last = present(seen.last, "the response that decided the claim");
-    // The connection broke, and the cluster cancelled the claim.
-    if (problemOf(last).code === "claim-ended") return "again";
-    throw failureOf(error, last);
+    if (!session.isOwn) await Promise.race([Promise.all(cleanups), sleep(releaseMsMax)]);
+    throw error instanceof HoldfastError ? libraryFailure(error, session) : error;
   }
 }
 
 /**
- * Reports the claim as waiting if a nested run of the same named holder blocks it. The server does not report
- * this case, because the client polls instead of joining the queue.
+ * Releases the claim and closes the session on a best-effort basis. Call this only after all work that relies
+ * on them has stopped. `held` is undefined if no claim was granted.
  */
-function reportNestedHolder(request: ClaimRequest, claim: ClaimView | undefined): void {
-  if (claim?.state !== "held" || !isScopedClaim(claim.claimId) || request.waitMs === 0) return;
-  const { claimId, sessionRef, heldMs } = claim;
-  const label = `a nested run of this named holder (claim ${claimId})`;
-  request.waiting({ blockedBy: [{ claimId, sessionRef, label, heldMs, metadata: {} }] });
-}
-
-export function coveredBy(hold: Hold, body: HeldClaimView): HeldClaim {
-  return { hold, response: { status: 200, text: JSON.stringify(body), body }, isCovered: true };
+export async function abandon(client: HttpClient, session: ClientSession, held?: HeldClaim): Promise<void> {
+  if (held?.ownership === "borrowed-session")
+    await endClaim(client.request, session.id, held.hold.claimId, releaseMsMax).catch(() => {});
+  await session.close();
 }
 
 /**
- * Throws on a 5xx response, which leaves the outcome unknown. The claim may be held, so the caller must
+ * Describes the wait for a nested run of the same named holder. The server does not report this case, because
+ * the client polls instead of joining the queue.
+ */
+function waitingBehind({ claimId, sessionRef, heldMs }: HeldClaimView): Partial<WaitingClaimView> {
+  const label = `a nested run of this named holder (claim ${claimId})`;
+  return { blockedBy: [{ claimId, sessionRef, label, heldMs, metadata: {} }] };
+}
+
+/**
+ * Rejects on a 5xx response, which leaves the outcome unknown. The claim may be held, so the caller must
  * cancel it.
  */
-function checkDecisive(response: ApiResponse): ApiResponse {
+async function sendDecisive(client: HttpClient, request: ApiRequest): Promise<ApiResponse> {
+  const response = await client.request(request);
   if (response.status >= 500) throw apiFailure(response);
   return response;
 }
@@ -257,6 +148,27 @@ function checkLive(session: ClientSession): ClientSession {
   return session;
 }
 
+function denialFailure(
+  { error, denied }: Extract<AcquireResult, { readonly kind: "denied" }>,
+  session: ClientSession,
+): Error {
+  if (denied === undefined) {
+    checkLive(session);
+    return error;
+  }
+  const { response, dequeued } = denied;
+  if (response.kind !== "rejected") return dequeuedFailure(response.claim, {});
+  const { status, problem } = response;
+  if (dequeued !== undefined) return dequeuedFailure(dequeued, problem);
+  const text = JSON.stringify(problem);
+  if (problem.code !== "already-held") return apiFailure({ status, text, body: problem });
+  const [code, detail] =
+    error instanceof NotAcquiredError
+      ? ["locked", "not acquired: held by a nested run of the same named holder"]
+      : ["already-held", error.message];
+  return new CliError({ exitCode: exitCodes.notAcquired, code, detail, body: text });
+}
+
 /** User-facing messages, keyed by the reason the cluster ended a waiting claim. */
 const notAcquired: Readonly<Record<string, string>> = {
   "wait-timeout": "not acquired in time",
@@ -264,46 +176,25 @@ const notAcquired: Readonly<Record<string, string>> = {
   superseded: "not acquired: superseded by a newer claim",
 };
 
-/**
- * Builds the user-facing error. Uses the cluster's last response if that response determined the claim's
- * outcome.
- */
-function failureOf(error: HoldfastError, last: ApiResponse): CliError {
-  if (problemOf(last).code === "already-held") {
-    const [code, detail] =
-      error instanceof NotAcquiredError
-        ? ["locked", "not acquired: held by a nested run of the same named holder"]
-        : ["already-held", error.message];
-    return new CliError({ exitCode: exitCodes.notAcquired, code, detail, body: last.text });
-  }
-  if (last.status !== 200) return apiFailure(last);
-  // Prefer the reason in the library's error. The last response may be out of date and still report `held`
-  // for a claim that has since ended.
-  const { reason = "reason unknown" } = parseProblem(
-    error instanceof RefusedError ? error.problem : last.body,
-  );
+/** Builds the error for a claim that left the queue. `rejection` lists the blocking claims, if they are known. */
+function dequeuedFailure(view: EndedClaimView | WaitingClaimView, rejection: ProblemBody): CliError {
+  const body = parseProblem({ ...rejection, ...view });
+  const { reason = "reason unknown" } = body;
   const why = notAcquired[reason];
   const detail =
     why === undefined
       ? `not acquired: the claim has ended (${reason})`
-      : [why, ...formatBlockers(parseProblem(last.body))].join("\n  ");
+      : [why, ...formatBlockers(body)].join("\n  ");
   const exitCode = why === undefined ? exitCodes.failed : exitCodes.notAcquired;
-  return new CliError({ exitCode, code: reason, detail, body: last.text });
+  return new CliError({ exitCode, code: reason, detail, body: JSON.stringify(body) });
 }
 
-/** Builds the error for a lock that was lost by another command using the same named holder. */
-function lossOf({ lock, reason }: LockLostError): CliError {
+function libraryFailure(error: HoldfastError, session: ClientSession): CliError {
+  if (!(error instanceof LockLostError))
+    return new CliError({ exitCode: exitCodes.unavailable, code: error.code, detail: error.message }, error);
+  const { lock, reason } = error;
+  if (!session.isNamedHolder) return sessionLost({ kind: "claim-ended", reason });
+  // Another command of the same named holder lost the lock.
   const detail = `${printable(lock)} was lost (${reason}); other clients may have acquired it since`;
   return new CliError({ exitCode: exitCodes.lost, code: "hold-lost", detail });
-}
-
-/** Builds the error for a session that ended while the claim was waiting. */
-export function sessionLost(over: LeaseOver): CliError {
-  const [exitCode, code, why] =
-    over.kind === "lapsed"
-      ? [exitCodes.unavailable, "lapsed", `the session ${formatLapse(over)}`]
-      : over.kind === "session-ended"
-        ? [exitCodes.failed, "session-expired", `the session ${formatSessionEnd(over)}`]
-        : [exitCodes.lost, "claim-lost", `the claim has ended (${over.reason})`];
-  return new CliError({ exitCode, code, detail: `not acquired: ${why}` });
 }

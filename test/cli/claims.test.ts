@@ -1,13 +1,19 @@
 /** Tests that a command waiting for a lock keeps its queue position across consecutive long polls. */
 import { expect, it, vi } from "vitest";
-import { claim, openSession } from "../../src/cli/claims.ts";
+import { claim, WaitDeadline } from "../../src/cli/claims.ts";
 import { createHttpClient } from "../../src/cli/http-client.ts";
+import { openSession } from "../../src/cli/sessions.ts";
 import { withServerForEach } from "../clients/typescript/integration/server.ts";
 import { until } from "../support/wait.ts";
 
 const setup = withServerForEach();
 const { signal } = new AbortController();
-const rest = { waitMs: 60_000, lockDelayMs: undefined, maxHoldMs: undefined, owner: undefined };
+const rest = {
+  deadline: new WaitDeadline(60_000),
+  lockDelayMs: undefined,
+  maxHoldMs: undefined,
+  owner: undefined,
+};
 
 /** Load balancers and proxies may close a connection that has been idle for 8 s or more. */
 const maxPollMs = 6_000;

@@ -12,22 +12,14 @@ import { isOnlyPermits, wantedName } from "../../clients/typescript/resources.ts
 import type { ClientSession } from "../../clients/typescript/session.ts";
 import { apiFailure } from "../api-failure.ts";
 import { ClaimFile } from "../claim-file.ts";
-import {
-  abandon,
-  borrowSession,
-  claim,
-  type HeldClaim,
-  openNamed,
-  openSession,
-  releaseMsMax,
-  sessionLost,
-} from "../claims.ts";
+import { abandon, claim, type HeldClaim, outlivesCommand, releaseMsMax, WaitDeadline } from "../claims.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
 import { age, formatLeaseLoss, formatNoteLine, formatWaiting } from "../messages.ts";
 import { checkTarget, holderOf, lockNameOf, sessionIdOf, type TargetOptions, wantedOf } from "../operands.ts";
 import { type Output, properties } from "../output.ts";
+import { borrowSession, openNamed, openSession, sessionLost } from "../sessions.ts";
 import { type StopReason, watchForStop } from "../signals.ts";
 
 export interface AcquireOptions extends TargetOptions {
@@ -61,7 +53,8 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
       client,
       session,
       wanted,
-      waitMs: options.nonblock === true ? 0 : options.wait,
+      deadline: new WaitDeadline(options.nonblock === true ? 0 : options.wait),
+      isKept: holder !== undefined,
       lockDelayMs: options.lockDelay,
       maxHoldMs: options.maxHold,
       latest: options.latest,
@@ -75,7 +68,7 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
         void client.learnMembers();
       }),
     });
-    output.data(held.response, formatHeld(held, name));
+    output.data({ text: JSON.stringify(held.view), body: held.view }, formatHeld(held, name));
     const { claimId, fence } = held.hold;
     if (options.keep !== true) {
       await refresh(session, claimId);
@@ -94,8 +87,7 @@ export async function acquire({ operands, options, output }: Online<AcquireOptio
     return exitCode;
   }
   stop.watchStdin();
-  // Never release a named holder's claim here, because another command may already be working under it.
-  return keep({ client, output, session, held, isOurs: !held.isCovered && holder === undefined, signal });
+  return keep({ client, output, session, held, signal });
 }
 
 function onFirst<T>(act: (value: T) => void): (value: T) => void {
@@ -165,12 +157,10 @@ async function keep(holding: {
   readonly output: Output;
   readonly session: ClientSession;
   readonly held: HeldClaim;
-  /** False if other commands may also rely on the claim. Such a claim is not released on exit. */
-  readonly isOurs: boolean;
   /** Aborting this signal ends the command. */
   readonly signal: AbortSignal;
 }): Promise<number> {
-  const { client, output, session, held, isOurs, signal } = holding;
+  const { client, output, session, held, signal } = holding;
   const { hold } = held;
   const { name, claimId } = hold;
   void client.learnMembers();
@@ -186,7 +176,8 @@ async function keep(holding: {
     output.failure({ exitCode: exitCodes.lost, code: "claim-lost", detail });
     return exitCodes.lost;
   }
-  if (!isOurs) return exitCodes.ok;
+  // Other commands may be working under such a hold.
+  if (outlivesCommand(held.ownership)) return exitCodes.ok;
   const response = await endClaim(client.request, session.id, claimId, releaseMsMax).catch(
     (error: unknown) => {
       if (!(error instanceof CliError)) throw error;
@@ -202,8 +193,8 @@ async function keep(holding: {
   return exitCodes.ok;
 }
 
-function formatHeld({ hold, response }: HeldClaim, name: string): string {
-  const { fence, waitedMs, maxHoldLeftMs, resources } = response.body;
+function formatHeld({ hold, view }: HeldClaim, name: string): string {
+  const { fence, waitedMs, maxHoldLeftMs, resources } = view;
   const [held] = resources;
   const isSemaphore = held !== undefined && "semaphore" in held;
   const what =

@@ -10,10 +10,18 @@ import { deriveController } from "../../clients/typescript/abort.ts";
 import { isOnlyPermits, requestedResources } from "../../clients/typescript/resources.ts";
 import { isInvalidField, parseProblem } from "../../clients/typescript/responses.ts";
 import type { ClientSession } from "../../clients/typescript/session.ts";
-import { abandon, type ClaimRequest, claim, type HeldClaim, openSession } from "../claims.ts";
+import {
+  abandon,
+  type ClaimRequest,
+  claim,
+  type HeldClaim,
+  outlivesCommand,
+  WaitDeadline,
+} from "../claims.ts";
 import { CliError } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import { age, formatWaiting } from "../messages.ts";
+import { openSession } from "../sessions.ts";
 import type { RunSignals } from "../signals.ts";
 import { claimNested, enclosingHolds } from "./nesting.ts";
 import { freeGuardOf } from "./once.ts";
@@ -29,27 +37,18 @@ export interface RunParts {
   readonly report: RunReport;
 }
 
-/**
- * Returns true if a named holder keeps the claim after the run ends. Permits are always released when the
- * command that acquired them exits.
- */
-export function isKeptByNamedHolder({ plan, options }: RunParts): boolean {
-  return options.as !== undefined && !isOnlyPermits(plan.wanted);
-}
-
 /** Describes the holder of a lock that is held on this run's behalf rather than by the run itself. */
 export function enclosingHolder({ options: { as } }: RunParts): string {
   return as === undefined ? "the enclosing run" : printable(as);
 }
 
 /** The request fields shared by the main claim and the claim for the `--once` guard lock. */
-type Waiting = Pick<ClaimRequest, "client" | "waitMs" | "waiting" | "metadata">;
+type Waiting = Pick<ClaimRequest, "client" | "deadline" | "waiting" | "metadata">;
 
 export class Acquisition {
   readonly #parts: RunParts;
   readonly #startedMs = performance.now();
-  /** When the first claim was sent. `--wait` is measured from this time. */
-  #waitingSinceMs: number | undefined;
+  readonly #deadline: WaitDeadline;
   #session: ClientSession | undefined;
   /** When the lease of the most recently reopened session started, on that session's clock. */
   #replacedAtMs: number | undefined;
@@ -58,6 +57,7 @@ export class Acquisition {
 
   constructor(parts: RunParts) {
     this.#parts = parts;
+    this.#deadline = new WaitDeadline(parts.plan.waitMs);
   }
 
   get hasSession(): boolean {
@@ -78,13 +78,9 @@ export class Acquisition {
     }
   }
 
-  /**
-   * Gives up the claim and the session. A named holder's claim is kept, because another command may already
-   * be working under it.
-   */
+  /** Gives up the claim and the session. */
   async abandon(): Promise<void> {
-    const held = isKeptByNamedHolder(this.#parts) ? undefined : this.#held;
-    if (this.#session !== undefined) await abandon(this.#parts.client, this.#session, held);
+    if (this.#session !== undefined) await abandon(this.#parts.client, this.#session, this.#held);
   }
 
   async releaseGuard(): Promise<void> {
@@ -137,8 +133,19 @@ export class Acquisition {
     const { wanted, maxHoldMs, minHoldMs } = plan;
     const { latest, newer } = options;
     const rank = { latest, latestNumber: latest === undefined ? undefined : newer };
-    const isScoped = !isKeptByNamedHolder(this.#parts);
-    const request = { session, wanted, lockDelayMs, maxHoldMs, minHoldMs, ...rank, isScoped, signal };
+    // Permits are always released when the command that acquired them exits.
+    const isKept = options.as !== undefined && !isOnlyPermits(wanted);
+    const request = {
+      session,
+      wanted,
+      lockDelayMs,
+      maxHoldMs,
+      minHoldMs,
+      ...rank,
+      isKept,
+      isScoped: !isKept,
+      signal,
+    };
     const { owner, ...held } = await this.#wait(plan.name, (waiting) =>
       claimNested({ ...request, ...waiting, owner: opened.owner }, { holds, sentAtMs }),
     );
@@ -146,7 +153,7 @@ export class Acquisition {
     this.#reportAcquired(held);
     const claimIds = [...new Set([...holds, held.hold].map(({ claimId }) => claimId))];
     const acquired = { ...opened, owner, held, lockDelayMs, claimIds, guard: undefined };
-    const isShared = held.isCovered || !isScoped;
+    const isShared = outlivesCommand(held.ownership);
     return plan.once !== undefined && isShared ? this.#guard(acquired, holds, signal) : acquired;
   }
 
@@ -200,18 +207,16 @@ export class Acquisition {
       lastReported = progress;
       report.info("waiting", formatWaiting(name, queued), queued);
     };
-    const nowMs = performance.now();
-    this.#waitingSinceMs ??= nowMs;
-    const waitMs = plan.waitMs && Math.max(0, plan.waitMs - Math.floor(nowMs - this.#waitingSinceMs));
+    const deadline = this.#deadline;
     const { metadata } = plan;
     // Omit the command's arguments, which may contain secrets: any client that can read the lock can read its
     // metadata.
     const about = { command: basename(plan.file), pid: String(process.pid) };
-    return send({ client, waitMs, waiting, metadata: { ...about, ...metadata } })
+    return send({ client, deadline, waiting, metadata: { ...about, ...metadata } })
       .catch((error: unknown) => {
         if (!isAboutMetadata(error)) throw error;
         // The metadata exceeds the cluster's limit, so retry without the command name and PID.
-        return send({ client, waitMs, waiting, metadata });
+        return send({ client, deadline, waiting, metadata });
       })
       .finally(stopReminders);
   }
@@ -227,17 +232,18 @@ export class Acquisition {
     report.warn("grace", `warning: ${text}`, fields);
   }
 
-  #reportAcquired({ hold, isCovered }: HeldClaim): void {
+  #reportAcquired({ hold, ownership }: HeldClaim): void {
     const { name, claimId, fence } = hold;
     const waitedMs = performance.now() - this.#startedMs;
     const fields = { lock: name, claimId, fence, waitedMs: Math.round(waitedMs) };
     const holder = enclosingHolder(this.#parts);
-    const [event, text] = isCovered
-      ? [
-          "covered",
-          `${name} is already held by ${holder} (fence ${fence}); reusing that hold, which stays in place when the command exits`,
-        ]
-      : ["acquired", `acquired ${name} after ${age(waitedMs)} (fence ${fence})`];
+    const [event, text] =
+      ownership === "enclosing-hold"
+        ? [
+            "covered",
+            `${name} is already held by ${holder} (fence ${fence}); reusing that hold, which stays in place when the command exits`,
+          ]
+        : ["acquired", `acquired ${name} after ${age(waitedMs)} (fence ${fence})`];
     this.#parts.report.info(event, text, fields);
   }
 }

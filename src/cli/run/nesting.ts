@@ -7,14 +7,13 @@
 import { isClaimId } from "../../api/names.ts";
 import type { ClaimView, HeldClaimView } from "../../api/types.ts";
 import { holdOfOwner } from "../../clients/typescript/acquire.ts";
-import { AlreadyHeldError } from "../../clients/typescript/errors.ts";
 import { hasResource } from "../../clients/typescript/hold.ts";
 import { getClaim } from "../../clients/typescript/long-poll.ts";
 import { namesIn, resourcesIn } from "../../clients/typescript/resources.ts";
 import { parseProblem } from "../../clients/typescript/responses.ts";
 import { isScopedClaim } from "../../clients/typescript/session.ts";
 import { mustSucceed } from "../api-failure.ts";
-import { type ClaimRequest, claim, coveredBy, type HeldClaim } from "../claims.ts";
+import { type ClaimRequest, claim, type HeldClaim } from "../claims.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import { newOwner } from "./session.ts";
@@ -78,13 +77,11 @@ function coverOf({ session, wanted }: ClaimRequest, { holds, sentAtMs }: Enclosi
   const view = holds
     .filter(({ claimId }) => !session.isNamedHolder || isScopedClaim(claimId))
     .find((one) => locks.some((lock) => hasResource(one, lock)));
-  try {
-    const hold = view && holdOfOwner(session, wanted, view, sentAtMs);
-    return hold && coveredBy(hold, view);
-  } catch (error) {
-    if (!(error instanceof AlreadyHeldError)) throw error;
-    throw new CliError({ exitCode: exitCodes.notAcquired, code: "already-held", detail: error.message });
-  }
+  if (view === undefined) return undefined;
+  const hold = holdOfOwner(session, wanted, view, sentAtMs);
+  if (hold instanceof Error)
+    throw new CliError({ exitCode: exitCodes.notAcquired, code: "already-held", detail: hold.message });
+  return hold && { hold, view, ownership: "enclosing-hold" };
 }
 
 /**

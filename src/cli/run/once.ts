@@ -6,7 +6,9 @@ import { guardNameOf } from "../../api/names.ts";
 import type { HeldClaimView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
+import type { Hold } from "../../clients/typescript/hold.ts";
 import { checkJob, type Job, type JobHold } from "../../clients/typescript/jobs.ts";
+import type { ClientSession } from "../../clients/typescript/session.ts";
 import { apiFailure } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
@@ -77,4 +79,11 @@ function notStarted(error: CliError): CliError {
   if (failure.code !== "quota") return error;
   const why = "The command was not started, because there is no quota left to record its completion.";
   return new CliError({ ...failure, detail: `${failure.detail}\n${why}` }, error);
+}
+
+export function jobHoldOf(
+  { id: sessionId }: ClientSession,
+  { claimId, revision: seen, names }: Hold,
+): JobHold {
+  return { sessionId, claimId, lock: names[0] ?? "", seen };
 }

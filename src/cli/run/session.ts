@@ -11,10 +11,11 @@ import { ownerOf } from "../../clients/typescript/named-session.ts";
 import { isOnlyPermits, type RequestedResources } from "../../clients/typescript/resources.ts";
 import { parseProblem, viewOf } from "../../clients/typescript/responses.ts";
 import type { ClientSession } from "../../clients/typescript/session.ts";
-import { borrowSession, type HeldClaim, openNamed, openSession } from "../claims.ts";
+import { type HeldClaim } from "../claims.ts";
 import { CliError, type CliFailure, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";
 import { holderOf, sessionIdOf } from "../operands.ts";
+import { borrowSession, openNamed, openSession } from "../sessions.ts";
 import type { RunOptions } from "./plan.ts";
 import type { RunReport } from "./report.ts";
 
@@ -161,13 +162,13 @@ export async function lockDelayOf(
  * from an enclosing run would be wrong.
  */
 export function childEnvironment(
-  { held: { hold, response }, session, owner, claimIds }: Acquired,
+  { held: { hold, view }, session, owner, claimIds }: Acquired,
   client: HttpClient,
 ): NodeJS.ProcessEnv {
   const { names, sequencers } = hold;
   // A covering claim may include other resources, so find the requested one.
   const [name = ""] = names;
-  const lock = response.body.resources.flatMap((one) => ("lock" in one && one.lock === name ? [one] : []))[0];
+  const lock = view.resources.flatMap((one) => ("lock" in one && one.lock === name ? [one] : []))[0];
   const { HOLDFAST_NODE_OPTIONS, ...inherited } = process.env;
   return {
     ...inherited,

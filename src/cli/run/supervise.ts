@@ -21,7 +21,7 @@ import { programOf } from "./processes.ts";
 import { type RunReport, remind } from "./report.ts";
 
 /** Why `run` terminated the group. */
-type EndCause =
+export type EndCause =
   /**
    * `isOwnLease` is true if the run's own session or hold ended, and false if one of the dependencies in
    * `alsoNeeds` ended.

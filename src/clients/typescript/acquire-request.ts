@@ -1,4 +1,6 @@
 /** The inputs to `acquire`: the request, and the services that `acquire` needs from the client. */
+
+import type { HeldClaimView } from "../../api/types.ts";
 import type { ElapsedClock } from "./elapsed-clock.ts";
 import type { LockEventListener } from "./lock-events.ts";
 import type { TrackCleanup } from "./owners.ts";
@@ -34,8 +36,8 @@ export interface AcquireRequest {
    * ends (see `isScopedClaim`).
    */
   readonly isScoped?: boolean | undefined;
-  /** Lets a caller that retries `acquire` preserve the time at which it first started waiting. */
-  readonly waitOrigin?: WaitOrigin;
+  /** Called on each poll while a scoped claim of the same named holder blocks the request. */
+  readonly onScopedHold?: (claim: HeldClaimView) => void;
   readonly signal: AbortSignal | undefined;
   readonly trackCleanup: TrackCleanup;
   readonly onEvent?: LockEventListener | undefined;

@@ -7,7 +7,7 @@ import type { ClusterView, HeldClaimView } from "../../api/types.ts";
 import { unreachable } from "../../base/assert.ts";
 import { sleep, untilAborted } from "./abort.ts";
 import type { AcquireContext, AcquireRequest } from "./acquire-request.ts";
-import { ClaimAttempt } from "./claim-attempt.ts";
+import { ClaimAttempt, type DeniedAttempt } from "./claim-attempt.ts";
 import { type ClientDenial, denialOf, errorOf } from "./denials.ts";
 import { AlreadyHeldError, LockLostError, NotAcquiredError } from "./errors.ts";
 import { grantedName, Hold, hasResource } from "./hold.ts";
@@ -27,11 +27,23 @@ const unsupportedRetryMs = 5_000;
 const unsupportedPauseMs = 200;
 /** Retry interval while the same owner holds the lock for other work, or is waiting for another resource. */
 const ownerBusyPauseMs = 500;
+const reconnectPauseMs = 500;
 
 /** Extracts the maximum wait time per claim from a `GET /v1/cluster` response. */
 export function waitMsMaxIn(response: RawResponse): number {
   return viewOf<ClusterView>(response)?.settings?.["waitMsMax"] ?? fallbackWaitMs;
 }
+
+export type AcquireResult =
+  /** `already-held`: the request's owner had a hold on the resources, so nothing new was acquired. */
+  | { readonly kind: "acquired" | "already-held"; readonly hold: Hold; readonly claim: HeldClaimView }
+  | {
+      readonly kind: "denied";
+      /** The error that the library's public methods throw. */
+      readonly error: Error;
+      /** The denial of the last claim, or undefined if that claim's session ended first. */
+      readonly denied: DeniedAttempt | undefined;
+    };
 
 /** The state of one `acquire` call, which may send many claims. */
 interface Call {
@@ -42,40 +54,45 @@ interface Call {
   limitMs: number;
 }
 
-/**
- * What to do after a claim is denied. A `Hold` value is the owner's existing hold on the requested resources.
- */
-type Next = "retry" | "fail" | Hold;
+/** What to do after a claim is denied. `fail` uses the denial's usual error. */
+type Next = "retry" | "fail" | Error | Extract<AcquireResult, { readonly hold: Hold }>;
 
 /**
- * Acquires the requested resources. Rejects with NotAcquiredError, AlreadyHeldError, RefusedError, any error
- * from `Claims` or `session`, or the signal's abort reason. Also rejects with LockLostError if `maxHoldMs`
- * elapsed before the response arrived.
+ * Acquires the requested resources. Rejects with any error from `Claims` or `session`, or with the signal's
+ * abort reason. Also rejects with LockLostError if the hold ended before the response arrived.
  */
-export async function acquire(context: AcquireContext, request: AcquireRequest): Promise<Hold> {
+export async function acquire(context: AcquireContext, request: AcquireRequest): Promise<AcquireResult> {
   const call: Call = { context, request, startedMs: context.clock.now(), limitMs: claimWaitMsMax };
-  const waitOrigin = request.waitOrigin ?? { since: undefined };
+  const waitOrigin = { since: undefined };
   for (;;) {
     const session = await untilAborted(context.session(), request.signal);
     const waitMs = Math.floor(Math.min(Math.max(0, leftMsOf(call)), call.limitMs));
     const sentAtMs = context.clock.now();
     const result = await new ClaimAttempt(context, session, request, waitOrigin).run(waitMs);
-    if (result.kind === "hold") return result.hold;
+    if (result.kind === "acquired") return result;
     if (result.kind === "session-over") {
+      const error = closedError(session, request);
+      if (error !== undefined) return { kind: "denied", error, denied: undefined };
       // The claim was neither granted nor denied, so resend it under a new session, even if little time is
       // left.
-      checkClosed(session, request);
       continue;
     }
     const next = await afterDenial(call, session, denialOf(result.response), sentAtMs);
-    if (next instanceof Hold) return next;
     if (next === "retry") continue;
-    const error = errorOf(request, result.response, session.ref);
+    if (next !== "fail" && !(next instanceof Error)) return next;
+    const error = next === "fail" ? errorOf(request, result.response, session.ref) : next;
+    if (!(error instanceof LockLostError)) return { kind: "denied", error, denied: result };
     // The hold ended before the grant response arrived. Acknowledging the end is safe, because no work is
     // running under the hold.
-    if (error instanceof LockLostError) session.acknowledgeSoon();
+    session.acknowledgeSoon();
     throw error;
   }
+}
+
+/** Returns the result's hold, or throws its error. */
+export function holdOf(result: AcquireResult): Hold {
+  if (result.kind === "denied") throw result.error;
+  return result.hold;
 }
 
 function leftMsOf({ context, request, startedMs }: Call): number {
@@ -93,8 +110,7 @@ async function afterDenial(
     case "not-found":
       // Renew the session to find out whether the session or the semaphore is missing.
       await untilAborted(session.verify(), request.signal);
-      checkClosed(session, request);
-      return session.isOver ? "retry" : "fail";
+      return closedError(session, request) ?? (session.isOver ? "retry" : "fail");
     case "forgotten":
       return "retry";
     case "wait-too-long":
@@ -107,6 +123,10 @@ async function afterDenial(
         : "fail";
     case "wait-over":
       return leftMsOf(call) > 0 ? "retry" : "fail";
+    case "already-ended":
+      if (denial.isCancelled && leftMsOf(call) > 0) return "retry";
+      // If a broken connection ended the claim, it was never decided, so even a try-lock is sent again.
+      return context.queueing.endsOnDisconnect ? retryAfter(call, reconnectPauseMs) : "fail";
     case "lost":
       if (!session.isNamedHolder) return "fail";
       await checkLosses(session, request);
@@ -128,19 +148,23 @@ async function afterAlreadyHeld(
   claim: HeldClaimView,
   sentAtMs: number,
 ): Promise<Next> {
-  const { wanted, sharesOwner, waitMs } = call.request;
-  if (!isScopedClaim(claim.claimId))
-    return sharesOwner === true
-      ? (holdOfOwner(session, wanted, claim, sentAtMs) ?? retryAfter(call, ownerBusyPauseMs))
-      : "fail";
+  const { wanted, sharesOwner, waitMs, onScopedHold } = call.request;
+  if (!isScopedClaim(claim.claimId)) {
+    if (sharesOwner !== true) return "fail";
+    const hold = holdOfOwner(session, wanted, claim, sentAtMs);
+    if (hold === undefined) return retryAfter(call, ownerBusyPauseMs);
+    return hold instanceof Hold ? { kind: "already-held", hold, claim } : hold;
+  }
   // The cluster does not queue a claim behind a hold of the same named holder, so a named holder polls
   // instead. Any other caller fails immediately, and can retry under a different owner.
   if (!session.isNamedHolder) return "fail";
-  if (leftMsOf(call) > 0) return retryAfter(call, ownerBusyPauseMs);
-  throw new NotAcquiredError(wantedName(wanted), {
-    code: waitMs === 0 ? "locked" : "wait-timeout",
-    reason: "held",
-  });
+  if (leftMsOf(call) <= 0)
+    return new NotAcquiredError(wantedName(wanted), {
+      code: waitMs === 0 ? "locked" : "wait-timeout",
+      reason: "held",
+    });
+  onScopedHold?.(claim);
+  return retryAfter(call, ownerBusyPauseMs);
 }
 
 async function retryAfter({ context, request }: Call, ms: number): Promise<"retry"> {
@@ -148,16 +172,13 @@ async function retryAfter({ context, request }: Call, ms: number): Promise<"retr
   return "retry";
 }
 
-/**
- * Throws NotAcquiredError if the named holder's session was closed, because no further work should run under
- * that name.
- */
-function checkClosed(session: ClientSession, { wanted }: AcquireRequest): void {
+/** Returns an error if the named holder's session was closed: no further work should run under that name. */
+function closedError(session: ClientSession, { wanted }: AcquireRequest): NotAcquiredError | undefined {
   const status = session.statusOf(undefined);
-  if (!session.isNamedHolder || status.kind !== "over") return;
+  if (!session.isNamedHolder || status.kind !== "over") return undefined;
   const { over } = status;
-  if (over.kind !== "session-ended" || over.reason !== "closed") return;
-  throw new NotAcquiredError(wantedName(wanted), { code: "locked", reason: "session-closed" });
+  if (over.kind !== "session-ended" || over.reason !== "closed") return undefined;
+  return new NotAcquiredError(wantedName(wanted), { code: "locked", reason: "session-closed" });
 }
 
 /**
@@ -175,13 +196,14 @@ async function checkLosses(session: ClientSession, { wanted, signal }: AcquireRe
 /**
  * Returns the owner's existing hold on the requested resources, as reported by an `already-held` rejection.
  * Returns undefined if that hold's `maxHoldMs` has elapsed, because the cluster is about to end the hold.
+ * Returns an error if the hold has only some of the resources.
  */
 export function holdOfOwner(
   session: ClientSession,
   wanted: RequestedResources,
   claim: HeldClaimView,
   sentAtMs: number,
-): Hold | undefined {
+): Hold | AlreadyHeldError | undefined {
   const names = namesIn(wanted).map((name) => grantedName(claim, name));
   const held = claim.resources.map((resource) => ("lock" in resource ? resource.lock : resource.semaphore));
   if (resourcesIn(wanted).every((requested) => hasResource(claim, requested))) {
@@ -191,7 +213,7 @@ export function holdOfOwner(
     return undefined;
   }
   const all = held.join(", ");
-  throw new AlreadyHeldError(
+  return new AlreadyHeldError(
     `the same owner already holds ${all}, but not the other resources: request only the missing ones, or acquire all of them together`,
   );
 }

@@ -2,7 +2,7 @@
  * Sends one claim and tracks it until it is granted or denied, or its session ends. `acquire.ts` decides
  * whether to retry.
  */
-import type { HeldClaimView, WaitingClaimView } from "../../api/types.ts";
+import type { EndedClaimView, HeldClaimView, WaitingClaimView } from "../../api/types.ts";
 import { sleep, untilAborted } from "./abort.ts";
 import type { AcquireContext, AcquireRequest, WaitOrigin } from "./acquire-request.ts";
 import type { ClaimFields } from "./claims.ts";
@@ -14,9 +14,16 @@ import { namesIn, wantedName } from "./resources.ts";
 import { type ClaimResponse, parseClaim } from "./responses.ts";
 import type { ClientSession } from "./session.ts";
 
-export type AttemptResult =
-  | { readonly kind: "hold"; readonly hold: Hold }
-  | { readonly kind: "denied"; readonly response: Denied }
+export interface DeniedAttempt {
+  readonly kind: "denied";
+  readonly response: Denied;
+  /** The claim as it left the queue, if `response` is the rejection that was fetched to explain why. */
+  readonly dequeued?: EndedClaimView;
+}
+
+type AttemptResult =
+  | { readonly kind: "acquired"; readonly hold: Hold; readonly claim: HeldClaimView }
+  | DeniedAttempt
   | { readonly kind: "session-over" };
 
 /**
@@ -61,6 +68,7 @@ export class ClaimAttempt {
         throw error;
       },
     );
+    if (response?.kind === "denied") return response;
     if (response !== undefined)
       return response.kind === "held" ? this.#hold(response.claim) : { kind: "denied", response };
     void this.#giveUp();
@@ -85,7 +93,7 @@ export class ClaimAttempt {
   }
 
   /** Sends the claim and waits for the decision. Returns undefined if the session ends first. */
-  async #decide(fields: ClaimFields): Promise<ClaimResponse | undefined> {
+  async #decide(fields: ClaimFields): Promise<ClaimResponse | DeniedAttempt | undefined> {
     const { queueing, clock } = this.#context;
     const { onEvent, latest, maxHoldMs } = this.#request;
     const session = this.#session;
@@ -99,8 +107,12 @@ export class ClaimAttempt {
       if (decided === undefined) return undefined;
       response = parseClaim(decided);
     }
-    if (response.kind === "ended" && ["wait-timeout", "superseded"].includes(response.claim.reason))
-      return (await this.#explanation(fields)) ?? response;
+    if (response.kind === "ended" && ["wait-timeout", "superseded"].includes(response.claim.reason)) {
+      const rejection = await this.#explanation(fields);
+      return rejection === undefined
+        ? response
+        : { kind: "denied", response: rejection, dequeued: response.claim };
+    }
     if (response.kind !== "held" || maxHoldMs === undefined || clock.now() - this.#sentAtMs < freshMs)
       return response;
     this.#sentAtMs = clock.now();
@@ -134,7 +146,7 @@ export class ClaimAttempt {
    * Resends the acquire request after the wait has ended, because the resulting rejection lists the blocking
    * claims. Returns undefined if there is no such rejection.
    */
-  async #explanation(fields: ClaimFields): Promise<ClaimResponse | undefined> {
+  async #explanation(fields: ClaimFields): Promise<Denied | undefined> {
     const { queueing, clock } = this.#context;
     const again =
       this.#request.latest === undefined ? fields : { ...fields, latestSince: this.#waitOrigin.since ?? 0 };
@@ -175,7 +187,7 @@ export class ClaimAttempt {
     const loss = hold.checkLoss();
     if (loss === undefined) {
       onEvent?.({ kind: "granted", name, fence: hold.fence, waitedMs: claim.waitedMs });
-      return { kind: "hold", hold };
+      return { kind: "acquired", hold, claim };
     }
     // The hold ended before the grant response arrived, so do not return it to the caller.
     session.remove(hold);

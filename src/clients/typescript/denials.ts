@@ -25,6 +25,8 @@ export type ClientDenial =
    * disconnected.
    */
   | { readonly kind: "wait-over" }
+  /** The request was a retry, and its claim had ended in the meantime. */
+  | { readonly kind: "already-ended"; readonly isCancelled: boolean }
   | { readonly kind: "lost" }
   | { readonly kind: "already-held"; readonly claim: HeldClaimView }
   | { readonly kind: "already-waiting" }
@@ -47,7 +49,7 @@ export function denialOf(response: Denied): ClientDenial {
     case "wait-timeout":
       return { kind: "wait-over" };
     case "claim-ended":
-      return { kind: problem.reason === "cancelled" ? "wait-over" : "final" };
+      return { kind: "already-ended", isCancelled: problem.reason === "cancelled" };
     case "claim-lost":
       return { kind: "lost" };
     case "already-held":
@@ -79,7 +81,9 @@ export function errorOf({ wanted, waitMs }: AcquireRequest, response: Denied, ow
       reason: code,
       ...omitUndefined({ blockedBy, detail }),
     });
-  if (code !== "locked" && denialOf(response).kind !== "wait-over") return new RefusedError(body);
+  const denial = denialOf(response);
+  const isWaitOver = denial.kind === "wait-over" || (denial.kind === "already-ended" && denial.isCancelled);
+  if (code !== "locked" && !isWaitOver) return new RefusedError(body);
   return new NotAcquiredError(name, {
     // Choose the code by the caller's `waitMs`. If opening the session used up that time, the claim was sent
     // as a try-lock and rejected as `locked`, but the caller should still see a timeout.

@@ -10,7 +10,7 @@ import { localEndpoints } from "../../api/endpoints.ts";
 import { lockNameErrorOf } from "../../api/names.ts";
 import type { ChangesView, ChangeView, ClusterView, LockView } from "../../api/types.ts";
 import { sleep } from "./abort.ts";
-import { acquire, waitMsMaxIn } from "./acquire.ts";
+import { acquire, holdOf, waitMsMaxIn } from "./acquire.ts";
 import type { AcquireContext } from "./acquire-request.ts";
 import type { ApiRequest, ApiResponse } from "./attempt.ts";
 import { eachChange, follow, type MissedChanges, pollChanges } from "./changes.ts";
@@ -344,15 +344,13 @@ class Client implements Holdfast {
         isProcessScoped: isScopedPermits,
         trackCleanup: () => undefined,
       };
-      return acquire(this.#context(), {
-        ...named,
-        owner: isOnlyPermits(wanted) && !isScopedPermits ? undefined : around,
-      });
+      const isOwnerless = isOnlyPermits(wanted) && !isScopedPermits;
+      return holdOf(await acquire(this.#context(), { ...named, owner: isOwnerless ? undefined : around }));
     }
     return runInOrder(owner, signal, async (trackCleanup) => {
       const held = owner && heldAlready(owner, locksIn(wanted));
       if (held !== undefined) throw alreadyHeld(held);
-      const hold = await acquire(this.#context(), { ...request, owner: owner?.id, trackCleanup });
+      const hold = holdOf(await acquire(this.#context(), { ...request, owner: owner?.id, trackCleanup }));
       owner?.holds.add(hold);
       return hold;
     });

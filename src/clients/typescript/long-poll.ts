@@ -6,9 +6,12 @@
 import { encodeLockName } from "../../api/names.ts";
 import type { WaitingClaimView } from "../../api/types.ts";
 import { untilAborted } from "./abort.ts";
+import { type AcquireResult, acquire, waitMsMaxIn } from "./acquire.ts";
+import type { AcquireRequest } from "./acquire-request.ts";
 import type { ApiRequest, ApiResponse, SendRequest } from "./attempt.ts";
 import type { Queueing } from "./queueing.ts";
-import { parseClaim, problemOf } from "./responses.ts";
+import { parseClaim } from "./responses.ts";
+import type { ClientSession } from "./session.ts";
 
 /**
  * Duration of the first poll, capped at half of the total wait time. The first poll is short so that the
@@ -18,23 +21,34 @@ const firstPollMs = 500;
 /** Shorter than the idle timeouts of load balancers and proxies. */
 const defaultPollMs = 5_000;
 
-export function longPollQueueing(options: {
+export interface LongPollOptions {
   readonly send: SendRequest;
   readonly signal: AbortSignal;
   /** Called before a claim with this ID is requested. */
-  readonly beforeRequest: ((claimId: string) => void) | undefined;
+  readonly beforeRequest?: ((claimId: string) => void) | undefined;
   /** Called for every response that shows the claim as waiting. */
   readonly waiting: (claim: WaitingClaimView) => void;
-  /** Called for every response, with everything that the cluster has reported about the claim. */
-  readonly onResponse: (response: ApiResponse) => void;
-}): Queueing {
-  const { send, signal, beforeRequest, waiting } = options;
-  let last: ApiResponse | undefined;
-  const record = (response: ApiResponse): void => {
-    last = response;
-    options.onResponse(response);
+}
+
+/** Like `acquire`, in one given session. `session` throws if that session has ended. */
+export function acquireByLongPoll(
+  session: () => ClientSession,
+  request: AcquireRequest,
+  options: LongPollOptions,
+): Promise<AcquireResult> {
+  const { send, signal } = options;
+  const context = {
+    clock: session().clock,
+    queueing: longPollQueueing(options),
+    session: async () => session(),
+    waitMsMax: async () => waitMsMaxIn(await send({ method: "GET", path: "/v1/cluster", signal })),
   };
+  return acquire(context, request);
+}
+
+function longPollQueueing({ send, signal, beforeRequest, waiting }: LongPollOptions): Queueing {
   return {
+    endsOnDisconnect: true,
     async submit(_, { lock, semaphore, ...fields }) {
       beforeRequest?.(fields.claimId);
       // The path already identifies the lock or semaphore, so the name is omitted from the body.
@@ -45,9 +59,7 @@ export function longPollQueueing(options: {
             ? `semaphores/${nameIn(semaphore)}:acquire`
             : "claims";
       const body = { ...fields, pollMs: 0 };
-      const response = await send({ method: "POST", path: `/v1/${route}`, body, signal });
-      record(last !== undefined && isEndOf(fields.claimId, last) ? withBlockers(last, response) : response);
-      return response;
+      return send({ method: "POST", path: `/v1/${route}`, body, signal });
     },
     async decided(session, claimId, first) {
       let pollMs = Math.min(firstPollMs, (first.waitLeftMs ?? Infinity) / 2);
@@ -58,7 +70,6 @@ export function longPollQueueing(options: {
           if (!session.isOver || signal.aborted) throw error;
         });
         if (raw === undefined) return undefined;
-        record(raw);
         const response = parseClaim(raw);
         if (response.kind !== "waiting") return raw;
         waiting(response.claim);
@@ -68,23 +79,8 @@ export function longPollQueueing(options: {
   };
 }
 
-function isEndOf(claimId: string, raw: ApiResponse): boolean {
-  const response = parseClaim(raw);
-  return response.kind === "ended" && response.claim.claimId === claimId;
-}
-
 function nameIn(field: unknown): string {
   return encodeLockName(String(field));
-}
-
-/**
- * Adds the blocking claims, if any, to `before`, the response that reported that the claim had ended. They
- * are copied from `rejection`, the response to a retry of the same request.
- */
-function withBlockers(before: ApiResponse, rejection: ApiResponse): ApiResponse {
-  if (rejection.status !== 423 && problemOf(rejection).code !== "superseded") return before;
-  const body = { ...rejection.body, ...before.body };
-  return { status: before.status, text: JSON.stringify(body), body };
 }
 
 /** Fetches the claim's current state with one request. Returns the response regardless of its status. */

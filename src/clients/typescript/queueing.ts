@@ -11,6 +11,8 @@ import type { ClientSession } from "./session.ts";
  * undefined if the session ends first.
  */
 export interface Queueing {
+  /** True if the cluster cancels a waiting claim when its connection closes. */
+  readonly endsOnDisconnect: boolean;
   /**
    * Sends the claim and returns the first response. Status 202 means that the claim is waiting. The node may
    * instead defer its response until the claim leaves the queue. In that case, `queued` is called.
@@ -25,6 +27,7 @@ export interface Queueing {
  * queued claim gets no response, it is retried until the lease ends.
  */
 export const persistentQueueing: Queueing = {
+  endsOnDisconnect: false,
   async submit(session, fields, queued) {
     let isQueued = false;
     for (;;) {
