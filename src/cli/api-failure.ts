@@ -2,16 +2,16 @@
 
 import type { FieldError } from "../api/types.ts";
 import { formatDuration } from "../base/duration.ts";
-import type { ApiResponse } from "../clients/typescript/attempt.ts";
-import type { RefusedError } from "../clients/typescript/errors.ts";
-import { olderLeader } from "../clients/typescript/notes.ts";
+import type { ApiResponse } from "../clients/typescript/cli-requests.ts";
 import {
   fieldErrorsOf,
+  olderLeader,
   type ProblemBody,
   parseProblem,
   problemOf,
+  type RefusedError,
   viewOf,
-} from "../clients/typescript/responses.ts";
+} from "../clients/typescript/cli-values.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
 import { formatAtLeast, formatBlockers } from "./messages.ts";
 

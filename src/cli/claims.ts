@@ -6,14 +6,22 @@
 
 import type { EndedClaimView, HeldClaimView, WaitingClaimView } from "../api/types.ts";
 import { printable } from "../base/printable.ts";
-import { sleep } from "../clients/typescript/abort.ts";
-import type { AcquireResult } from "../clients/typescript/acquire.ts";
-import type { AcquireRequest } from "../clients/typescript/acquire-request.ts";
-import { HoldfastError, LockLostError, NotAcquiredError } from "../clients/typescript/errors.ts";
-import type { Hold } from "../clients/typescript/hold.ts";
-import { acquireByLongPoll, endClaim } from "../clients/typescript/long-poll.ts";
-import { type ProblemBody, parseProblem } from "../clients/typescript/responses.ts";
-import type { ClientSession } from "../clients/typescript/session.ts";
+import {
+  type AcquireRequest,
+  type AcquireResult,
+  acquireByLongPoll,
+  type ClientSession,
+  endClaim,
+  type Hold,
+} from "../clients/typescript/cli-claims.ts";
+import {
+  HoldfastError,
+  LockLostError,
+  NotAcquiredError,
+  type ProblemBody,
+  parseProblem,
+  sleep,
+} from "../clients/typescript/cli-values.ts";
 import { apiFailure } from "./api-failure.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
 import type { ApiRequest, ApiResponse, HttpClient } from "./http-client.ts";

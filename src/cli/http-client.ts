@@ -4,17 +4,23 @@
 
 import { localEndpoints } from "../api/endpoints.ts";
 import { errorMessageOf } from "../base/error-message.ts";
-import type { ApiRequest, ApiResponse } from "../clients/typescript/attempt.ts";
-import { caFor, tokenFor } from "../clients/typescript/credentials.ts";
-import { formatNoResponse, NoResponse } from "../clients/typescript/request-failures.ts";
-import { createRequests, type RequestsOptions } from "../clients/typescript/requests.ts";
+import {
+  type ApiRequest,
+  type ApiResponse,
+  caFor,
+  createRequests,
+  formatNoResponse,
+  NoResponse,
+  type RequestsOptions,
+  tokenFor,
+} from "../clients/typescript/cli-requests.ts";
 import { type FieldName, mustSucceed, type TypedResponse } from "./api-failure.ts";
 import { CliError, exitCodes, usageError } from "./exit-codes.ts";
 import { age } from "./messages.ts";
 import type { ClientFlags } from "./options.ts";
 import { createOutput } from "./output.ts";
 
-export type { ApiRequest, ApiResponse } from "../clients/typescript/attempt.ts";
+export type { ApiRequest, ApiResponse } from "../clients/typescript/cli-requests.ts";
 
 export type HttpClient = ReturnType<typeof createHttpClient>;
 

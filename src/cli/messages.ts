@@ -14,8 +14,8 @@ import { unreachable } from "../base/assert.ts";
 import { formatDuration } from "../base/duration.ts";
 import { printable } from "../base/printable.ts";
 import { shellQuote } from "../base/shell-quote.ts";
-import type { LeaseEnd, LeaseOver } from "../clients/typescript/lease.ts";
-import { type ProblemBody } from "../clients/typescript/responses.ts";
+import type { LeaseEnd, LeaseOver } from "../clients/typescript/cli-claims.ts";
+import type { ProblemBody } from "../clients/typescript/cli-values.ts";
 
 /**
  * The `sessionRef` shared by all Redis keys. This session cannot be inspected or ended. A key's holder is

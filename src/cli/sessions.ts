@@ -2,13 +2,16 @@
 
 import { printable } from "../base/printable.ts";
 import { shellQuote } from "../base/shell-quote.ts";
-import { createClaims } from "../clients/typescript/claims.ts";
-import { createElapsedClock, type ElapsedClock } from "../clients/typescript/elapsed-clock.ts";
-import { RefusedError } from "../clients/typescript/errors.ts";
-import { machineHost } from "../clients/typescript/host.ts";
-import type { LeaseOver } from "../clients/typescript/lease.ts";
-import { parseProblem } from "../clients/typescript/responses.ts";
-import { type BaseSessionOptions, ClientSession } from "../clients/typescript/session.ts";
+import {
+  type BaseSessionOptions,
+  ClientSession,
+  createClaims,
+  createElapsedClock,
+  type ElapsedClock,
+  type LeaseOver,
+} from "../clients/typescript/cli-claims.ts";
+import { machineHost } from "../clients/typescript/cli-requests.ts";
+import { parseProblem, RefusedError } from "../clients/typescript/cli-values.ts";
 import { rejectionFailure } from "./api-failure.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
 import { type HttpClient, withOutageAdvice } from "./http-client.ts";

@@ -37,6 +37,11 @@ const groups: Readonly<Record<string, readonly string[]>> = {
   cli: ["base", "api", "core", "server", "clients", "bridges"],
 };
 
+/** The only modules of the client library that the CLI may import. */
+const clientInterface = ["cli-values", "cli-requests", "cli-claims", "holdfast"].map(
+  (name) => `clients/typescript/${name}.ts`,
+);
+
 const layers: Readonly<Record<string, Layer>> = {
   base: {
     pure: true,
@@ -203,7 +208,7 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   "cli/mcp": {
     pure: false,
-    imports: ["api", "base", "clients/typescript"],
+    imports: ["api", "base", ...clientInterface],
     packages: ["node:"],
   },
   cli: {
@@ -213,7 +218,7 @@ const layers: Readonly<Record<string, Layer>> = {
       "api",
       "server/snapshots/backup-file.ts",
       "server/certs",
-      "clients/typescript",
+      ...clientInterface,
       "server/config",
       "cli/mcp",
       "bridges/opentofu/bridge.ts",

@@ -5,11 +5,9 @@
  */
 import type { ResourceView } from "../../api/types.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import { untilAborted } from "../../clients/typescript/abort.ts";
-import { endClaim } from "../../clients/typescript/long-poll.ts";
-import { ownerOf } from "../../clients/typescript/named-session.ts";
-import { isOnlyPermits, wantedName } from "../../clients/typescript/resources.ts";
-import type { ClientSession } from "../../clients/typescript/session.ts";
+import { type ClientSession, endClaim } from "../../clients/typescript/cli-claims.ts";
+import { ownerOf } from "../../clients/typescript/cli-requests.ts";
+import { isOnlyPermits, untilAborted, wantedName } from "../../clients/typescript/cli-values.ts";
 import { apiFailure } from "../api-failure.ts";
 import { ClaimFile } from "../claim-file.ts";
 import { abandon, claim, type HeldClaim, outlivesCommand, releaseMsMax, WaitDeadline } from "../claims.ts";

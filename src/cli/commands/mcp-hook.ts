@@ -8,10 +8,13 @@ import { existsSync } from "node:fs";
 import { resolve, sep } from "node:path";
 import type { HolderView, SessionView } from "../../api/types.ts";
 import { formatDuration } from "../../base/duration.ts";
-import type { ApiRequest, ApiResponse } from "../../clients/typescript/attempt.ts";
-import { defaultLabel } from "../../clients/typescript/default-label.ts";
-import { closeNamed } from "../../clients/typescript/named-session.ts";
-import { viewOf } from "../../clients/typescript/responses.ts";
+import {
+  type ApiRequest,
+  type ApiResponse,
+  closeNamed,
+  defaultLabel,
+} from "../../clients/typescript/cli-requests.ts";
+import { viewOf } from "../../clients/typescript/cli-values.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";

@@ -2,8 +2,9 @@
  * `holdfast mcp`: locks for coding agents. The agent's MCP client starts this command and talks to it over
  * stdio. The locks live as long as this process.
  */
-import { sleep } from "../../clients/typescript/abort.ts";
-import { defaultLabel } from "../../clients/typescript/default-label.ts";
+
+import { defaultLabel } from "../../clients/typescript/cli-requests.ts";
+import { sleep } from "../../clients/typescript/cli-values.ts";
 import { createHoldfast } from "../../clients/typescript/holdfast.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";

@@ -4,9 +4,8 @@
  */
 
 import type { ChangesView } from "../../api/types.ts";
-import { deriveController, sleep } from "../../clients/typescript/abort.ts";
-import { type LongPollGet, pollChanges } from "../../clients/typescript/changes.ts";
-import { viewOf } from "../../clients/typescript/responses.ts";
+import { type LongPollGet, pollChanges } from "../../clients/typescript/cli-requests.ts";
+import { deriveController, sleep, viewOf } from "../../clients/typescript/cli-values.ts";
 import type { Online } from "../declare.ts";
 import { watchKeys } from "../dev/keys.ts";
 import { asFailure, exitCodes, usageError } from "../exit-codes.ts";

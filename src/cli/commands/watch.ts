@@ -1,10 +1,13 @@
 /** `holdfast watch`: prints changes to locks and semaphores until it is stopped or stdout is closed. */
 
 import type { ChangesView } from "../../api/types.ts";
-import { deriveController } from "../../clients/typescript/abort.ts";
-import { follow, orderedChanges } from "../../clients/typescript/changes.ts";
-import { formatNoResponse, NoResponse } from "../../clients/typescript/request-failures.ts";
-import { type RawResponse, viewOf } from "../../clients/typescript/responses.ts";
+import {
+  follow,
+  formatNoResponse,
+  NoResponse,
+  orderedChanges,
+} from "../../clients/typescript/cli-requests.ts";
+import { deriveController, type RawResponse, viewOf } from "../../clients/typescript/cli-values.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { exitCodes } from "../exit-codes.ts";

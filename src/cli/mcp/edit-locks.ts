@@ -5,12 +5,16 @@
  */
 
 import type { SessionView } from "../../api/types.ts";
-import type { ApiRequest, ApiResponse } from "../../clients/typescript/attempt.ts";
-import { createClaims } from "../../clients/typescript/claims.ts";
-import { RefusedError } from "../../clients/typescript/errors.ts";
-import { machineHost, randomHex } from "../../clients/typescript/host.ts";
-import { closeNamed, namedSessionId } from "../../clients/typescript/named-session.ts";
-import { problemOf, viewOf } from "../../clients/typescript/responses.ts";
+import { createClaims } from "../../clients/typescript/cli-claims.ts";
+import {
+  type ApiRequest,
+  type ApiResponse,
+  closeNamed,
+  machineHost,
+  namedSessionId,
+  randomHex,
+} from "../../clients/typescript/cli-requests.ts";
+import { problemOf, RefusedError, viewOf } from "../../clients/typescript/cli-values.ts";
 import type { HolderLookup, ResourceStatus } from "./holders.ts";
 import type { AgentResource } from "./lock-names.ts";
 

@@ -5,9 +5,13 @@
  * granted, the claim stays queued in the background for a while.
  */
 import type { HolderView } from "../../api/types.ts";
-import { untilAborted } from "../../clients/typescript/abort.ts";
-import { ClosedError, LockLostError, NotAcquiredError } from "../../clients/typescript/errors.ts";
-import type { Lock } from "../../clients/typescript/hold.ts";
+import type { Lock } from "../../clients/typescript/cli-claims.ts";
+import {
+  ClosedError,
+  LockLostError,
+  NotAcquiredError,
+  untilAborted,
+} from "../../clients/typescript/cli-values.ts";
 import type { Holdfast } from "../../clients/typescript/holdfast.ts";
 import type { AgentResource } from "./lock-names.ts";
 import { quoted } from "./quoting.ts";

@@ -6,10 +6,14 @@
 import { basename } from "node:path";
 import type { HeldClaimView, WaitingClaimView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
-import { deriveController } from "../../clients/typescript/abort.ts";
-import { isOnlyPermits, requestedResources } from "../../clients/typescript/resources.ts";
-import { isInvalidField, parseProblem } from "../../clients/typescript/responses.ts";
-import type { ClientSession } from "../../clients/typescript/session.ts";
+import type { ClientSession } from "../../clients/typescript/cli-claims.ts";
+import {
+  deriveController,
+  isInvalidField,
+  isOnlyPermits,
+  parseProblem,
+  requestedResources,
+} from "../../clients/typescript/cli-values.ts";
 import {
   abandon,
   type ClaimRequest,

@@ -6,10 +6,8 @@
 import { unreachable } from "../../base/assert.ts";
 import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import { sleep } from "../../clients/typescript/abort.ts";
-import { recordJob } from "../../clients/typescript/jobs.ts";
-import { endClaim } from "../../clients/typescript/long-poll.ts";
-import type { ClientSession } from "../../clients/typescript/session.ts";
+import { type ClientSession, endClaim, recordJob } from "../../clients/typescript/cli-claims.ts";
+import { sleep } from "../../clients/typescript/cli-values.ts";
 import { type HeldClaim, outlivesCommand } from "../claims.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { age, formatNoteLine } from "../messages.ts";

@@ -6,12 +6,8 @@
 
 import { isClaimId } from "../../api/names.ts";
 import type { ClaimView, HeldClaimView } from "../../api/types.ts";
-import { holdOfOwner } from "../../clients/typescript/acquire.ts";
-import { hasResource } from "../../clients/typescript/hold.ts";
-import { getClaim } from "../../clients/typescript/long-poll.ts";
-import { namesIn, resourcesIn } from "../../clients/typescript/resources.ts";
-import { parseProblem } from "../../clients/typescript/responses.ts";
-import { isScopedClaim } from "../../clients/typescript/session.ts";
+import { getClaim, hasResource, holdOfOwner, isScopedClaim } from "../../clients/typescript/cli-claims.ts";
+import { namesIn, parseProblem, resourcesIn } from "../../clients/typescript/cli-values.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { type ClaimRequest, claim, type HeldClaim } from "../claims.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";

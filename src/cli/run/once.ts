@@ -6,9 +6,13 @@ import { guardNameOf } from "../../api/names.ts";
 import type { HeldClaimView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import type { Hold } from "../../clients/typescript/hold.ts";
-import { checkJob, type Job, type JobHold } from "../../clients/typescript/jobs.ts";
-import type { ClientSession } from "../../clients/typescript/session.ts";
+import {
+  type ClientSession,
+  checkJob,
+  type Hold,
+  type Job,
+  type JobHold,
+} from "../../clients/typescript/cli-claims.ts";
 import { apiFailure } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";

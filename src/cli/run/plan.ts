@@ -7,9 +7,8 @@
 import { utf8Length } from "../../api/names.ts";
 import { unreachable } from "../../base/assert.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import type { Job } from "../../clients/typescript/jobs.ts";
-import type { ClaimStatus } from "../../clients/typescript/lease.ts";
-import { type RequestedResources, wantedName } from "../../clients/typescript/resources.ts";
+import type { ClaimStatus, Job } from "../../clients/typescript/cli-claims.ts";
+import { type RequestedResources, wantedName } from "../../clients/typescript/cli-values.ts";
 import { type CliFailure, exitCodes, usageError } from "../exit-codes.ts";
 import { checkTarget, lockNameOf, noteOf, type TargetOptions, wantedOf } from "../operands.ts";
 import type { ClientFlags } from "../options.ts";

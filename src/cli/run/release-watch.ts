@@ -4,10 +4,8 @@
  */
 
 import type { ClaimView } from "../../api/types.ts";
-import type { ClaimStatus } from "../../clients/typescript/lease.ts";
-import { getClaim } from "../../clients/typescript/long-poll.ts";
-import { viewOf } from "../../clients/typescript/responses.ts";
-import type { ClientSession } from "../../clients/typescript/session.ts";
+import { type ClaimStatus, type ClientSession, getClaim } from "../../clients/typescript/cli-claims.ts";
+import { viewOf } from "../../clients/typescript/cli-values.ts";
 import type { HttpClient } from "../http-client.ts";
 
 export class ReleaseWatch {

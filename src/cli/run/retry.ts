@@ -3,9 +3,8 @@
  * the job as done.
  */
 
-import { sleep } from "../../clients/typescript/abort.ts";
-import { problemOf } from "../../clients/typescript/responses.ts";
-import type { ClientSession } from "../../clients/typescript/session.ts";
+import type { ClientSession } from "../../clients/typescript/cli-claims.ts";
+import { problemOf, sleep } from "../../clients/typescript/cli-values.ts";
 import { detailOf } from "../api-failure.ts";
 import { CliError } from "../exit-codes.ts";
 import type { ApiResponse } from "../http-client.ts";

@@ -6,11 +6,14 @@
 
 import { randomBytes } from "node:crypto";
 import type { ClusterView, SessionView } from "../../api/types.ts";
-import type { ClaimStatus } from "../../clients/typescript/lease.ts";
-import { ownerOf } from "../../clients/typescript/named-session.ts";
-import { isOnlyPermits, type RequestedResources } from "../../clients/typescript/resources.ts";
-import { parseProblem, viewOf } from "../../clients/typescript/responses.ts";
-import type { ClientSession } from "../../clients/typescript/session.ts";
+import type { ClaimStatus, ClientSession } from "../../clients/typescript/cli-claims.ts";
+import { ownerOf } from "../../clients/typescript/cli-requests.ts";
+import {
+  isOnlyPermits,
+  parseProblem,
+  type RequestedResources,
+  viewOf,
+} from "../../clients/typescript/cli-values.ts";
 import { type HeldClaim } from "../claims.ts";
 import { CliError, type CliFailure, exitCodes } from "../exit-codes.ts";
 import type { HttpClient } from "../http-client.ts";

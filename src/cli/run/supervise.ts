@@ -10,9 +10,14 @@
  */
 
 import { printable } from "../../base/printable.ts";
-import type { Hold } from "../../clients/typescript/hold.ts";
-import type { ClaimStatus, LeaseEnd, LeaseOver, Revoke } from "../../clients/typescript/lease.ts";
-import type { ClientSession } from "../../clients/typescript/session.ts";
+import type {
+  ClaimStatus,
+  ClientSession,
+  Hold,
+  LeaseEnd,
+  LeaseOver,
+  Revoke,
+} from "../../clients/typescript/cli-claims.ts";
 import { age, formatLeaseLoss } from "../messages.ts";
 import type { ForwardedSignal, RunSignals } from "../signals.ts";
 import type { ChildEnd, ChildGroup, Witness } from "./child-group.ts";

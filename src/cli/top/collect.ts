@@ -6,8 +6,8 @@
  */
 import { setMaxListeners } from "node:events";
 import type { ClusterView, ListView, LockView, MemberView, SemaphoreView } from "../../api/types.ts";
-import { deriveController } from "../../clients/typescript/abort.ts";
-import { exchange } from "../../clients/typescript/http.ts";
+import { exchange } from "../../clients/typescript/cli-requests.ts";
+import { deriveController } from "../../clients/typescript/cli-values.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { fetchLeaderView, hasCounts } from "../commands/cluster.ts";
 import { CliError } from "../exit-codes.ts";

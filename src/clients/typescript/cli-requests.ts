@@ -1,0 +1,14 @@
+/**
+ * The library's interface to the CLI: sending requests to a cluster.
+ * The CLI imports only the three `cli-*` modules and the public client, and each command loads only what it needs.
+ */
+export type { ApiRequest, ApiResponse } from "./attempt.ts";
+export { follow, type LongPollGet, orderedChanges, pollChanges } from "./changes.ts";
+export { caFor, tokenFor } from "./credentials.ts";
+export { defaultLabel } from "./default-label.ts";
+export { hostTrusting, machineHost, randomHex } from "./host.ts";
+export { exchange, open, readResponse } from "./http.ts";
+export { closeNamed, namedSessionId, ownerOf } from "./named-session.ts";
+export { writeNote } from "./notes.ts";
+export { formatNoResponse, NoResponse } from "./request-failures.ts";
+export { createRequests, type RequestsOptions } from "./requests.ts";
