@@ -20,6 +20,7 @@ const started = [
   "cli/main.ts",
   "clients/typescript/renewal-thread.ts",
   "cli/doctor/store-child.ts",
+  "cli/run/watchdog-main.ts",
   "server/snapshots/snapshot-main.ts",
 ];
 

@@ -9,14 +9,6 @@ import {
   planRun,
   spawnExitCode,
 } from "../../src/cli/run/plan.ts";
-import {
-  isGroupGone,
-  livingIn,
-  membersOf,
-  parsePs,
-  parseStat,
-  readProcesses,
-} from "../../src/cli/run/processes.ts";
 import { isOfEndedRun } from "../../src/cli/run/session.ts";
 import { endSignals, forwardedSignals, parseSignal } from "../../src/cli/signals.ts";
 import type { ClaimStatus } from "../../src/clients/typescript/lease.ts";
@@ -212,87 +204,5 @@ describe("the SIGKILL deadline for the command's process group", () => {
       signalAtMs: 800,
       killAtMs: 1800,
     });
-  });
-});
-
-describe("a command's processes", () => {
-  const row = (pid: number, ppid: number, pgid: number, isZombie = false) => ({ pid, ppid, pgid, isZombie });
-  /**
-   * A shell (1000) started `holdfast run` (10) and the next pipeline stage (11) as one job. The run started
-   * the command (20).
-   */
-  const job = [row(1000, 1, 1000), row(10, 1000, 10), row(11, 1000, 10), row(20, 10, 10)];
-  const of = { child: 20, pgid: 10, self: 10, before: new Set([10, 11]) };
-
-  test("include its descendants in any process group", () => {
-    const rows = [...job, row(21, 20, 10), row(22, 21, 22), row(23, 22, 22)];
-
-    expect(membersOf(rows, of)).toEqual([20, 21, 22, 23]);
-  });
-
-  test("include its orphans, but not processes started by other pipeline stages", () => {
-    const rows = [...job, row(30, 1, 10), row(31, 30, 31), row(40, 11, 10), row(50, 1, 50)];
-
-    expect(membersOf(rows, of)).toEqual([20, 30, 31]);
-  });
-
-  test("exclude a zombie but include its children", () => {
-    const rows = [...job.slice(0, 3), row(20, 10, 10, true), row(21, 20, 10)];
-
-    expect(membersOf(rows, of)).toEqual([21]);
-  });
-
-  test("are reported as an empty list once all of them have exited", () => {
-    expect(membersOf(job.slice(0, 3), of)).toEqual([]);
-  });
-
-  test("are the live members of its process group if the command has its own group", () => {
-    expect(livingIn([row(5, 1, 5, true), row(6, 5, 5), row(7, 5, 7)], 5)).toEqual([6]);
-  });
-
-  test.each([
-    ["the kernel reports no such group", "no-process", [row(6, 1, 5)], true],
-    ["one member is alive", "sent", [row(1, 0, 1), row(5, 1, 5, true), row(6, 1, 5)], false],
-    ["all members are unreaped zombies", "sent", [row(1, 0, 1), row(5, 1, 5, true)], true],
-    ["all members are zombies of another user", "refused", [row(1, 0, 1), row(5, 1, 5, true)], true],
-    ["/proc hides another user's processes", "refused", [row(10, 9, 10)], false],
-    ["/proc hides a process that can be signaled", "sent", [row(10, 9, 10)], false],
-    ["/proc hides the parent of a zombie", "sent", [row(6, 5, 5, true)], false],
-    ["the process table is unavailable", "sent", undefined, false],
-  ] as const)("are correctly classified as exited or running when %s", (_, killResult, rows, isGone) => {
-    expect(isGroupGone(killResult, rows, 5)).toBe(isGone);
-  });
-});
-
-describe("the process table", () => {
-  test("is parsed from /proc even if a process name contains spaces and parentheses", () => {
-    expect(parseStat("12 (a) b (c) Z) S 3 4 4 0 -1\n")).toEqual({
-      pid: 12,
-      ppid: 3,
-      pgid: 4,
-      isZombie: false,
-    });
-    expect(parseStat("12 (x) Z 3 4 4\n")).toMatchObject({ isZombie: true });
-    expect(parseStat("")).toBeUndefined();
-  });
-
-  test("lists a process as alive if only its main thread has exited", () => {
-    const stat = (threads: number) =>
-      `12 (x) Z 3 4 4 0 -1 4227148 64 0 0 0 0 0 0 0 20 0 ${threads} 0 8671 0 0\n`;
-
-    expect(parseStat(stat(2))).toMatchObject({ isZombie: false });
-    expect(parseStat(stat(1))).toMatchObject({ isZombie: true });
-    expect(parsePs("12 1 12 Zl\n13 1 12 Z\n")).toMatchObject([{ isZombie: false }, { isZombie: true }]);
-  });
-
-  test("is parsed from ps output", () => {
-    expect(parsePs("    1     0     1 Ss\n  12     1    12 Z+\n\n")).toEqual([
-      { pid: 1, ppid: 0, pgid: 1, isZombie: false },
-      { pid: 12, ppid: 1, pgid: 12, isZombie: true },
-    ]);
-  });
-
-  test("includes the current process", () => {
-    expect(readProcesses()?.find(({ pid }) => pid === process.pid)).toMatchObject({ ppid: process.ppid });
   });
 });

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { formatWaiting } from "../../src/cli/messages.ts";
-import { programOf } from "../../src/cli/run/processes.ts";
+import { processTable } from "../../src/cli/run/processes.ts";
 import { agedBy, remind } from "../../src/cli/run/report.ts";
 
 beforeEach(() => void vi.useFakeTimers());
@@ -57,6 +57,6 @@ test("the waiting message distinguishes a waiter ahead in the queue from a holde
 });
 
 test("programOf returns a process's program name, or undefined if the process has exited", () => {
-  expect(programOf(process.pid)).toMatch(/\w/);
-  expect(programOf(2 ** 30)).toBeUndefined();
+  expect(processTable.programOf(process.pid)).toMatch(/\w/);
+  expect(processTable.programOf(2 ** 30)).toBeUndefined();
 });

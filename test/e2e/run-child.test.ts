@@ -6,11 +6,11 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { programOf, readProcesses } from "../../src/cli/run/processes.ts";
+import { processTable } from "../../src/cli/run/processes.ts";
 import { type CliResult } from "../cli/process.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
-import { until } from "../support/wait.ts";
+import { pause, until } from "../support/wait.ts";
 import {
   createTools,
   eventNames,
@@ -47,7 +47,7 @@ const printIds = 'echo "session $HOLDFAST_SESSION"; echo "pids $$"';
  * stops a unit.
  */
 function signalAll(pid: number, signalName: NodeJS.Signals): void {
-  const rows = readProcesses() ?? [];
+  const rows = processTable.list();
   const children = rows.filter(({ ppid }) => ppid === pid).map((child) => child.pid);
   const others = rows.filter(({ pgid }) => children.includes(pgid)).map((row) => row.pid);
   for (const each of [pid, ...others]) {
@@ -59,11 +59,17 @@ function signalAll(pid: number, signalName: NodeJS.Signals): void {
   }
 }
 
-/** Returns the PID of a run's witness process, which detects signals sent to all of the run's processes. */
-function witnessOf(run: number): number | undefined {
-  return (readProcesses() ?? []).find(
-    ({ ppid, pid, isZombie }) => ppid === run && !isZombie && programOf(pid) === "cat",
-  )?.pid;
+function watchdogOf(run: number): number | undefined {
+  const { stdout } = spawnSync("pgrep", ["-P", String(run), "-f", "holdfast-watchdog"], { encoding: "utf8" });
+  return Number(stdout) || undefined;
+}
+
+/** Terminates the run's watchdog, and waits for the next one. */
+async function replaceWatchdog(run: number): Promise<void> {
+  await until(() => watchdogOf(run) !== undefined);
+  const first = watchdogOf(run) as number;
+  signal(first, "SIGTERM");
+  await until(() => (watchdogOf(run) ?? first) !== first);
 }
 
 async function sessionOf(running: ReturnType<typeof run>): Promise<string> {
@@ -184,8 +190,12 @@ describe("`holdfast run`", () => {
     const [pid = 0] = await pidsAfter(running, "pids");
     const runPid = running.child.pid ?? 0;
 
+    await waitForRunEvent(running, "started");
+    // A run always forwards a signal that arrives while its command is starting.
+    await pause(100);
+
     for (let i = 1; i <= 2; i++) {
-      await until(() => witnessOf(runPid) !== undefined);
+      await until(() => watchdogOf(runPid) !== undefined);
       signalAll(runPid, "SIGTERM");
       await running.waitForOutput("stdout", new RegExp(`^got ${i}$`, "m"));
     }
@@ -196,15 +206,12 @@ describe("`holdfast run`", () => {
     expect(result.code).toBe(2);
   });
 
-  test("still forwards a signal after an earlier one was sent only to its signal-witness helper process", async () => {
+  test("still forwards a signal after an earlier one was sent only to its watchdog", async () => {
     const running = run([name(), "-c", `trap 'echo got; exit 3' TERM; echo "pids $$"; ${forever}`]);
     await pidsAfter(running, "pids");
     await waitForRunEvent(running, "started");
     const { pid = 0 } = running.child;
-    await until(() => witnessOf(pid) !== undefined);
-    signal(witnessOf(pid) ?? 0, "SIGTERM");
-    await until(() => witnessOf(pid) === undefined);
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await replaceWatchdog(pid);
 
     running.child.kill("SIGTERM");
 
@@ -402,5 +409,46 @@ ctypes.CDLL(None).syscall(60 if os.uname().machine == "x86_64" else 93, 0)`;
     running.child.kill("SIGTERM");
     await waitForExit(pid);
     expect((await running.ended).code).not.toBe(0);
+  });
+});
+
+describe("if `holdfast run` is killed", () => {
+  test("its command gets the --on-lost signal and time to clean up, even from a replaced watchdog", async () => {
+    const script = `trap 'sleep 0.3; echo cleaned; exit' USR1; echo "pids $$"; ${forever}`;
+    const running = run([name(), "--on-lost", "USR1", "--grace", "1m", "-c", script]);
+    await pidsAfter(running, "pids");
+    await replaceWatchdog(running.pid);
+    // The new watchdog gets its orders right after it is spawned.
+    await pause(200);
+
+    running.child.kill("SIGKILL");
+
+    expect((await running.ended).stdout).toContain("cleaned\n");
+  });
+
+  test("a command that ignores the signal has stopped when the next holder starts, despite a long --grace", async () => {
+    const lockName = name();
+    const script = `trap '' TERM; timeout 1000 sh -c 'trap "" TERM; echo "pids $PPID $$"; ${forever}'`;
+    const running = runShort([lockName, "--grace", "1m", "-c", script]);
+    const pids = await pidsAfter(running, "pids");
+
+    running.child.kill("SIGKILL");
+    await waitForRunEvent(run([lockName, "--", "true"]), "acquired");
+
+    expect(pids.map(isRunning)).toEqual([false, false]);
+  });
+
+  test("a process that it had detached keeps running", async () => {
+    const detach = `setsid -f sh -c 'echo "daemon $$"; exec sleep 1000 > /dev/null 2>&1'`;
+    const running = run([name(), "-c", `${detach}; echo "pids $$"; exec sleep 1000`]);
+    const [daemon = 0] = await pidsAfter(running, "daemon");
+    const [pid = 0] = await pidsAfter(running, "pids");
+    // Until the watchdog knows the command's PID, it terminates every process that has the marker.
+    await waitForRunEvent(running, "started");
+
+    running.child.kill("SIGKILL");
+    await waitForExit(pid);
+
+    expect(isRunning(daemon)).toBe(true);
   });
 });

@@ -5,6 +5,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { commandLine, type RunningProcess, run as runProgram } from "../cli/process.ts";
 import type { Cluster } from "../support/cluster.ts";
+import { pause } from "../support/wait.ts";
 import { createTools, eventNames, eventOf, startShortCluster, waitForRunEvent } from "./run-harness.ts";
 
 let cluster: Cluster;
@@ -84,7 +85,6 @@ test("a run blocked by a killed nested run reports the leftover claim, and proce
   const killed = await enter([db], outer.environment);
   const { HOLDFAST_CLAIM: claimId = "" } = (await killed.inside()).environment;
   killed.running.child.kill("SIGKILL");
-  killed.running.child.stdin?.end();
   const step = run([db, "--as", as, "--", "true"]);
   await waitForRunEvent(step, "waiting");
 
@@ -152,4 +152,19 @@ test("`holdfast note --lock` writes a note on a lock held by an outer run", asyn
 
   expect(ran.code).toBe(0);
   expect([(await tools.lock(outer))["note"], (await tools.lock(inner))["note"]]).toEqual(["x", undefined]);
+});
+
+test("a signal that the outer run forwards reaches a nested run's command once", async () => {
+  const script = "n=0; trap 'n=$((n + 1))' TERM; trap 'exit $n' USR1; echo $$; while :; do sleep 0.05; done";
+  const outer = run([name(), "-c", `exec ${commandLine(["run", "--json", name(), "-c", script])}`]);
+  const pid = Number(await outer.waitForOutput("stdout", /\n/));
+  // A run always forwards a signal that arrives while its command is starting.
+  await outer.waitForOutput("stderr", /"started"[^]*"started"/);
+  await pause(100);
+
+  outer.child.kill("SIGTERM");
+  await outer.waitForOutput("stderr", /"event":"signal"[^]*"event":"signal"/);
+  process.kill(pid, "SIGUSR1");
+
+  expect(await outer.ended).toMatchObject({ code: 1, stderr: expect.stringContaining("not forwarding") });
 });

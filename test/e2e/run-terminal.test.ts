@@ -78,6 +78,16 @@ describe.skipIf(!hasScript)("`holdfast run` on a terminal", () => {
     expect(await lock(lockName)).toMatchObject({ state: "free" });
   });
 
+  test("delivers Ctrl-C to a step in another process group", async () => {
+    const step = `trap "echo interrupted; exit" INT; echo "pids $$"; ${forever}`;
+    const running = onTerminal(name(), "-c", `timeout 1000 sh -c '${step}'; :`);
+    await numbersAfter(running, "pids");
+
+    running.child.stdin?.write("\x03");
+
+    expect((await running.ended).stdout).toContain("interrupted");
+  });
+
   test("terminates the command's descendants, including orphans, when the lock is lost", async () => {
     const script = `echo "session $HOLDFAST_SESSION"; (sleep 1000 & echo "orphan $!"); sleep 1000 & echo "pids $$ $!"; wait`;
     const running = onTerminal(name(), "-c", script);
@@ -95,7 +105,7 @@ describe.skipIf(!hasScript)("`holdfast run` on a terminal", () => {
     const lockName = name();
     const running = onTerminal(lockName, "-c", 'sleep 1000 & echo "pids $!"; exit 3');
     const [background = 0] = await numbersAfter(running, "pids");
-    await running.waitForOutput("stdout", /one process in its group is still running/);
+    await running.waitForOutput("stdout", /one of its processes is still running/);
     expect(await lock(lockName)).toMatchObject({ state: "held" });
 
     // The shell starts background processes with SIGINT ignored, so Ctrl-C has no effect.

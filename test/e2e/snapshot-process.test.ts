@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, expect, it } from "vitest";
-import { readProcesses } from "../../src/cli/run/processes.ts";
+import { processTable } from "../../src/cli/run/processes.ts";
 import { isAlive } from "../cli/process.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { until } from "../support/wait.ts";
@@ -48,7 +48,7 @@ afterAll(() => directory.remove());
 
 /** Returns the PID of the node's snapshot process, which is started through an intermediate shell. */
 function snapshotPidOf(node: number | undefined): number | undefined {
-  const all = readProcesses() ?? [];
+  const all = processTable.list();
   const shell = all.find(({ ppid }) => ppid === node);
   return all.find(({ ppid }) => ppid === shell?.pid)?.pid;
 }
@@ -102,6 +102,6 @@ it("the snapshot process ignores SIGINT and SIGTERM, and exits when the node shu
 
   await until(() => output.includes('"closed"'));
   // An exiting process closes its files shortly before it disappears from the process table.
-  await until(() => readProcesses()?.find((one) => one.pid === pid)?.isZombie ?? true);
+  await until(() => processTable.read(pid)?.isZombie ?? true);
   expect(output).not.toContain("interrupted");
 });

@@ -1,6 +1,6 @@
 /**
  * `holdfast run`: runs a command under a lock or semaphore. Waits for the claim, then starts and supervises
- * the command. Releases the claim once the command's whole process group has exited. See
+ * the command. Releases the claim once all of the command's processes have exited. See
  * docs/reference/run.md for the rules and their rationale.
  */
 
@@ -10,7 +10,7 @@ import type { Invocation } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
 import { Acquisition, type RunParts } from "../run/acquisition.ts";
-import { checkCommand, isOnTerminal, startGroup, startWitness } from "../run/child-group.ts";
+import { checkCommand, isOnTerminal, startChild } from "../run/child.ts";
 import { finish, reportKept } from "../run/finish.ts";
 import { isDue, jobHoldOf } from "../run/once.ts";
 import { exitCodeBeforeStart, planRun, type RunOptions, type RunPlan } from "../run/plan.ts";
@@ -163,8 +163,21 @@ class Run {
     for (const status of [session.statusOf(hold.claimId), guard?.()])
       if (status?.kind === "over") throw sessionLost(status.over);
     const watch = outlivesCommand(ownership) ? new ReleaseWatch(client, session, hold.claimId) : undefined;
-    const isOwnGroup = !isTerminal && !isNested;
-    const group = await startGroup({ file, args, ignored, environment, isOwnGroup });
+    const hasOwnSession = !isTerminal && !isNested;
+    const termination = {
+      signal: `SIG${plan.onLost}`,
+      graceMs: plan.graceMs,
+      leftMs: session.leftMs(),
+    } as const;
+    const group = await startChild({
+      file,
+      args,
+      ignored,
+      environment,
+      hasOwnSession,
+      isNested,
+      termination,
+    });
     this.#isStarted = true;
     report.info("started", `started ${file} (pid ${group.pid})`, { pid: group.pid });
     const supervising = supervise({
@@ -176,7 +189,7 @@ class Run {
       lockDelayMs,
       maxHoldUntilMs,
       isOnTerminal: isTerminal,
-      witness: isOwnGroup ? startWitness() : undefined,
+      isNested,
       signals,
       report,
     });
@@ -190,7 +203,7 @@ class Run {
       : undefined;
     const end = await supervising
       .catch((error: unknown) => {
-        // An error here is a bug in `run`. The lock is no longer being renewed, so the command must not
+        // An error here is a bug in `run`. Nothing supervises the command any longer, so it must not
         // continue.
         group.signal("SIGKILL");
         throw error;

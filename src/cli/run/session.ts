@@ -58,13 +58,13 @@ export async function openRunSession(request: {
 }): Promise<RunSession> {
   const { client, wanted, options, report, signal } = request;
   const { ttl: ttlMs, label, as } = options;
+  const { HOLDFAST_SESSION: sessionId, HOLDFAST_OWNER: inherited } = process.env;
+  let isNested = sessionId !== undefined && inherited !== undefined;
   if (as !== undefined) {
     const name = holderOf(as);
     const session = await openNamed(client, { name, ttlMs, label, signal });
-    return { session, owner: ownerIn(session, wanted, name), isNested: false };
+    return { session, owner: ownerIn(session, wanted, name), isNested };
   }
-  const { HOLDFAST_SESSION: sessionId, HOLDFAST_OWNER: inherited } = process.env;
-  let isNested = sessionId !== undefined && inherited !== undefined;
   if (sessionId !== undefined) {
     const id = sessionIdOf(sessionId, "pass a valid ID");
     const session = await borrow({ client, id, isNested, signal });
@@ -129,8 +129,8 @@ async function borrow(from: {
 
 /**
  * Returns true if the enclosing run has ended, meaning that its session is closed or unknown to the cluster.
- * A run closes its session only after its whole process group has exited, so the caller must be a process
- * that left the group, such as a daemon, and is no longer part of the run. The cluster remembers an ended
+ * A run closes its session only after all of its processes have exited, so the caller must be a process
+ * that has detached, such as a daemon, and is no longer part of the run. The cluster remembers an ended
  * session for an hour by default, and a run that lost its lock terminates its command long before then.
  */
 export function isOfEndedRun({ code, body }: CliFailure): boolean {

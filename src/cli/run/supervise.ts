@@ -1,6 +1,6 @@
 /**
- * Supervises a command that runs under a claim, until the last process in its group exits. Forwards signals.
- * Terminates the group if the claim is lost or is about to reach its maximum hold time. Never releases the
+ * Supervises a command that runs under a claim, until its last process exits. Forwards signals.
+ * Terminates the processes if the claim is lost or is about to reach its maximum hold time. Never releases the
  * claim.
  *
  * All decisions are made in `#check`, which reads the clock first. The deadline is therefore checked before
@@ -20,9 +20,9 @@ import type {
 } from "../../clients/typescript/cli-claims.ts";
 import { age, formatLeaseLoss } from "../messages.ts";
 import type { ForwardedSignal, RunSignals } from "../signals.ts";
-import type { ChildEnd, ChildGroup, Witness } from "./child-group.ts";
+import type { Child, ChildEnd, Termination } from "./child.ts";
 import { killAtMs, maxHoldTimes, type RunPlan } from "./plan.ts";
-import { programOf } from "./processes.ts";
+import { processTable } from "./processes.ts";
 import { type RunReport, remind } from "./report.ts";
 
 /** Why `run` terminated the group. */
@@ -37,7 +37,7 @@ export type EndCause =
   | { readonly kind: "revoked"; readonly note: string };
 
 export interface Supervised {
-  readonly group: ChildGroup;
+  readonly group: Child;
   readonly session: ClientSession;
   /** The hold that protects the command. */
   readonly hold: Hold;
@@ -56,8 +56,7 @@ export interface Supervised {
   readonly maxHoldUntilMs: number;
   /** True if running on a terminal, which sends INT and QUIT directly to its foreground group. */
   readonly isOnTerminal: boolean;
-  /** Undefined if the command is in the process group of `run`. */
-  readonly witness: Witness | undefined;
+  readonly isNested: boolean;
   readonly signals: RunSignals;
   readonly report: RunReport;
 }
@@ -120,10 +119,8 @@ class Supervision {
     signals.forwardTo({
       forward: (signal) => void this.#forward(signal),
       // `run` cannot renew the session while it is suspended, so the command must be suspended too. A
-      // terminal suspends the whole job on its own.
-      stopping: () => {
-        if (!isOnTerminal) group.signal("SIGSTOP");
-      },
+      // terminal suspends the foreground group on its own.
+      stopping: () => (isOnTerminal ? group.signalBackground("SIGSTOP") : group.signal("SIGSTOP")),
       continued: () => this.#continued(),
     });
     void group.ended.then((end) => this.#childEnded(end));
@@ -134,11 +131,12 @@ class Supervision {
       if (this.#child !== undefined && group.isGone()) {
         this.#stopReminders();
         this.#isFinished = true;
-        await this.#parts.witness?.end();
+        await group.watchdog.end();
         return { child: this.#child, cause: this.#ending?.cause, session: this.#session };
       }
       this.#check();
       this.#continueGroup();
+      group.refresh(this.#termination());
       await this.#pause();
     }
   }
@@ -173,6 +171,17 @@ class Supervision {
       }
     }
     if (this.#ending !== undefined && nowMs >= this.#ending.killAtMs) this.#kill();
+  }
+
+  #termination(): Termination {
+    const { hold, plan } = this.#parts;
+    const statuses = [this.#session.statusOf(hold.claimId), ...this.#otherStatuses()];
+    const deadlines = statuses.map((status) =>
+      status.kind === "held" ? status.untilMs : status.knownUntilMs,
+    );
+    const untilMs = Math.min(...deadlines, (this.#ending ?? this.#maxHold)?.killAtMs ?? Infinity);
+    const signal = this.#ending === undefined ? (`SIG${plan.onLost}` as const) : undefined;
+    return { signal, graceMs: plan.graceMs, leftMs: untilMs - this.#session.clock.now() };
   }
 
   #otherStatuses(): readonly ClaimStatus[] {
@@ -282,22 +291,24 @@ class Supervision {
   }
 
   async #forward(signal: ForwardedSignal): Promise<void> {
-    const { group, isOnTerminal, witness, report } = this.#parts;
+    const { group, isOnTerminal, isNested, report } = this.#parts;
     this.#check();
-    // The terminal has already sent this signal to the command, and many programs abort on a second Ctrl-C.
-    // To stop the command from elsewhere, send TERM.
+    // The terminal has already sent this signal to the foreground group, and many programs abort on a second
+    // Ctrl-C. To stop the command from elsewhere, send TERM.
     if (isOnTerminal && (signal === "SIGINT" || signal === "SIGQUIT")) {
+      // Nested runs receive the same Ctrl-C, and leave the other groups to the outermost run.
+      if (!isNested) group.signalBackground(signal);
       // Processes that a shell started in the background ignore both SIGINT and SIGQUIT.
       if (this.#child !== undefined && !group.isGone())
         this.#reportLingering(performance.now() - this.#childEndedAtMs);
       return;
     }
-    if (await witness?.hasGot(group.members()))
-      return report.info(
-        "signal",
-        `${signal} was sent to all processes, including the command; not forwarding it`,
-        { signal },
-      );
+    if (await group.watchdog.wasBroadcast(group.members())) {
+      // A nested run's watchdog shares its process group, so the signal may have been sent only to that group.
+      if (isNested) group.signalBackground(signal);
+      const text = `${signal} was sent to all processes, including the command; not forwarding it`;
+      return report.info("signal", text, { signal });
+    }
     if (this.#isFinished) return;
     report.info("signal", `forwarding ${signal} to the command`, { signal });
     group.signal(signal);
@@ -306,7 +317,9 @@ class Supervision {
   #continued(): void {
     const { group, isOnTerminal } = this.#parts;
     this.#check();
-    if (!isOnTerminal && !this.#isGroupStopped) group.signal("SIGCONT");
+    if (this.#isGroupStopped) return;
+    if (isOnTerminal) group.signalBackground("SIGCONT");
+    else group.signal("SIGCONT");
   }
 
   #childEnded(end: ChildEnd): void {
@@ -317,10 +330,8 @@ class Supervision {
     if (!group.isGone()) {
       const count = Math.max(1, group.members().length);
       const others =
-        count === 1
-          ? "one process in its group is still running"
-          : `${count} processes in its group are still running`;
-      report.info("lingering", `${others}; holding ${hold.name} until the group has exited`, { count });
+        count === 1 ? "one of its processes is still running" : `${count} of its processes are still running`;
+      report.info("lingering", `${others}; holding ${hold.name} until all have exited`, { count });
       this.#stopReminders = remind((passedMs) => this.#reportLingering(passedMs));
     }
     this.#wake();
@@ -329,7 +340,7 @@ class Supervision {
   /** Reports leftover processes even without -v. Otherwise they would make a finished job appear to hang. */
   #reportLingering(passedMs: number): void {
     const { group, hold, report } = this.#parts;
-    const processes = group.members().map((pid) => ({ pid, program: programOf(pid) }));
+    const processes = group.members().map((pid) => ({ pid, program: processTable.programOf(pid) }));
     const named = processes
       .slice(0, 3)
       .map(({ pid, program = "unknown" }) => `${pid} (${printable(program)})`);

@@ -43,7 +43,9 @@ it("the references list every environment variable in the source", () => {
 });
 
 it("the CLI reference lists exactly the environment variables that `holdfast run` sets", () => {
-  expect(matchesIn("src/cli/run", /^ +(HOLDFAST_[A-Z_]+): /gm)).toEqual(Object.keys(runVariables));
+  expect(matchesIn("src/cli/run", /^ +(HOLDFAST_[A-Z_]+): /gm).toSorted()).toEqual(
+    Object.keys(runVariables).sort(),
+  );
 });
 
 it("the error reference lists every `reason` that appears as a literal in the server code", () => {
