@@ -31,7 +31,15 @@ import { sessionLost } from "./sessions.ts";
 export interface ClaimRequest
   extends Pick<
     AcquireRequest,
-    "wanted" | "lockDelayMs" | "maxHoldMs" | "minHoldMs" | "latest" | "latestNumber" | "owner" | "isScoped"
+    | "wanted"
+    | "lockDelayMs"
+    | "maxHoldMs"
+    | "minHoldMs"
+    | "latest"
+    | "latestNumber"
+    | "owner"
+    | "isScoped"
+    | "canChangeOwner"
   > {
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   readonly client: HttpClient;

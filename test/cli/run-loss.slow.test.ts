@@ -633,17 +633,3 @@ test("a nested run releases its claim if the acquire fails with an internal serv
   const released = requests.filter((one) => kindOf(one) === "release");
   expect(released.map(({ url }) => url)).toEqual([`/v1/claims/${claimId}`]);
 });
-
-test("`run` retries an acquire that fails with already-waiting, unless -n is given", async () => {
-  let count = 0;
-  await serve({
-    acquire: () => {
-      if (++count > 1) return { status: 200, body: held };
-      return { status: 409, body: { code: "already-waiting", detail: "One at a time." } };
-    },
-  });
-
-  expect((await runToEnd(runArgs("--", "true"))).code).toBe(0);
-  count = 0;
-  expect((await runToEnd(runArgs("-n", "--", "true"))).code).toBe(75);
-});

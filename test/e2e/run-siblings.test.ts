@@ -168,3 +168,29 @@ test("a signal that the outer run forwards reaches a nested run's command once",
 
   expect(await outer.ended).toMatchObject({ code: 1, stderr: expect.stringContaining("not forwarding") });
 });
+
+test("a nested run gets a free lock while its sibling waits for a busy one", async () => {
+  const busy = name();
+  await tools.hold(busy);
+  const outer = await (await enter([name()])).inside();
+  await waitForRunEvent((await enter([busy], outer.environment)).running, "waiting");
+
+  expect((await runInProcess([name(), "-n", "--", "true"], outer)).code).toBe(0);
+});
+
+test("a nested run that starts over under a new owner has only the rest of its -w", async () => {
+  const db = name();
+  const holder = await tools.hold(db);
+  const outer = await (await enter([name()])).inside();
+  const first = await enter([db], outer.environment);
+  await waitForRunEvent(first.running, "waiting");
+  const second = await enter([db, "-w", "10m"], outer.environment);
+  await waitForRunEvent(second.running, "waiting");
+
+  await holder.release();
+  await first.inside();
+
+  const [{ claimId }] = (await tools.lock(db))["queue"] as [{ readonly claimId: string }];
+  const { body } = await request("GET", `/v1/claims/${claimId}?pollMs=0`);
+  expect(Number(body["waitedMs"]) + Number(body["waitLeftMs"])).toBeLessThan(600_000);
+});

@@ -53,12 +53,15 @@ export async function claimNested(
   // If an enclosing run holds the same lock, use that hold's owner, so that the cluster rejects an upgrade
   // from shared to exclusive as a deadlock.
   const names = namesIn(wanted);
-  const { owner = request.owner } =
-    holds.find((hold) => lockNamesOf(hold).some((name) => names.includes(name))) ?? {};
+  const upgraded = holds.find((hold) => lockNamesOf(hold).some((name) => names.includes(name)));
+  const owner = upgraded?.owner ?? request.owner;
   try {
-    return { ...(await claim({ ...request, owner })), owner };
+    return { ...(await claim({ ...request, owner, canChangeOwner: upgraded === undefined })), owner };
   } catch (error) {
-    if (!isCausedBySibling(error, holds)) throw error;
+    // An owner can wait for only one claim at a time.
+    const isBehindSibling =
+      upgraded === undefined && error instanceof CliError && error.failure.code === "already-waiting";
+    if (!isBehindSibling && !isHeldBySibling(error, holds)) throw error;
     const own = newOwner();
     return { ...(await claim({ ...request, owner: own })), owner: own };
   }
@@ -84,7 +87,7 @@ function coverOf({ session, wanted }: ClaimRequest, { holds, sentAtMs }: Enclosi
  * Returns true if the claim was rejected only because of a sibling run's hold. Sibling runs share an owner,
  * so the cluster treats them as one thread that would wait for itself.
  */
-function isCausedBySibling(error: unknown, enclosing: readonly HeldClaimView[]): boolean {
+function isHeldBySibling(error: unknown, enclosing: readonly HeldClaimView[]): boolean {
   if (!(error instanceof CliError)) return false;
   const { code, body } = error.failure;
   if (code !== "already-held" && code !== "deadlock") return false;

@@ -26,6 +26,8 @@ export interface AcquireRequest {
    * the lock.
    */
   readonly sharesOwner?: boolean;
+  /** True if the caller can retry under a new owner, and so need not poll while its owner is waiting. */
+  readonly canChangeOwner?: boolean;
   /**
    * True if the permits belong to this process rather than to its named holder. They are then freed when the
    * process releases them, instead of when the named holder's session ends.

@@ -134,7 +134,8 @@ async function afterDenial(
     case "already-held":
       return afterAlreadyHeld(call, session, denial.claim, sentAtMs);
     case "already-waiting":
-      return request.sharesOwner === true && leftMsOf(call) > 0 ? retryAfter(call, ownerBusyPauseMs) : "fail";
+      if (request.sharesOwner !== true || request.canChangeOwner === true) return "fail";
+      return leftMsOf(call) > 0 ? retryAfter(call, ownerBusyPauseMs) : "fail";
     case "final":
       return "fail";
     default:
