@@ -194,3 +194,14 @@ test("a nested run that starts over under a new owner has only the rest of its -
   const { body } = await request("GET", `/v1/claims/${claimId}?pollMs=0`);
   expect(Number(body["waitedMs"]) + Number(body["waitLeftMs"])).toBeLessThan(600_000);
 });
+
+test("a nested run for permits passes on the enclosing lock's note, and one for a lock does not", async () => {
+  const outer = name();
+  const inner = (...flags: string[]) =>
+    commandLine(["run", name(), ...flags, "-c", 'echo "[$HOLDFAST_NOTE]"']);
+  await run([outer, "-c", commandLine(["note", "5000"])]).ended;
+
+  const ran = await run([outer, "-c", `${inner("--permits", "1", "--capacity", "3")}; ${inner()}`]).ended;
+
+  expect(ran.stdout).toBe("[5000]\n[]\n");
+});

@@ -185,7 +185,8 @@ export function childEnvironment(
     HOLDFAST_SEQUENCERS: names.length === 1 ? undefined : names.map((each) => sequencers[each]).join(" "),
     HOLDFAST_SLOT: hold.slots[0]?.toString(),
     HOLDFAST_SLOTS: hold.slots.length === 0 ? undefined : hold.slots.join(","),
-    HOLDFAST_NOTE: lock?.note ?? "",
+    // A semaphore has no note, so the enclosing lock's is passed on.
+    HOLDFAST_NOTE: (lock === undefined ? inherited["HOLDFAST_NOTE"] : lock.note) ?? "",
     HOLDFAST_CLAIM: hold.claimId,
     HOLDFAST_CLAIMS: claimIds.join(" "),
     HOLDFAST_SESSION: session.id,

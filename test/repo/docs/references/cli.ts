@@ -18,7 +18,8 @@ export const runVariables = {
   HOLDFAST_SEQUENCERS: "With `--also`: all sequencers, separated by spaces.",
   HOLDFAST_SLOT: "With `--slots`: the first slot number.",
   HOLDFAST_SLOTS: "With `--slots`: all slot numbers, such as `0,3`.",
-  HOLDFAST_NOTE: "The lock's note at the time of the grant, or empty.",
+  HOLDFAST_NOTE:
+    "The lock's note at the time of the grant, or empty. A run for permits passes on the enclosing run's.",
   HOLDFAST_CLAIM: "The claim ID.",
   HOLDFAST_CLAIMS: "The claim IDs of all enclosing runs, separated by spaces. Nested runs need it.",
   HOLDFAST_RUNS: "Random markers by which this run and enclosing runs recognize their processes.",
