@@ -45,8 +45,16 @@ export interface ApiResponse extends RawResponse {
 }
 
 export type Attempt =
-  /** `term` is the Raft term of the node, or NaN if the response does not report it. */
-  | { readonly kind: "response"; readonly response: ApiResponse; readonly term: number }
+  /**
+   * `term` is the Raft term of the node, or NaN if the response does not report it. `node` is the node's ID,
+   * which is empty on a WebSocket.
+   */
+  | {
+      readonly kind: "response";
+      readonly response: ApiResponse;
+      readonly term: number;
+      readonly node: string;
+    }
   /** 307: another node is the leader, and the request had no effect. */
   | { readonly kind: "redirect"; readonly origin: string }
   | { readonly kind: "failure"; readonly failure: AttemptFailure };
@@ -217,6 +225,7 @@ function classify(origin: string, received: ClientHttpResponse): Attempt {
     kind: "response",
     response: toApiResponse(received, body),
     term: Number(headers["holdfast-term"]),
+    node: String(headers["holdfast-node"]),
   };
 }
 

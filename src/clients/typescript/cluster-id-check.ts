@@ -3,8 +3,8 @@
  * production, two processes could hold the same lock in different clusters.
  */
 import type { ClusterView } from "../../api/types.ts";
-import { type AttemptFailure, attempt } from "./attempt.ts";
-import type { ClientHost } from "./host.ts";
+import type { AttemptFailure } from "./attempt.ts";
+import type { NodeIds } from "./node-ids.ts";
 import { viewOf } from "./responses.ts";
 
 const queryMsMax = 2_000;
@@ -20,19 +20,14 @@ interface EndpointCluster {
  * with undefined once all endpoints have responded or failed.
  */
 export function findOtherCluster(
-  host: ClientHost,
+  nodes: NodeIds,
   endpoints: readonly string[],
 ): Promise<AttemptFailure | undefined> {
   if (endpoints.length < 2) return Promise.resolve(undefined);
-  // Use plain HTTP, because a follower would redirect a WebSocket to the leader.
-  const request = { method: "GET", path: "/v1/cluster", isDirect: true } as const;
   let first: EndpointCluster | undefined;
   return new Promise((resolve) => {
     const query = async (origin: string): Promise<void> => {
-      const result = await attempt(host, origin, request, {
-        timeoutMs: queryMsMax,
-        onQueued: () => undefined,
-      });
+      const result = await nodes.query(origin, queryMsMax);
       const { clusterId, name } = (result.kind === "response" && viewOf<ClusterView>(result.response)) || {};
       if (typeof clusterId !== "string") return;
       first ??= { clusterId, name, origin };

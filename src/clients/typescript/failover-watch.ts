@@ -4,12 +4,12 @@
  * keeps one long poll open to another node. That node responds when it learns of a leader with a higher term,
  * or when the follower that the client is using becomes unresponsive.
  */
-import { nodeUrl } from "../../api/endpoints.ts";
 import { isSilentFollower } from "../../api/silence.ts";
-import type { ClusterView, MemberView } from "../../api/types.ts";
+import type { ClusterView } from "../../api/types.ts";
 import { sleep } from "./abort.ts";
 import { type Attempt, attempt } from "./attempt.ts";
 import type { ClientHost } from "./host.ts";
+import { advertisedOrigin, type NodeIds } from "./node-ids.ts";
 import { viewOf } from "./responses.ts";
 
 export interface SlowAttempt {
@@ -25,6 +25,8 @@ export type FailoverListener = (origin: string, isNewLeader: boolean) => void;
 
 const pollMs = 25_000;
 const responseMsMax = 2_000;
+/** How long an endpoint with an unknown node ID may take to report it, before it counts as dead. */
+const identifyMsMax = 1_000;
 /** Delay after a poll that returned no new information. Doubles with each consecutive failure. */
 const retryMs = 250;
 const retryMsMax = 8_000;
@@ -37,17 +39,22 @@ export class FailoverWatch {
    * like a leader change.
    */
   term = Number.NaN;
-  /** The most recently reported cluster members. */
-  members: readonly MemberView[] = [];
   readonly #host: ClientHost;
+  readonly #nodes: NodeIds;
   readonly #endpoints: () => readonly string[];
   readonly #onFailover: FailoverListener;
   readonly #slow = new Set<SlowAttempt>();
   #polling: AbortController | undefined;
   #polls = 0;
 
-  constructor(host: ClientHost, endpoints: () => readonly string[], onFailover: FailoverListener) {
+  constructor(
+    host: ClientHost,
+    nodes: NodeIds,
+    endpoints: () => readonly string[],
+    onFailover: FailoverListener,
+  ) {
     this.#host = host;
+    this.#nodes = nodes;
     this.#endpoints = endpoints;
     this.#onFailover = onFailover;
   }
@@ -69,14 +76,16 @@ export class FailoverWatch {
   }
 
   async #pollUntil(signal: AbortSignal): Promise<void> {
-    for (let failures = 0; ; ) {
+    for (let failures = 0; !signal.aborted; ) {
       const slow = [...this.#slow];
-      const others = this.#endpoints().filter((origin) => slow.every((one) => one.origin !== origin));
+      const busy = new Set(slow.map(({ origin }) => this.#nodeAt(origin)));
+      const others = this.#endpoints().filter((origin) => !busy.has(this.#nodeAt(origin)));
       const origin = others[this.#polls++ % others.length];
       const result = origin === undefined ? undefined : await this.#poll(origin, slow, signal);
       signal.throwIfAborted();
       const view = result?.kind === "response" ? viewOf<ClusterView>(result.response) : undefined;
-      const hasNews = origin !== undefined && view !== undefined && this.#handleView(origin, view);
+      const hasNews =
+        origin !== undefined && view !== undefined && (await this.#handleView(origin, view, signal));
       const delayMs = isRejection(result) ? rejectedMs : Math.min(retryMs * 2 ** failures, retryMsMax);
       failures = view === undefined ? failures + 1 : 0;
       if (!hasNews) await sleep(delayMs, signal, this.#host);
@@ -85,10 +94,11 @@ export class FailoverWatch {
 
   #poll(origin: string, slow: readonly SlowAttempt[], signal: AbortSignal): Promise<Attempt> {
     const afterTerm = slow.reduce((least, { sentInTerm }) => Math.min(least, sentInTerm), Infinity);
-    const used = this.members.find((member) => slow.some((one) => one.origin === originOf(member)));
+    const { members } = this.#nodes;
+    const used = members.find(({ id }) => slow.some(({ origin }) => this.#nodeAt(origin) === id));
     const query = `?afterTerm=${afterTerm}${used === undefined ? "" : `&member=${used.id}`}&pollMs=${pollMs}`;
     // A long poll needs the term and the member list. If either is unknown, fetch them first.
-    const isLongPoll = !Number.isNaN(afterTerm) && this.members.length > 0;
+    const isLongPoll = !Number.isNaN(afterTerm) && members.length > 0;
     const request = {
       method: "GET",
       path: `/v1/cluster${isLongPoll ? query : ""}`,
@@ -103,17 +113,19 @@ export class FailoverWatch {
    * Aborts the attempts that are pending on a deposed leader or an unresponsive follower. Returns true if the
    * cluster view changes the parameters of the next poll.
    */
-  #handleView(polled: string, { term, leader, members = [] }: Partial<ClusterView>): boolean {
+  async #handleView(polled: string, view: Partial<ClusterView>, signal: AbortSignal): Promise<boolean> {
+    const { term, leader, members = [] } = view;
     if (typeof term !== "number" || leader === undefined) return false;
-    const hasLearnedMembers = this.members.length === 0 && members.length > 0;
-    this.members = members;
-    const leaderOrigin = originOf(members.find(({ id }) => id === leader));
-    const outdated = [...this.#slow].filter(({ sentInTerm }) => !(term <= sentInTerm));
-    const replaced = outdated.filter((one) => term > one.sentInTerm && one.origin !== leaderOrigin);
+    const hasLearnedMembers = this.#nodes.members.length === 0 && members.length > 0;
+    this.#nodes.members = members;
+    const slow = await this.#identify(term, signal);
+    const leaderOrigin = advertisedOrigin(members.find(({ id }) => id === leader));
+    const outdated = slow.filter(({ sentInTerm }) => !(term <= sentInTerm));
+    const replaced = outdated.filter((one) => term > one.sentInTerm && this.#nodeAt(one.origin) !== leader);
     if (outdated.length > 0) this.term = term;
     for (const one of outdated) one.sentInTerm = term;
-    const silent = members.filter(isSilentFollower).map(originOf);
-    const stranded = [...this.#slow].filter(({ origin }) => silent.includes(origin));
+    const silent = members.filter(isSilentFollower).map(({ id }) => id);
+    const stranded = slow.filter(({ origin }) => silent.includes(this.#nodeAt(origin)));
     if (replaced.length > 0 && leaderOrigin !== undefined && this.#endpoints().includes(leaderOrigin))
       this.#onFailover(leaderOrigin, true);
     // Fail over to the polled node, which is known to be reachable. The leader may not be, which could be why
@@ -122,10 +134,23 @@ export class FailoverWatch {
     for (const { giveUp } of new Set([...replaced, ...stranded])) giveUp();
     return outdated.length > 0 || hasLearnedMembers;
   }
-}
 
-function originOf(member: MemberView | undefined): string | undefined {
-  return nodeUrl(member?.http ?? "")?.origin;
+  /**
+   * Learns the IDs of the nodes that received an attempt before `term`. Aborting an attempt that is pending on
+   * the new leader would cancel its claim. Returns the attempts that are still pending.
+   */
+  async #identify(term: number, signal: AbortSignal): Promise<readonly SlowAttempt[]> {
+    const slow = [...this.#slow];
+    const origins = new Set(slow.filter(({ sentInTerm }) => term > sentInTerm).map(({ origin }) => origin));
+    const unknown = [...origins].filter((origin) => this.#nodes.memberAt(origin) === undefined);
+    await Promise.all(unknown.map((origin) => this.#nodes.query(origin, identifyMsMax, signal)));
+    return slow.filter((one) => this.#slow.has(one));
+  }
+
+  /** Returns the node's ID or, if that is unknown, the origin itself. */
+  #nodeAt(origin: string): string {
+    return this.#nodes.memberAt(origin)?.id ?? origin;
+  }
 }
 
 /**

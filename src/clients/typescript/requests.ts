@@ -16,6 +16,7 @@ import {
 import { findOtherCluster } from "./cluster-id-check.ts";
 import { FailoverWatch } from "./failover-watch.ts";
 import { type ClientHost, jitter, machineHost } from "./host.ts";
+import { NodeIds } from "./node-ids.ts";
 import { NoResponse, RequestFailures } from "./request-failures.ts";
 import { RequestRoute } from "./request-route.ts";
 import { viewOf } from "./responses.ts";
@@ -101,6 +102,7 @@ class RotatingRequests implements Requests {
   /** True once any node has responded. */
   #hasResponded = false;
   #check: Promise<void> | undefined;
+  readonly #nodes: NodeIds;
   readonly #watch: FailoverWatch;
   /** How many times `FailoverWatch` has switched this client to another node. */
   #failovers = 0;
@@ -117,8 +119,10 @@ class RotatingRequests implements Requests {
     this.#endpoints = (isLasting ? this.#host.inOrder?.(endpoints) : undefined) ?? endpoints;
     this.#origin = this.#endpoints[0] ?? "";
     this.#learnAgainMs = isLasting ? 0 : Number.POSITIVE_INFINITY;
+    this.#nodes = new NodeIds(this.#host);
     this.#watch = new FailoverWatch(
       this.#host,
+      this.#nodes,
       () => this.#endpoints,
       (origin, isNewLeader) => {
         this.#origin = origin;
@@ -241,7 +245,7 @@ class RotatingRequests implements Requests {
       const cluster = viewOf<ClusterView>(await this.request({ ...getCluster, timeoutMs: learnMsMax }));
       if (cluster?.leader !== undefined) this.#watch.term = cluster.term;
       const members = cluster?.members ?? [];
-      this.#watch.members = members;
+      this.#nodes.members = members;
       const learned = members.flatMap(({ http }) => (typeof http === "string" ? [originOf(http)] : []));
       this.adopt(learned);
     } catch {
@@ -250,7 +254,7 @@ class RotatingRequests implements Requests {
   }
 
   checkCluster(): Promise<void> {
-    this.#check ??= findOtherCluster(this.#host, this.#options.endpoints).then((failure) => {
+    this.#check ??= findOtherCluster(this.#nodes, this.#options.endpoints).then((failure) => {
       if (failure === undefined) return;
       this.mismatch = new NoResponse(failure, this.#options.endpoints, {
         isInDoubt: false,

@@ -44,7 +44,8 @@ function exchange(
   url: string,
   { ending = {}, headers, queued }: ClientHttpRequest,
 ): Promise<ClientHttpResponse> {
-  const { origin, pathname, search, searchParams } = new URL(url);
+  // `n2.internal` is another name for `n2`.
+  const { origin, pathname, search, searchParams } = new URL(url.replace(".internal", ""));
   const passOn = headers?.["holdfast-pass-on"] !== undefined;
   sent.push(`${origin} ${pathname}${search}${passOn ? "+" : ""}`);
   return new Promise((resolve, reject) => {
@@ -57,7 +58,7 @@ function exchange(
         role: http === cluster.leader ? "leader" : "follower",
         state: http === cluster.down ? "down" : "up",
       }));
-      const own = { "holdfast-node": origin, "holdfast-term": String(term), ...more };
+      const own = { "holdfast-node": idOf(origin), "holdfast-term": String(term), ...more };
       resolve({ status, headers: own, text: JSON.stringify({ term, leader, members }) });
     };
     const succeed = (): void => respond(200);
@@ -66,6 +67,7 @@ function exchange(
       reject(new Error("aborted"));
     };
     if (origin === cluster.silent) queued?.();
+    else if (pathname === "/v1/claims/waiting" && origin === cluster.leader) queued?.();
     else if (search !== "" && !cluster.holdsPolls) respond(422);
     else if (Number(searchParams.get("afterTerm") ?? 0) >= cluster.term) openPolls.add(succeed);
     else if (pathname === "/v1/cluster" || origin === cluster.leader || (passOn && cluster.proxies))
@@ -185,4 +187,28 @@ it("a client follows the redirect of a follower that does not proxy", async () =
 
   expect(sent.slice(-2)).toEqual([`${n2} /v1/locks+`, `${n1} /v1/locks`]);
   expect((await pending).status).toBe(200);
+});
+
+it.each([
+  ["keeps a poll that is pending on the new leader", n2, [`${n2} /v1/claims/waiting`]],
+  [
+    "resends a poll that is pending on the old leader",
+    n1,
+    [`${n1} /v1/claims/waiting`, `${n2} /v1/claims/waiting`],
+  ],
+])("a client that uses other names than the advertised ones %s", async (_, first, polls) => {
+  const aliases = [first, n3].map((origin) => origin.replace(":1", ".internal:1"));
+  const requests = createRequests({
+    endpoints: aliases,
+    timeoutMs: 30_000,
+    host: { ...machineHost, exchange },
+  });
+  await requests.learnMembers();
+  cluster.silent = n1;
+  elect(n2);
+
+  void requests.request({ method: "GET", path: "/v1/claims/waiting", pollMs: 20_000 });
+  await vi.advanceTimersByTimeAsync(2_000);
+
+  expect(sent.filter((line) => line.includes("waiting"))).toEqual(polls);
 });
