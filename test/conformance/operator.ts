@@ -24,6 +24,8 @@ export interface LockView {
 
 /** A claim of another session, whose lease outlasts every scenario. */
 export interface Rival {
+  readonly sessionId: string;
+  readonly claimId: string;
   /** Resolves with the fencing token. */
   granted(): Promise<number>;
   release(): Promise<void>;
@@ -79,6 +81,8 @@ export class Operator {
     const claim = { sessionId, claimId, waitMs: 600_000, pollMs: 0, onDisconnect: "keep" };
     await this.request("POST", `locks/${encodeURIComponent(name)}:acquire`, claim);
     return {
+      sessionId,
+      claimId,
       granted: async () => {
         for (;;) {
           const { state, fence } = await this.request<ClaimView>("GET", `claims/${claimId}?pollMs=2000`);

@@ -102,8 +102,9 @@ func (j job) reserve(ctx context.Context, l *Lock) (bool, error) {
 }
 
 func (j job) isDueAfter(note string) (bool, error) {
-	if note == j.note || note == "" || !j.isNumbered {
-		return note != j.note, nil
+	// Only the cluster can tell a recorded key from a progress note with the same text.
+	if note == "" || !j.isNumbered {
+		return true, nil
 	}
 	last, err := strconv.ParseUint(note, 10, 53)
 	if err != nil {

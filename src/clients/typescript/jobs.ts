@@ -33,20 +33,35 @@ export type JobCheck =
 
 export async function checkJob(send: SendRequest, hold: JobHold, job: Job): Promise<JobCheck> {
   const { claimId, sessionId, lock } = hold;
-  // Read the note first. A job that need not run is then skipped even when no space is left for notes.
-  const note = await currentNote(send, lock);
+  const isKey = job.number === undefined;
+  if (!isKey) {
+    // Read the note first. A superseded job is then skipped even when no space is left for notes.
+    const note = await currentNote(send, lock);
+    if (typeof note !== "string") return { kind: "rejected", response: note };
+    const check = compare(job, note);
+    if (check.kind !== "due") return check;
+  }
+  const body = { sessionId, lock, note: job.note, once: isKey };
+  const response = await send({ method: "POST", path: `/v1/claims/${claimId}:reserve-note`, body });
+  const reservation = viewOf<NoteReservationView>(response);
+  if (reservation === undefined)
+    return isUnsupported(response)
+      ? checkWithoutReservation(send, hold, job)
+      : { kind: "rejected", response };
+  if (reservation.done) return { kind: "done", note: reservation.note };
+  // Only the cluster can tell a recorded key from a progress note with the same text.
+  return isKey ? { kind: "due" } : compare(job, reservation.note);
+}
+
+/** Before 0.3.0, a cluster records nothing but the note, and cannot reserve space. */
+async function checkWithoutReservation(send: SendRequest, hold: JobHold, job: Job): Promise<JobCheck> {
+  const note = await currentNote(send, hold.lock);
   if (typeof note !== "string") return { kind: "rejected", response: note };
   const check = compare(job, note);
   if (check.kind !== "due") return check;
-  const body = { sessionId, lock, note: job.note, once: job.number === undefined };
-  const response = await send({ method: "POST", path: `/v1/claims/${claimId}:reserve-note`, body });
-  const reservation = viewOf<NoteReservationView>(response);
-  if (reservation !== undefined)
-    return reservation.done ? { kind: "done", note: reservation.note } : compare(job, reservation.note);
-  // An older cluster cannot reserve space. Rewriting the current note at least verifies that this hold is
-  // allowed to write notes.
-  const last = isUnsupported(response) ? await writeNote(send, { ...hold, note }) : response;
-  return last.status === 200 ? check : { kind: "rejected", response: last };
+  // Rewriting the current note at least verifies that this hold is allowed to write notes.
+  const response = await writeNote(send, { ...hold, note });
+  return response.status === 200 ? check : { kind: "rejected", response };
 }
 
 /**

@@ -14,6 +14,7 @@ import { hasKey, withKey } from "./once-keys.ts";
 import type { Outcome } from "./outcomes.ts";
 import { claimsQuota, tokenQuota } from "./quotas.ts";
 import { type Claim, type Lock, type LockNote, type LockState, tokenNameIn } from "./records.ts";
+import { progressNotesVersion } from "./versions.ts";
 
 export function writeNote(state: LockState, command: WriteNoteCommand): Outcome {
   const target = targetOf(state, command);
@@ -71,7 +72,9 @@ export function reserveNote(state: LockState, command: ReserveNoteCommand): Outc
   if ("kind" in target) return target;
   const { claim, known } = target;
   const { text, isKey } = command;
-  if (text === known.text || (isKey && hasKey(known.keys, text)))
+  // A number is recorded as a plain note under a reservation, so `isProgress` applies only to keys.
+  const isProgress = isKey && known.isProgress === true && state.version >= progressNotesVersion;
+  if ((text === known.text && !isProgress) || (isKey && hasKey(known.keys, text)))
     return { kind: "note-reserved", claim, isDone: true };
   // A 0.2.0 client stores its job key as a plain note. This job is about to overwrite the note, so add the
   // old one to the recorded keys first.

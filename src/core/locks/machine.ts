@@ -42,7 +42,7 @@ import { allQueuesVersion, oneHolderVersion, trimmedNamesVersion } from "./versi
  * change must also keep the old behavior while `state.version` is lower
  * (docs/internals/decisions/0007-versions.md).
  */
-export const newestVersion = 9;
+export const newestVersion = 10;
 
 /**
  * The data was written by a newer release of Holdfast. It is not corrupt, and this build must not modify it.

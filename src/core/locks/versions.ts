@@ -58,3 +58,6 @@ export const barrierClaimsVersion = 9;
 
 /** First version that records `--once` keys, reserves space for notes, and lets operators remove notes. */
 export const onceVersion = 9;
+
+/** First version in which a progress note that equals a job's key does not mark that job as done. */
+export const progressNotesVersion = 10;

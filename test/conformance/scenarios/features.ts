@@ -108,6 +108,27 @@ export const features: readonly Scenario[] = [
     },
   },
   {
+    title: "runs a job whose key equals the progress note of a failed job",
+    needs: ["once"],
+    async run(scene) {
+      const name = scene.name("job");
+      const failed = await scene.operator.compete(name);
+      const { sessionId, claimId } = failed;
+      await scene.operator.request("POST", `claims/${claimId}:reserve-note`, {
+        sessionId,
+        note: "backfill",
+        once: true,
+      });
+      await scene.operator.request("POST", `claims/${claimId}:note`, { sessionId, note: "monday" });
+      await failed.release();
+      expect((await scene.operator.lock(name)).note).toBe("monday");
+      const { client } = await scene.client();
+      const ran = async () => (await client.call("once", { name, key: "monday" }))["ran"];
+
+      expect([await ran(), await ran()]).toEqual([true, false]);
+    },
+  },
+  {
     title: "shares a hold with another process of the same named holder, beyond its own release",
     needs: ["named"],
     async run(scene) {

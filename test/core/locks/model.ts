@@ -752,7 +752,8 @@ export class Model {
     const found = this.#noted(session, claim, to.name);
     if (typeof found === "string") return found;
     const [c, note] = found;
-    if (to.text === note.text || (to.isKey && note.keys.includes(to.text))) return "note-reserved done";
+    const isDoneByText = to.text === note.text && !(to.isKey && note.isProgress);
+    if (isDoneByText || (to.isKey && note.keys.includes(to.text))) return "note-reserved done";
     if (to.isKey && note.text !== "" && !note.isProgress && !note.keys.includes(note.text))
       note.keys.push(note.text);
     note.reservedBy = c;

@@ -60,8 +60,9 @@ class Job:
                 return
 
     def _is_covered_by(self, hold: Hold, note: str) -> bool:
+        # Only the cluster can tell a recorded key from a progress note with the same text.
         if self._number is None or note == "":
-            return note == self._note
+            return False
         number = _parse_number(note)
         if number is None:
             text = f'The note on {hold.name} is {note!r}, which is not a number. Remove it with write("").'

@@ -57,7 +57,8 @@ final class Once {
 
   private boolean isDueAfter(String last) {
     if (!isNumbered || last.isEmpty()) {
-      return !last.equals(note);
+      // Only the cluster can tell a recorded key from a progress note with the same text.
+      return true;
     } else if (!isNumber(last)) {
       String message = "The lock's note is \"" + last + "\", which is not a number. Remove it with writeNote(\"\").";
       throw new HoldfastException("invalid", "", message, null);
