@@ -2,4 +2,5 @@
 import fc from "fast-check";
 import { testSeed } from "./seed.ts";
 
-fc.configureGlobal({ seed: testSeed });
+// Shrinking a long history can take hours, and vitest's timeout cannot interrupt synchronous code.
+fc.configureGlobal({ seed: testSeed, interruptAfterTimeLimit: 300_000, markInterruptAsFailure: true });

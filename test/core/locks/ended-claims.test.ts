@@ -9,9 +9,9 @@ import { check } from "../../support/prop.ts";
 import { Bench } from "./bench.ts";
 import { history, play } from "./histories.ts";
 
-/** Includes the revision, because a forgotten ID may be reused. */
-function keyOf({ id, revision }: Claim): string {
-  return `${id} ${revision}`;
+/** Includes the revisions, because a forgotten ID may be reused, even by the entry that forgot it. */
+function keyOf({ id, enqueuedRevision, revision }: Claim): string {
+  return `${id} ${enqueuedRevision} ${revision}`;
 }
 
 function fieldsOf({ session, ...fields }: Claim): object {
