@@ -68,7 +68,8 @@ async function send(
   const request = `TEST_SEED=${seed}: ${method} ${url} ${payload?.slice(0, 300)}`;
   try {
     const body = response.json();
-    expectDocumented(method, url, { status, body });
+    // `inject` resolves dot segments, which may select another route.
+    expectDocumented(method, new URL(`http://node${url}`).pathname, { status, body });
     if (status >= 300) expect(errorCodes).toContain(body.code);
     expect(status).not.toBe(500);
   } catch (error) {
