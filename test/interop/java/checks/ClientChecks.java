@@ -33,11 +33,13 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 
 /** What is specific to the Java client. The conformance suite checks the protocol. */
 final class ClientChecks {
@@ -65,6 +67,33 @@ final class ClientChecks {
   }
 
   private static void testLocks() {
+    test("a ForkJoin worker that waits for a lock runs no other task meanwhile", () -> {
+      ForkJoinPool pool = new ForkJoinPool(1);
+      Lock lock = client.getLock(uniqueName());
+      Lock inner = client.getLock(uniqueName());
+      AtomicInteger inside = new AtomicInteger();
+      Supplier<Integer> enter = () -> {
+        lock.lock();
+        try {
+          return inside.get();
+        } finally {
+          lock.unlock();
+        }
+      };
+      CompletableFuture<Integer> othersInside = CompletableFuture.supplyAsync(() -> {
+        lock.lock();
+        inside.incrementAndGet();
+        CompletableFuture<Integer> followUp = CompletableFuture.supplyAsync(enter, pool);
+        inner.lock();
+        inner.unlock();
+        inside.decrementAndGet();
+        lock.unlock();
+        return followUp;
+      }, pool).thenCompose(followUp -> followUp);
+      expect(0, othersInside.get());
+      pool.shutdown();
+    });
+
     test("locks with equivalent names are one reentrant lock", () -> {
       String name = uniqueName();
       client.getLock(name + "/caf\u00e9").lock();

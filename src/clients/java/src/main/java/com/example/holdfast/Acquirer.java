@@ -30,7 +30,7 @@ final class Acquirer {
       Threads.await(call.result);
     } catch (InterruptedException e) {
       threads.execute(call::cancel);
-      if (call.result.join() == null) {
+      if (Threads.awaitUninterruptibly(call.result) == null) {
         throw e;
       }
       Thread.currentThread().interrupt(); // The grant came first.
@@ -41,7 +41,7 @@ final class Acquirer {
   Hold acquireUninterruptibly(LockRequest request, boolean isOwned) {
     Events events = new Events(listeners.get(), request);
     Acquisition call = start(request, isOwned);
-    events.waiting(call.queued.join());
+    events.waiting(Threads.awaitUninterruptibly(call.queued));
     return holdOf(call, request, events);
   }
 
@@ -67,7 +67,7 @@ final class Acquirer {
   void close() {
     CompletableFuture<Void> closed = new CompletableFuture<>();
     threads.execute(() -> sessions.close(() -> closed.complete(null)));
-    closed.join();
+    Threads.awaitUninterruptibly(closed);
   }
 
   private Acquisition start(LockRequest request, boolean isOwned) {
@@ -77,7 +77,7 @@ final class Acquirer {
   }
 
   private static Hold holdOf(Acquisition call, LockRequest request, Events events) {
-    Claim claim = call.result.join();
+    Claim claim = Threads.awaitUninterruptibly(call.result);
     if (claim == null) {
       throw call.failure.copy();
     }

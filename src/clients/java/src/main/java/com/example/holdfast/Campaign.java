@@ -58,7 +58,7 @@ final class Campaign {
         Threads.await(stopped);
       } catch (InterruptedException e) {
         term.cancel(true);
-        stopped.join(); // The lock must outlast the work.
+        Threads.awaitUninterruptibly(stopped); // The lock must outlast the work.
         throw e;
       }
     }

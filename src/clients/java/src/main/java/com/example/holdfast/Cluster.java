@@ -44,7 +44,7 @@ final class Cluster {
   }
 
   Response awaitUninterruptibly(Request request, Scope scope) {
-    return submit(request, scope).join();
+    return Threads.awaitUninterruptibly(submit(request, scope));
   }
 
   private CompletableFuture<Response> submit(Request request, Scope parent) {

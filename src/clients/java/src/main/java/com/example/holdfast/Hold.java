@@ -278,7 +278,7 @@ public final class Hold implements AutoCloseable {
     Future<?> timer = cluster.threads.schedule(cluster.timeoutMs, () -> result.complete(
         new UnavailableException("No node has confirmed the release yet.", null)));
     try {
-      return result.join();
+      return Threads.awaitUninterruptibly(result);
     } finally {
       timer.cancel(false);
     }

@@ -3,7 +3,8 @@ package com.example.holdfast;
 import java.lang.System.Logger.Level;
 import java.util.ArrayDeque;
 import java.util.Queue;
-import java.util.concurrent.ExecutionException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
@@ -76,12 +77,34 @@ final class Threads {
     callback.run();
   }
 
-  /** Waits for a future that never fails. */
-  static <T> T await(Future<T> future) throws InterruptedException {
+  /**
+   * Waits for a future that never fails. Application threads must wait only here: on a ForkJoin worker, {@code get} and
+   * {@code join} run other tasks on the waiting thread, which then count as the owner of that thread's locks.
+   */
+  static <T> T await(CompletableFuture<T> future) throws InterruptedException {
+    if (!future.isDone()) {
+      CountDownLatch done = new CountDownLatch(1);
+      future.whenComplete((result, error) -> done.countDown());
+      done.await();
+    }
+    return future.join();
+  }
+
+  /** Like {@link #await}, but leaves an interrupt for the caller. */
+  static <T> T awaitUninterruptibly(CompletableFuture<T> future) {
+    boolean isInterrupted = false;
     try {
-      return future.get();
-    } catch (ExecutionException e) {
-      throw new IllegalStateException(e);
+      while (true) {
+        try {
+          return await(future);
+        } catch (InterruptedException e) {
+          isInterrupted = true;
+        }
+      }
+    } finally {
+      if (isInterrupted) {
+        Thread.currentThread().interrupt();
+      }
     }
   }
 
