@@ -9,6 +9,7 @@ import contextlib
 import contextvars
 import gc
 import inspect
+import itertools
 import logging
 import os
 import pickle
@@ -21,7 +22,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
-from holdfast import Holdfast, HoldfastError, Leader, LockLost, NotAcquired, _http
+from holdfast import Holdfast, HoldfastError, Leader, LockLost, NotAcquired, _clock, _http
 from holdfast.fencing import FenceError, FenceGuard
 
 PREFIX = f"scenario-{os.getpid()}/"
@@ -511,6 +512,22 @@ def test_fencing():
             pass
     with raises(FenceError, "other-cluster"), FenceGuard(cluster_id="x").use(A, writer.sequencer):
         pass
+
+
+def test_clock_under_thread_switches():
+    """does not mistake a thread switch between two clock readings for a clock jump"""
+    wall, calls = time.time, itertools.count()
+
+    def interrupted():
+        if next(calls) % 3 == 0:
+            time.sleep(0.1)
+        return wall()
+
+    missed = _clock._offsets[1]
+    time.time = interrupted
+    for _ in range(9):
+        _clock.now()
+    assert _clock._offsets[1] == missed
 
 
 if __name__ == "__main__":

@@ -14,6 +14,14 @@ def _monotonic() -> float:
     return time.monotonic() if _BOOTTIME is None else time.clock_gettime(_BOOTTIME)
 
 
+def _read_both() -> tuple[float, float]:
+    """Discards a sample that a thread switch has interrupted, because it would look like a jump."""
+    while True:
+        before, wall, after = _monotonic(), time.time(), _monotonic()
+        if after - before < _JUMP_SECONDS_MIN / 2:
+            return after, wall
+
+
 # The wall clock's offset from the monotonic clock, and the seconds that only the wall clock has counted.
 # One tuple, so that threads replace both atomically.
 _offsets = time.time() - _monotonic(), 0.0
@@ -26,8 +34,8 @@ def now() -> float:
     """
     global _offsets
     ahead, missed = _offsets
-    monotonic = _monotonic()
-    jump = time.time() - monotonic - ahead
+    monotonic, wall = _read_both()
+    jump = wall - monotonic - ahead
     if abs(jump) > _JUMP_SECONDS_MIN:
         missed += max(0, jump)
         _offsets = ahead + jump, missed
