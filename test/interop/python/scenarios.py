@@ -530,6 +530,21 @@ def test_clock_under_thread_switches():
     assert _clock._offsets[1] == missed
 
 
+def test_once_generator():
+    """does not record a job whose function only returned a generator"""
+
+    def rows(_):
+        yield
+
+    async def async_rows(_):
+        yield
+
+    for work in (rows, async_rows):
+        with raises(TypeError, "generator"):
+            h.once(A, "monday", work)
+    assert h.once(A, "monday", lambda _: None).ran
+
+
 if __name__ == "__main__":
     scenario = globals()[sys.argv[1]]
     asyncio.run(scenario()) if inspect.iscoroutinefunction(scenario) else scenario()

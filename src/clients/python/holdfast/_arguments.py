@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import inspect
 import math
 import numbers
 import unicodedata
 import urllib.parse
 from datetime import timedelta
-from typing import Any, Iterable, Mapping, NamedTuple, SupportsFloat, Union, cast
+from typing import Any, Iterable, Mapping, NamedTuple, SupportsFloat, TypeVar, Union, cast
 
 from ._errors import Json
 
 Duration = Union[float, timedelta]
 Resource = Union[str, Mapping[str, Any]]
+T = TypeVar("T")
 
 
 class Target(NamedTuple):
@@ -118,3 +120,13 @@ def metadata_field(metadata: Mapping[str, str] | None) -> dict[str, str] | None:
 
 def without_none(fields: Json) -> Json:
     return {key: value for key, value in fields.items() if value is not None}
+
+
+def check_finished(result: T, coroutine_remedy: str) -> T:
+    """Rejects the result of a function whose body has not run yet, and would run without the lock."""
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError(f"The coroutine would run after the lock is released. {coroutine_remedy}")
+    if inspect.isgenerator(result) or inspect.isasyncgen(result):
+        raise TypeError("The generator would run after the lock is released. Consume it inside the function.")
+    return result

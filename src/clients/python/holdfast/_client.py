@@ -17,6 +17,7 @@ from ._arguments import (
     Duration,
     Resource,
     Target,
+    check_finished,
     check_type,
     lock_target,
     metadata_field,
@@ -160,7 +161,7 @@ class Holdfast:
                 hold._depend_on(stack.enter_context(self._guard(hold, wait, started)))
             if not job.is_due(hold):
                 return OnceResult(False, None, hold.note)
-            result = _check_synchronous(work(hold), "once_async")
+            result = check_finished(work(hold), "Use once_async instead.")
             job.record(hold)
             return OnceResult(True, result, hold.note)
 
@@ -181,7 +182,7 @@ class Holdfast:
             if not await workers.submit(lambda: job.is_due(hold)).result():
                 return OnceResult(False, None, hold.note)
             hold.check()
-            result = await work(hold)
+            result = check_finished(await work(hold), "Await it inside the work.")
             await workers.submit(lambda: job.record(hold)).finish()
             return OnceResult(True, result, hold.note)
 
@@ -191,7 +192,7 @@ class Holdfast:
         `lead` must stop when `lost` is set on its argument. Observers see `value`, such as an address.
         """
         return _elections.elect(
-            self._candidate(name, value), lambda term: _check_synchronous(lead(term), "elect_async")
+            self._candidate(name, value), lambda term: check_finished(lead(term), "Use elect_async instead.")
         )
 
     async def elect_async(
@@ -304,13 +305,6 @@ def _claim_fields(
         "lockDelayMs": milliseconds("lock_delay", lock_delay),
         "metadata": metadata_field(metadata),
     }
-
-
-def _check_synchronous(result: T, alternative: str) -> T:
-    if inspect.iscoroutine(result):
-        result.close()
-        raise TypeError(f"The coroutine would run after the lock is released. Use {alternative} instead.")
-    return result
 
 
 def _default_label(name: str | None) -> str:
