@@ -545,6 +545,30 @@ def test_once_generator():
     assert h.once(A, "monday", lambda _: None).ran
 
 
+async def test_entering_a_hold():
+    """releases a hold at the end of the outermost block that enters it"""
+    acquired = h.lock(A).acquire()
+    with acquired as hold:
+        with hold as inner:
+            assert inner is hold is acquired
+        hold.check()
+    assert view(A)["state"] == "free"
+    async with await h.lock(A).acquire_async() as hold:
+        hold.check()
+    assert view(A)["state"] == "free"
+    with h.lock(A) as hold:
+        with hold:
+            pass
+        hold.check()
+    with hold as again:
+        assert again.fence > hold.fence
+    lost = h.lock(A).acquire()
+    lost.lose("a test")
+    with raises(LockLost, "a test"), lost:
+        raise AssertionError("the block ran under a lost hold")
+    assert view(A)["state"] == "free"
+
+
 if __name__ == "__main__":
     scenario = globals()[sys.argv[1]]
     asyncio.run(scenario()) if inspect.iscoroutinefunction(scenario) else scenario()

@@ -16,7 +16,7 @@ from ._errors import Json, expect_success, lost_error
 from ._events import LockEvent, emit
 from ._fork import detect_fork
 from ._owners import Caller, Owner, registry
-from ._pairing import PairedExit, pair_for
+from ._pairing import Pair, PairedExit, pair_for
 
 if TYPE_CHECKING:
     from ._lock import Lock
@@ -50,6 +50,7 @@ class Hold:
         self._revision = 0
         self._waited = self._granted_at = 0.0
         self._is_left = False
+        self._blocks = 0  # The `with` blocks that use the hold.
         # The caller's context, until the release or the loss has been reported. `pop` decides who does so.
         self._unreported: list[contextvars.Context] = []
 
@@ -102,20 +103,49 @@ class Hold:
     async def release_async(self) -> None:
         await self._lock._exit_async(self, None)
 
-    # Like its Lock, a hold can be entered, which takes another hold.
     def __enter__(self) -> Hold:
+        """Returns this hold, which the outermost `with` block releases. A released hold is acquired again."""
         frame = sys._getframe(1)
-        return self._lock._enter(pair_for(frame), frame)
+        pair = pair_for(frame)
+        return self._lock._enter(pair, frame) if self._is_left else self._enter(pair)
+
+    async def __aenter__(self) -> Hold:
+        frame = sys._getframe(1)
+        pair = pair_for(frame)
+        return await self._lock._enter_async(pair, frame) if self._is_left else self._enter(pair)
+
+    def _enter(self, pair: Pair | None) -> Hold:
+        if self._loss() is not None:
+            # No exit follows a failed entry, so release the hold here, unless a block still uses it.
+            if self._blocks == 0:
+                self.release()
+            self.check()
+        with registry.mutex:
+            self._blocks += 1
+        if pair is not None:
+            pair.hold = self
+        return self
+
+    def _leave(self) -> bool:
+        """Ends one `with` block. Returns true if no other one uses the hold."""
+        with registry.mutex:
+            self._blocks = max(0, self._blocks - 1)
+            return self._blocks == 0
 
     def _exit(self, hold: Hold | None, error_type: object) -> None:
-        self._lock._exit(hold or (None if self._is_left else self), error_type)
+        self._lock._exit_block(hold or (None if self._is_left else self), error_type)
+
+    async def _exit_async(self, hold: Hold | None, error_type: object) -> None:
+        await self._lock._exit_block_async(hold or (None if self._is_left else self), error_type)
 
     if TYPE_CHECKING:
 
         def __exit__(self, *error: object) -> None: ...
 
+        async def __aexit__(self, *error: object) -> None: ...
+
     else:
-        __exit__ = PairedExit(_exit)
+        __exit__, __aexit__ = PairedExit(_exit), PairedExit(_exit_async)
 
     @property
     def _session(self) -> Session:

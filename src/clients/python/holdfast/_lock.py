@@ -181,6 +181,14 @@ class Lock:
                     await job.done.wait_async(_CANCEL_SECONDS)
             raise
 
+    def _exit_block(self, hold: Hold | None, error_type: object) -> None:
+        if hold is None or hold._leave():
+            self._exit(hold, error_type)
+
+    async def _exit_block_async(self, hold: Hold | None, error_type: object) -> None:
+        if hold is None or hold._leave():
+            await self._exit_async(hold, error_type)
+
     def _exit(self, hold: Hold | None, error_type: object) -> None:
         releases = self._stop(hold)
         try:
@@ -209,7 +217,7 @@ class Lock:
         async def __aexit__(self, *error: object) -> None: ...
 
     else:
-        __exit__, __aexit__ = PairedExit(_exit), PairedExit(_exit_async)
+        __exit__, __aexit__ = PairedExit(_exit_block), PairedExit(_exit_block_async)
 
     def _check_acquired(self) -> None:
         if not self._unpaired:
@@ -231,7 +239,7 @@ class Lock:
             text = (
                 f"{self.name} stays held until all its holds are released. Use `with`, or release each Hold."
             )
-            warnings.warn(text, RuntimeWarning, stacklevel=4)
+            warnings.warn(text, RuntimeWarning, stacklevel=_outside_stacklevel())
         return [release for each in ending if (release := each._stop()) is not None]
 
 
@@ -269,7 +277,7 @@ class _Call:
         assert self.acquisition.grant is not None
         self._hold._begin(self.acquisition.grant, time.monotonic() - self._started)
         if self._pair is not None:
-            self._pair.hold = self._hold
+            self._pair.hold, self._hold._blocks = self._hold, 1
         else:
             with registry.mutex:
                 self._lock._unpaired.append(self._hold)
@@ -284,6 +292,14 @@ class _Call:
         if hold._owner is not None and not needs_release:
             hold._owner.remove(hold)
         return needs_release
+
+
+def _outside_stacklevel() -> int:
+    """Returns the `stacklevel` with which the caller's warning points at the application."""
+    level, frame = 1, sys._getframe(1)
+    while frame.f_back is not None and frame.f_globals.get("__package__") == __package__:
+        level, frame = level + 1, frame.f_back
+    return level
 
 
 def _send_all(releases: list[Release]) -> None:
