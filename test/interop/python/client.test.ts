@@ -562,6 +562,30 @@ with Holdfast() as h:
     expect(program.output).toMatch(/^held$/m);
   });
 
+  it.each([
+    ["releases its holds at exit", "", "free"],
+    [
+      "leaves its holds to expire if a daemon thread is still running at exit",
+      "threading.Thread(target=time.sleep, args=(600,), daemon=True).start()",
+      "held",
+    ],
+  ])("%s", async (_, more, state) => {
+    const name = `py-exit-${state}`;
+    const program = python(`
+h = Holdfast(ttl=600)
+def rows():
+    with h.lock("${name}-rows"): yield
+suspended = rows()
+next(suspended)
+h.lock("${name}").acquire()
+h._nodes._discover_at = 0  # The next request starts a thread.
+${more}`);
+
+    expect(await program.ended, program.output).toBe(0);
+    expect(program.output).toBe("");
+    expect(await bodyOf(`${cluster.urls[0]}/v1/locks/${name}`)).toMatchObject({ state });
+  });
+
   it("allows re-entering a lock object inside its own `with` block", async () => {
     const program = python(`
 with Holdfast() as h:

@@ -9,6 +9,7 @@ import asyncio
 import collections
 import contextlib
 import contextvars
+import sys
 import threading
 import time
 from typing import Any, Callable, Generator, Generic, TypeVar
@@ -23,6 +24,8 @@ submitted_at = contextvars.ContextVar("holdfast_submitted_at", default=float("in
 
 def start_thread(work: Callable[[], object], role: str) -> threading.Thread:
     """The thread gets an empty context, because some Python builds would copy the caller's."""
+    if sys.is_finalizing():  # Before Python 3.12, `start` would block forever.
+        raise RuntimeError("cannot start a thread at interpreter shutdown")
     thread = threading.Thread(
         target=contextvars.Context().run, args=(work,), daemon=True, name=f"holdfast-{role}"
     )

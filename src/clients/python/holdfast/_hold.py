@@ -259,17 +259,19 @@ class Release:
     def __init__(self, hold: Hold, loss: str | None, is_needed: bool) -> None:
         self._hold, self._loss, self._is_needed = hold, loss, is_needed
 
-    def send(self) -> None:
+    def send(self, timeout: float | None = None) -> bool:
+        """Returns false if no node responded."""
         hold = self._hold
-        response = hold._session.release(hold._claim) if self._is_needed else None
+        response = hold._session.release(hold._claim, timeout) if self._is_needed else None
         if response is None:
-            return
+            return not self._is_needed
         status, body = response
         if status >= 400:
             self._loss = self._loss or str(body.get("detail", status))
             hold.lost.set()
         elif hold._owner is not None:
             hold._owner.remove(hold)
+        return True
 
     def report(self, error_type: object) -> None:
         self._hold._report_end(self._loss)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import atexit
 import contextlib
 import functools
 import inspect
@@ -319,6 +320,22 @@ def _is_in_task() -> bool:
         return asyncio.current_task() is not None
     except RuntimeError:
         return False
+
+
+@atexit.register
+def _release_holds() -> None:
+    """Leaves the holds to expire if a daemon thread of the application may still be working under one."""
+    detect_fork()
+    current = threading.current_thread()
+    if any(each is not current and not each.name.startswith("holdfast-") for each in threading.enumerate()):
+        return
+    for hold in [hold for holds in list(registry.holds.values()) for hold in holds]:
+        release = hold._stop()
+        if release is not None:
+            is_reachable = release.send(_CANCEL_SECONDS)
+            release.report(SystemExit)
+            if not is_reachable:
+                return
 
 
 @in_child
