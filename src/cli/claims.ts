@@ -14,13 +14,13 @@ import {
   endClaim,
   type Hold,
 } from "../clients/typescript/cli-claims.ts";
+import { sleep } from "../clients/typescript/cli-requests.ts";
 import {
   HoldfastError,
   LockLostError,
   NotAcquiredError,
   type ProblemBody,
   parseProblem,
-  sleep,
 } from "../clients/typescript/cli-values.ts";
 import { apiFailure } from "./api-failure.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";

@@ -6,8 +6,8 @@
 import type { ResourceView } from "../../api/types.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import { type ClientSession, endClaim } from "../../clients/typescript/cli-claims.ts";
-import { ownerOf } from "../../clients/typescript/cli-requests.ts";
-import { isOnlyPermits, untilAborted, wantedName } from "../../clients/typescript/cli-values.ts";
+import { ownerOf, untilAborted } from "../../clients/typescript/cli-requests.ts";
+import { isOnlyPermits, wantedName } from "../../clients/typescript/cli-values.ts";
 import { apiFailure } from "../api-failure.ts";
 import { ClaimFile } from "../claim-file.ts";
 import { abandon, claim, type HeldClaim, outlivesCommand, releaseMsMax, WaitDeadline } from "../claims.ts";

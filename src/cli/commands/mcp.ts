@@ -3,8 +3,7 @@
  * stdio. The locks live as long as this process.
  */
 
-import { defaultLabel } from "../../clients/typescript/cli-requests.ts";
-import { sleep } from "../../clients/typescript/cli-values.ts";
+import { defaultLabel, sleep } from "../../clients/typescript/cli-requests.ts";
 import { createHoldfast } from "../../clients/typescript/holdfast.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";

@@ -4,7 +4,7 @@
  * docs/reference/run.md for the rules and their rationale.
  */
 
-import { sleep } from "../../clients/typescript/cli-values.ts";
+import { sleep } from "../../clients/typescript/cli-requests.ts";
 import { outlivesCommand } from "../claims.ts";
 import type { Invocation } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";

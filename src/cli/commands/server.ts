@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { isatty } from "node:tty";
 import { setFlagsFromString } from "node:v8";
 import type { Logger } from "../../base/logger.ts";
-import { sleep } from "../../clients/typescript/cli-values.ts";
+import { sleep } from "../../clients/typescript/cli-requests.ts";
 import { loadClusterFile } from "../../server/config/cluster-file.ts";
 import type { ClusterConfig } from "../../server/config/types.ts";
 import type { ServerFailure } from "../../server/server.ts";

@@ -4,8 +4,13 @@
  */
 
 import type { ChangesView } from "../../api/types.ts";
-import { type LongPollGet, pollChanges } from "../../clients/typescript/cli-requests.ts";
-import { deriveController, sleep, viewOf } from "../../clients/typescript/cli-values.ts";
+import {
+  deriveController,
+  type LongPollGet,
+  pollChanges,
+  sleep,
+} from "../../clients/typescript/cli-requests.ts";
+import { viewOf } from "../../clients/typescript/cli-values.ts";
 import type { Online } from "../declare.ts";
 import { watchKeys } from "../dev/keys.ts";
 import { asFailure, exitCodes, usageError } from "../exit-codes.ts";

@@ -2,12 +2,13 @@
 
 import type { ChangesView } from "../../api/types.ts";
 import {
+  deriveController,
   follow,
   formatNoResponse,
   NoResponse,
   orderedChanges,
 } from "../../clients/typescript/cli-requests.ts";
-import { deriveController, type RawResponse, viewOf } from "../../clients/typescript/cli-values.ts";
+import { type RawResponse, viewOf } from "../../clients/typescript/cli-values.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { exitCodes } from "../exit-codes.ts";

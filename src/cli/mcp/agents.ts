@@ -5,7 +5,7 @@
  */
 import { randomBytes } from "node:crypto";
 import type { ClusterView } from "../../api/types.ts";
-import { sleep } from "../../clients/typescript/cli-values.ts";
+import { sleep } from "../../clients/typescript/cli-requests.ts";
 import type { Holdfast } from "../../clients/typescript/holdfast.ts";
 import { type ClusterRead, HolderLookup } from "./holders.ts";
 import { Holdings, type HoldingsOptions } from "./holdings.ts";

@@ -6,12 +6,8 @@
  */
 import type { HolderView } from "../../api/types.ts";
 import type { Lock } from "../../clients/typescript/cli-claims.ts";
-import {
-  ClosedError,
-  LockLostError,
-  NotAcquiredError,
-  untilAborted,
-} from "../../clients/typescript/cli-values.ts";
+import { untilAborted } from "../../clients/typescript/cli-requests.ts";
+import { ClosedError, LockLostError, NotAcquiredError } from "../../clients/typescript/cli-values.ts";
 import type { Holdfast } from "../../clients/typescript/holdfast.ts";
 import type { AgentResource } from "./lock-names.ts";
 import { quoted } from "./quoting.ts";

@@ -7,8 +7,8 @@ import { basename } from "node:path";
 import type { HeldClaimView, WaitingClaimView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import type { ClientSession } from "../../clients/typescript/cli-claims.ts";
+import { deriveController } from "../../clients/typescript/cli-requests.ts";
 import {
-  deriveController,
   isInvalidField,
   isOnlyPermits,
   parseProblem,

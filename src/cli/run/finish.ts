@@ -7,7 +7,7 @@ import { unreachable } from "../../base/assert.ts";
 import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import { type ClientSession, endClaim, recordJob } from "../../clients/typescript/cli-claims.ts";
-import { sleep } from "../../clients/typescript/cli-values.ts";
+import { sleep } from "../../clients/typescript/cli-requests.ts";
 import { type HeldClaim, outlivesCommand } from "../claims.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { age, formatNoteLine } from "../messages.ts";

@@ -4,7 +4,8 @@
  */
 
 import type { ClientSession } from "../../clients/typescript/cli-claims.ts";
-import { problemOf, sleep } from "../../clients/typescript/cli-values.ts";
+import { sleep } from "../../clients/typescript/cli-requests.ts";
+import { problemOf } from "../../clients/typescript/cli-values.ts";
 import { detailOf } from "../api-failure.ts";
 import { CliError } from "../exit-codes.ts";
 import type { ApiResponse } from "../http-client.ts";

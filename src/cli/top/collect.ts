@@ -6,8 +6,7 @@
  */
 import { setMaxListeners } from "node:events";
 import type { ClusterView, ListView, LockView, MemberView, SemaphoreView } from "../../api/types.ts";
-import { exchange } from "../../clients/typescript/cli-requests.ts";
-import { deriveController } from "../../clients/typescript/cli-values.ts";
+import { deriveController, exchange } from "../../clients/typescript/cli-requests.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { fetchLeaderView, hasCounts } from "../commands/cluster.ts";
 import { CliError } from "../exit-codes.ts";

@@ -2,7 +2,6 @@
  * The library's interface to the CLI: values, errors and response parsers. Nothing here does I/O.
  * The CLI imports only the three `cli-*` modules and the public client, and each command loads only what it needs.
  */
-export { deriveController, sleep, untilAborted } from "./abort.ts";
 export { ClosedError, HoldfastError, LockLostError, NotAcquiredError, RefusedError } from "./errors.ts";
 export { olderLeader } from "./notes.ts";
 export {
