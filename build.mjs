@@ -25,6 +25,19 @@ const started = [
 ];
 
 /**
+ * Small, pure modules that nearly every command loads. Each would otherwise be a chunk of its own, and every
+ * chunk adds to the startup time. `--help` loads only the first group.
+ */
+const groups = Object.entries({
+  basics: ["api.endpoints", "base.(duration|printable)", "server.config.closest"],
+  common: [
+    "base.(assert|error-message|shell-quote|trim-name)",
+    "api.(names|silence)",
+    "clients.typescript.(cli-values|errors|notes|resources|responses)",
+  ],
+}).map(([name, modules]) => ({ name, test: new RegExp(`src.(${modules.join("|")})\\.ts$`) }));
+
+/**
  * Rewrites paths relative to `import.meta.url`, because bundling moves all modules into one folder. Preserves
  * line and column numbers.
  */
@@ -83,7 +96,12 @@ async function bundle() {
     // Optional native add-ons, which `ws` uses if they are installed.
     external: ["bufferutil", "utf-8-validate"],
   });
-  const { output } = await made.generate({ format: "esm", sourcemap: true, chunkFileNames: "[name].js" });
+  const { output } = await made.generate({
+    format: "esm",
+    sourcemap: true,
+    chunkFileNames: "[name].js",
+    codeSplitting: { groups },
+  });
   await made.close();
   return output;
 }
