@@ -186,7 +186,7 @@ test("--once does not record the key after a signal, even if the command exits w
     "--once",
     "x",
     "-c",
-    "trap 'exit 0' TERM; echo ready; sleep 1000 & wait",
+    "trap 'exit 0' TERM; (echo ready; exec sleep 1000) & wait",
   ]);
   await running.waitForOutput("stdout", /ready/);
   process.kill(running.pid, "SIGTERM");
