@@ -50,6 +50,8 @@ export interface Caller {
   readonly realm?: string;
   /** Token expiry time. After expiry, the caller may still release what it holds. */
   readonly expiresWallMs?: number | undefined;
+  /** Returns true if the caller's token has a live session. */
+  readonly hasSession?: () => boolean;
   /**
    * Set in two cases: this node does not recognize the token, or it has just become leader and cannot yet
    * rule out that the token was deleted.

@@ -177,7 +177,16 @@ export const responseSchemas = {
     { claimId: text, reason: text, revision },
     { names: listOf(text), note: { ...text, description: "The operator's reason for ending the hold." } },
   ),
-  KeepAlive: shape({ sessionRef, ...lease, clusterTimeMs: count, revision, ended, revokes }),
+  KeepAlive: shape(
+    { sessionRef, ...lease, clusterTimeMs: count, revision, ended, revokes },
+    {},
+    {
+      configurationIndex: {
+        ...count,
+        description: "The cluster's `configuration.index`. When it changes, fetch the members again.",
+      },
+    },
+  ),
   Sessions: page("Session"),
   SessionClaims: shape(
     { sessionRef, revision, claims: listOf(ref("Claim")) },

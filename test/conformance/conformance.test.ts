@@ -84,6 +84,7 @@ describe("conformance:", () => {
       if (only?.includes(scenario) === false) continue;
       const title = `${name} ${scenario.title}`;
       if (command === undefined) it.concurrent.skip(`${title} (${skipReason})`);
+      else if (scenario.skipReason !== undefined) it.concurrent.skip(`${title} (${scenario.skipReason})`);
       else if ((scenario.needs ?? []).every((feature) => features?.includes(feature)))
         it.concurrent(title, () => runScenario(scenario, command, shared));
     }

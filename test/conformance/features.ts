@@ -21,5 +21,19 @@ export const documentedFeatures = {
   tls: "TLS and rotating tokens",
 } as const;
 
-/** `clock`: the driver implements `set-clock`. `invalid`: it can pass invalid Unicode to the client. */
-export type Feature = keyof typeof documentedFeatures | "clock" | "invalid";
+/**
+ * - `clock`: the driver implements `set-clock`.
+ * - `invalid`: it can pass invalid Unicode to the client.
+ * - `callbacks`: it implements `work` and `close`.
+ * - `break`: it implements `break` and `mend`.
+ * - `inspect`: it implements `holders` and `revocation`, and reports `wait-failed`.
+ * - `supplier`: it implements `tokenFile`.
+ */
+export type Feature =
+  | keyof typeof documentedFeatures
+  | "clock"
+  | "invalid"
+  | "callbacks"
+  | "break"
+  | "inspect"
+  | "supplier";

@@ -28,8 +28,15 @@ export interface Gateway {
   readonly timeoutMs: number;
 }
 
+/** As long as `127.0.0.1`, so that the lengths in headers and frames stay correct. */
+export const hostNameOf = (index: number): string => `n${index + 1}.h.test`;
+
 export class ClientProxy {
   responseDelayMs = 0;
+  /** If set, new connections are reset. */
+  isDown = false;
+  /** True once a request has carried a token. */
+  hasSeenToken = false;
   /** If set, the proxy behaves like a load balancer without WebSocket support. */
   gateway: Gateway | undefined;
   /** The proxy's URL for each node's URL. */
@@ -39,15 +46,29 @@ export class ClientProxy {
   readonly #triggers = new Set<Trigger>();
   #unreachable: readonly string[] = [];
 
-  static async start(nodeUrls: readonly string[]): Promise<ClientProxy> {
+  /** With `usesNames`, the proxy's URLs have the host names of `hostNameOf`. */
+  static async start(nodeUrls: readonly string[], usesNames = false): Promise<ClientProxy> {
     const proxy = new ClientProxy();
-    for (const nodeUrl of nodeUrls) {
-      const server = createServer({ noDelay: true }, (client) => proxy.#accept(nodeUrl, client));
-      await once(server.listen(0, "127.0.0.1"), "listening");
-      proxy.#servers.push(server);
-      proxy.#urls.set(nodeUrl, `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    for (const [i, nodeUrl] of nodeUrls.entries()) {
+      const port = await proxy.#listen(nodeUrl, "127.0.0.1", 0);
+      proxy.#urls.set(nodeUrl, `http://${usesNames ? hostNameOf(i) : "127.0.0.1"}:${port}`);
     }
     return proxy;
+  }
+
+  async #listen(nodeUrl: string, address: string, port: number): Promise<number> {
+    const server = createServer({ noDelay: true }, (client) => this.#accept(nodeUrl, client));
+    this.#servers.push(server);
+    await once(server.listen(port, address), "listening");
+    return (server.address() as AddressInfo).port;
+  }
+
+  /** Breaks all connections, and listens on the same ports of another loopback address. */
+  async moveTo(address: string): Promise<void> {
+    const before = this.#servers.splice(0);
+    for (const [nodeUrl, url] of this.#urls) await this.#listen(nodeUrl, address, Number(new URL(url).port));
+    for (const server of before) server.close();
+    this.reset();
   }
 
   urlOf(nodeUrl: string): string {
@@ -90,6 +111,7 @@ export class ClientProxy {
   }
 
   #accept(nodeUrl: string, client: Socket): void {
+    if (this.isDown) return void client.resetAndDestroy();
     const node = connect({ host: "127.0.0.1", port: Number(new URL(nodeUrl).port), noDelay: true });
     const link: Link = { nodeUrl, client, node, backlog: [] };
     this.#links.add(link);
@@ -111,6 +133,7 @@ export class ClientProxy {
 
   #sendRequest(link: Link, bytes: Buffer): void {
     const { gateway } = this;
+    this.hasSeenToken ||= bytes.includes("hft_");
     if (gateway !== undefined && link.gatewayTimer === undefined) {
       if (/^upgrade: websocket/im.test(bytes.toString("latin1")))
         return this.#reject(link, "400 Bad Request");

@@ -4,6 +4,7 @@ import { Cluster } from "../support/cluster.ts";
 import { pause } from "../support/wait.ts";
 import { Driver, type DriverCommand } from "./driver.ts";
 import type { Feature } from "./features.ts";
+import type { HostNames } from "./host-names.ts";
 import { Operator } from "./operator.ts";
 import { ClientProxy } from "./proxy.ts";
 
@@ -11,6 +12,8 @@ export interface Scenario {
   /** The rule, as a sentence whose subject is the client. */
   readonly title: string;
   readonly needs?: readonly Feature[];
+  /** Why the scenario cannot run on this machine, or undefined if it can. */
+  readonly skipReason?: string | undefined;
   /** If set, the scenario gets a cluster of its own, which it may damage. Otherwise scenarios share one. */
   readonly cluster?: () => Promise<Cluster>;
   readonly run: (scene: Scene) => Promise<void>;
@@ -23,6 +26,15 @@ export interface ClientOptions {
   readonly setsClock?: boolean;
   /** The URLs of the nodes that the client is configured with. Default: all. */
   readonly nodeUrls?: readonly string[];
+  readonly timeoutMs?: number;
+  /** A file for the driver's token supplier. */
+  readonly tokenFile?: string;
+  /** If set, the client reaches the proxy by these names. */
+  readonly hostNames?: HostNames;
+  /** Rewrites each endpoint as the user might have typed it. */
+  readonly spell?: (url: string) => string;
+  /** The URLs of nodes that will join later. */
+  readonly laterUrls?: readonly string[];
   /** Added to the driver's environment. */
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -69,12 +81,17 @@ export class Scene {
   /** Starts a driver behind its own proxy. */
   async client(options: ClientOptions = {}): Promise<{ client: Driver; proxy: ClientProxy }> {
     const { ttlMs = longTtlMs, as, setsClock, nodeUrls = this.cluster.urls, environment } = options;
-    const proxy = await ClientProxy.start(this.cluster.urls);
-    const endpoints = nodeUrls.map((url) => proxy.urlOf(url)).join();
-    const client = new Driver(this.#command, { HOLDFAST_ENDPOINTS: endpoints, ...environment });
+    const { timeoutMs, tokenFile, hostNames, spell = (url) => url, laterUrls = [] } = options;
+    const proxy = await ClientProxy.start([...this.cluster.urls, ...laterUrls], hostNames !== undefined);
+    const endpoints = nodeUrls.map((url) => spell(proxy.urlOf(url))).join();
+    const client = new Driver(hostNames?.wrap(this.#command) ?? this.#command, {
+      HOLDFAST_ENDPOINTS: endpoints,
+      ...environment,
+    });
     this.defer(() => client.signal("SIGKILL"));
     this.defer(() => proxy.close());
-    client.features = (await client.call("open", { ttlMs, as, setsClock }))["features"] as readonly Feature[];
+    const opened = await client.call("open", { ttlMs, as, setsClock, timeoutMs, tokenFile });
+    client.features = opened["features"] as readonly Feature[];
     return { client, proxy };
   }
 
@@ -91,6 +108,10 @@ export class Scene {
 
   untilQueued(name: string, count = 1): Promise<void> {
     return this.until(`${count} waiters`, async () => (await this.operator.lock(name)).queueLength >= count);
+  }
+
+  untilEvent(client: Driver, call: { readonly id: number }, name: string): Promise<void> {
+    return this.until(`the event "${name}"`, () => client.eventsOf(call).some(({ event }) => event === name));
   }
 
   defer(cleanup: () => unknown): void {

@@ -212,6 +212,8 @@ export interface HoldfastNode {
    */
   abandon(claimId: string): void;
   status(): NodeStatus;
+  /** Equals `status().configuration.index`, which is too costly to compute for every keepalive. */
+  readonly configurationIndex: number;
   /** Starts a leadership transfer to the member named `to`. If `to` is undefined, Raft picks the target. */
   transferLeadership(
     to: string | undefined,

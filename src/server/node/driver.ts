@@ -631,6 +631,10 @@ class Driver implements NodeDriver {
     return this.#raft.currentTerm;
   }
 
+  get configurationIndex(): number {
+    return this.#raft.status().configuration.index;
+  }
+
   status(): NodeStatus {
     const raft = this.#raft.status();
     const { role, currentTerm, leader, commitIndex, lastIndex } = raft;

@@ -44,8 +44,14 @@ function isRunning(pid) {
 }
 
 const operations = {
-  open({ ttlMs, as }) {
-    common = ["--ttl", `${ttlMs}ms`, "--timeout", "30s", ...(as === undefined ? [] : ["--as", as])];
+  open({ ttlMs, as, timeoutMs = 30_000 }) {
+    common = [
+      "--ttl",
+      `${ttlMs}ms`,
+      "--timeout",
+      `${timeoutMs}ms`,
+      ...(as === undefined ? [] : ["--as", as]),
+    ];
     return { features };
   },
   async acquire({ id, resources, ...limits }) {

@@ -1,17 +1,27 @@
 import type { Scenario } from "../scene.ts";
+import { addresses } from "./addresses.ts";
 import { cluster } from "./cluster.ts";
 import { concurrency } from "./concurrency.ts";
+import { credentials } from "./credentials.ts";
 import { features } from "./features.ts";
 import { input } from "./input.ts";
+import { inspection } from "./inspection.ts";
 import { loss } from "./loss.ts";
 import { lostResponses } from "./lost-responses.ts";
+import { outages } from "./outages.ts";
+import { shutdown } from "./shutdown.ts";
 
 /** The slowest groups come first, so that the others run while they wait. */
 export const scenarios: readonly Scenario[] = [
+  ...outages,
   ...cluster,
+  ...addresses,
+  ...shutdown,
   ...loss,
   ...lostResponses,
   ...concurrency,
   ...features,
+  ...inspection,
   ...input,
+  ...credentials,
 ];

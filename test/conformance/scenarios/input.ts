@@ -1,22 +1,9 @@
 /** Unusual names and configurations either work or are rejected. They never select another lock or cluster. */
-import { appendFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { expect } from "vitest";
-import { Cluster, holdfast } from "../../support/cluster.ts";
 import { pause } from "../../support/wait.ts";
 import { type Scenario, startCluster } from "../scene.ts";
 
 const nameBytesMax = 512;
-
-/** Starts a node that also serves plain HTTP without a token, for the operator. */
-async function startSecuredCluster(): Promise<Cluster> {
-  const cluster = await Cluster.create({ size: 1 });
-  await holdfast(["cert", "--config", cluster.configPath], []);
-  appendFileSync(cluster.configPath, "security: { tls: tls, plain: true, anonymous: admin }\n");
-  for (const node of cluster.nodes) node.start();
-  await cluster.leader();
-  return cluster;
-}
 
 export const input: readonly Scenario[] = [
   {
@@ -53,38 +40,6 @@ export const input: readonly Scenario[] = [
       expect((await client.request(scene.name("a"), { invalid: true }).reply).error).toBe("other");
 
       expect(await scene.operator.heldUnder(scene.prefix)).toEqual([]);
-    },
-  },
-  {
-    title: "connects over TLS with its token's permissions, and picks up a rotated token",
-    needs: ["tls"],
-    cluster: startSecuredCluster,
-    async run(scene) {
-      const { directory, urls } = scene.cluster;
-      const tokenFile = join(directory, "worker.token");
-      // A new cluster rejects tokens until it has raised its version.
-      const issueToken = () =>
-        scene.until("a token", async () => {
-          const grants = [{ role: "acquire", names: scene.prefix }];
-          const { token } = await scene.operator.request("PUT", "tokens/worker", { grants, newSecret: true });
-          if (token !== undefined) writeFileSync(tokenFile, `${token}\n`);
-          return token !== undefined;
-        });
-      await issueToken();
-      const environment = {
-        HOLDFAST_ENDPOINTS: urls.join().replace("http:", "https:"),
-        HOLDFAST_CA: join(directory, "tls/ca.crt"),
-        HOLDFAST_TOKEN_FILE: tokenFile,
-      };
-      const { client } = await scene.client({ environment });
-      const hold = await client.lock(scene.name("a"));
-      expect((await client.request("elsewhere").reply).error).toBe("other");
-
-      await issueToken();
-
-      await client.lock(scene.name("b"));
-      await client.release(hold);
-      expect(await scene.operator.heldUnder("")).toEqual([scene.name("b")]);
     },
   },
   {

@@ -168,8 +168,8 @@ function identify(
   const { token: found, untilWallMs = Infinity } = (node && tokenWith(node, hash.toString("hex"))) ?? {};
   // A new leader may not have applied a token's deletion yet.
   const isUnsure = node?.notLeading() === undefined && node?.isServing !== true;
-  if (found !== undefined && untilWallMs > Date.now())
-    return { caller: { ...callerWith(found, id), ...(isUnsure && { isUnsure }) }, untilWallMs };
+  if (node !== undefined && found !== undefined && untilWallMs > Date.now())
+    return { caller: { ...callerWith(node, found, id), ...(isUnsure && { isUnsure }) }, untilWallMs };
   // Verify the checksum last, because the check is unnecessary for a known token.
   if (!isToken(token))
     return unauthenticated(
@@ -179,9 +179,11 @@ function identify(
   return { caller: { grants: [], id, isUnsure: true } };
 }
 
-function callerWith(token: Token, id: string): Caller {
+function callerWith(node: HoldfastNode, token: Token, id: string): Caller {
   const { name, expiresWallMs } = token;
-  return { name, id, grants: grantsOf(token), realm: realmOf(token), expiresWallMs };
+  const realm = realmOf(token);
+  const hasSession = (): boolean => (node.staleView().state.shares.get(realm)?.sessions ?? 0) > 0;
+  return { name, id, grants: grantsOf(token), realm, expiresWallMs, hasSession };
 }
 
 /**

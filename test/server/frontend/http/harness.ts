@@ -96,6 +96,9 @@ export function delegate(node: HoldfastNode, overrides: Partial<HoldfastNode>): 
     get isServing() {
       return node.isServing;
     },
+    get configurationIndex() {
+      return node.configurationIndex;
+    },
     changes: node.changes,
     notLeading: () => node.notLeading(),
     propose: (proposal, reply) => node.propose(proposal, reply),

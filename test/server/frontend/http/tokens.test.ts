@@ -301,6 +301,30 @@ describe("a token", () => {
     expect((await send(token, "POST", "/v1/sessions", {})).status).toBe(201);
   });
 
+  it("that has expired can resend an acquire, and find the leader, until its session ends", async () => {
+    const token = await createToken("waits", { role: "acquire", names: "*" });
+    const sessionId = await openSession(token);
+    const held = { sessionId, claimId: "waits-holds", lock: "waits/own" };
+    const waiting = { sessionId, claimId: "waits-queued", lock: "waits/busy", waitMs: 60_000, pollMs: 0 };
+    await send(first, "POST", "/v1/claims", { sessionId: await openSession(first), lock: waiting.lock });
+    for (const claim of [held, waiting]) await send(token, "POST", "/v1/claims", claim);
+    await send(first, "PUT", "/v1/tokens/waits", { expiresAt: "2026-01-31T00:00:00Z" });
+    const statuses = async (): Promise<number[]> => [
+      (await send(token, "POST", "/v1/claims", held)).status,
+      (await send(token, "POST", "/v1/claims", waiting)).status,
+      (await send(token, "POST", "/v1/claims", { ...held, lock: "waits/other" })).status,
+      (await send(token, "POST", "/v1/claims", { sessionId, claimId: "waits-new", lock: "waits/new" }))
+        .status,
+      (await send(token, "GET", "/v1/locks/waits/own")).status,
+      (await send(token, "GET", "/v1/locks/waits/busy")).status,
+      (await send(token, "GET", "/v1/cluster")).status,
+    ];
+
+    expect(await statuses()).toEqual([200, 202, 409, 401, 200, 401, 200]);
+    await send(token, "DELETE", `/v1/sessions/${sessionId}`);
+    expect(await statuses()).toEqual(Array(7).fill(401));
+  });
+
   it("is checked again for each request on a connection", async () => {
     const { status } = await server.request("GET", "/v1/locks/billing/x", undefined, as(billing));
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });

@@ -203,7 +203,11 @@ export function revokeView(
 export function keepAliveView(
   session: Session,
   view: View,
-  { ends, revision }: { readonly ends: readonly Claim[]; readonly revision: number },
+  {
+    ends,
+    revision,
+    configurationIndex,
+  }: { readonly ends: readonly Claim[]; readonly revision: number; readonly configurationIndex: number },
 ): KeepAliveView {
   const { clusterTimeMs } = view;
   return {
@@ -213,6 +217,7 @@ export function keepAliveView(
     revision,
     ended: endedHolds(ends),
     revokes: revokesOf(session, view),
+    configurationIndex,
   };
 }
 

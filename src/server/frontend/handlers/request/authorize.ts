@@ -99,8 +99,7 @@ export function reauthorize(
   const identified = identify();
   if ("caller" in identified) {
     const { caller } = identified;
-    const isExpired = hasExpired(caller) && !holderRoutes.has(match.id);
-    if (!isExpired && hasRole(caller, routeOf(match.id).needs)) return caller;
+    if (!isBarredByExpiry(caller, match.id) && hasRole(caller, routeOf(match.id).needs)) return caller;
   }
   rejectAfterConfirmedRead(exchange, identify, match);
   return undefined;
@@ -116,7 +115,7 @@ function missingPermission(
 ): Problem | undefined {
   const { needs, path, isOfAll = false } = routeOf(id);
   if (needs === "none") return undefined;
-  if (hasExpired(caller) && !holderRoutes.has(id)) return expiredToken;
+  if (isBarredByExpiry(caller, id)) return expiredToken;
   const isNamed = path.includes("{name}");
   // For claim routes, the handler checks the claim's resource names.
   const isOfClaim = path.startsWith("/v1/claims/");
@@ -140,6 +139,24 @@ const holderRoutes: ReadonlySet<RouteId> = new Set([
   "sign-claim",
   "batch",
 ]);
+
+/**
+ * Routes that accept an expired token while it has a session, so that its claims survive a failover. The
+ * handlers accept an acquire only for an existing claim, and a lock's view only for a holder.
+ */
+const continuationRoutes: ReadonlySet<RouteId> = new Set([
+  "acquire-lock",
+  "acquire-semaphore",
+  "claim",
+  "get-lock",
+  "get-cluster",
+  "connect",
+]);
+
+function isBarredByExpiry(caller: Caller, id: RouteId): boolean {
+  if (!hasExpired(caller) || holderRoutes.has(id)) return false;
+  return !continuationRoutes.has(id) || caller.hasSession?.() !== true;
+}
 
 /**
  * Throws a ProblemError unless the caller still has the `acquire` role for a resource that it holds. Accepts

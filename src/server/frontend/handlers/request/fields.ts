@@ -32,7 +32,7 @@ import {
 import type { Proposal, View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { badRequest, invalid, olderMembers, ProblemError } from "../render/problems.ts";
-import { demandRole } from "./authorize.ts";
+import { demandOfHolder, demandRole } from "./authorize.ts";
 import { keptClaimId, keptSessionId } from "./session-ref.ts";
 
 // ---- path, query and headers ------------------------------------------------------------------------------
@@ -227,12 +227,17 @@ export function acquireProposal(
     readonly resources: readonly ResourceRequest[];
     readonly settings: Settings;
     readonly isKept: boolean;
+    /** True if the session already has this claim, so that the request starts nothing new. */
+    readonly isResent: boolean;
     /** The lock machine version. */
     readonly version: number;
   },
 ): Proposal {
   const { caller, sessionId, claimId, beside, resources, settings, isKept } = known;
-  for (const { name } of resources) demandRole(caller, "acquire", name);
+  for (const { name } of resources) {
+    if (known.isResent) demandOfHolder(caller, name);
+    else demandRole(caller, "acquire", name);
+  }
   const { lockDelayMs, minHoldMs, owner, latest, latestSince, latestNumber, onDisconnect } = body;
   if (minHoldMs !== undefined && known.version < minHoldVersion)
     throw new ProblemError(olderMembers("`minHoldMs` requires"));

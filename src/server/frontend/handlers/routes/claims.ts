@@ -56,6 +56,7 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
   if (settings === undefined) return;
   const sessionId = presentedSession(exchange, body.sessionId);
   const claimId = body.claimId === undefined ? generateClaimId(exchange) : ownClaimId(exchange, body.claimId);
+  const { state } = exchange.node.staleView();
   const proposal = acquireProposal(body, {
     caller: exchange.request.caller,
     sessionId,
@@ -64,7 +65,8 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
     resources,
     settings,
     isKept: false,
-    version: exchange.node.staleView().state.version,
+    isResent: state.claims.get(claimId)?.session.id === sessionId,
+    version: state.version,
   });
   const { node } = exchange;
   const generatedIds = body.claimId === undefined ? { claimId } : undefined;

@@ -7,6 +7,7 @@ import type { SetSemaphoreBody } from "../../../../api/schemas.ts";
 import { resolveResourceName } from "../../../../core/locks/names.ts";
 import type { Lock, LockNote, ReadableState, Resource, Semaphore } from "../../../../core/locks/records.ts";
 import type { Proposal } from "../../../node/contract.ts";
+import { expiredToken, hasExpired } from "../../listener/authenticate.ts";
 import type { Exchange } from "../exchange.ts";
 import { kindMismatch, problemForOutcome, semaphoreUnknown } from "../render/outcomes.ts";
 import { respondWithPage } from "../render/pagination.ts";
@@ -21,17 +22,24 @@ import {
 import { nameParam } from "../request/fields.ts";
 
 export function getLock(exchange: Exchange): void {
+  const { caller } = exchange.request;
   const requestedName = nameParam(exchange);
   exchange.read(
     (view) => {
       const name = resolveResourceName(view.state, requestedName);
       const found = view.state.resources.get(name);
-      if (found === undefined) exchange.respond(200, freeLockView(name, view));
+      if (hasExpired(caller) && !isHeldBy(found, caller)) exchange.problem(expiredToken);
+      else if (found === undefined) exchange.respond(200, freeLockView(name, view));
       else if (found.kind === "lock") exchange.respond(200, lockView(found, view, exchange.budget()));
       else exchange.problem(kindMismatch(name, found.kind));
     },
     (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind !== "semaphore",
   );
+}
+
+function isHeldBy(resource: Lock | Semaphore | undefined, { realm }: Caller): boolean {
+  for (const { session } of resource?.holders ?? []) if (session.realm === realm) return true;
+  return false;
 }
 
 export function getSemaphore(exchange: Exchange): void {

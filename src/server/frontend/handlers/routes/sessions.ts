@@ -98,7 +98,12 @@ function respondToRenewal(
   switch (outcome.kind) {
     case "renewed": {
       const { session, unseenEnds: ends } = outcome;
-      return exchange.respond(200, keepAliveView(session, exchange.node.staleView(), { ends, revision }));
+      const { node } = exchange;
+      const { configurationIndex } = node;
+      return exchange.respond(
+        200,
+        keepAliveView(session, node.staleView(), { ends, revision, configurationIndex }),
+      );
     }
     case "seen-ahead":
       throw invalid(

@@ -1,0 +1,162 @@
+/** Tokens and CAs: every client reads them alike, and sends a token in plaintext only when told to. */
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect } from "vitest";
+import { Cluster, holdfast } from "../../support/cluster.ts";
+import { pause } from "../../support/wait.ts";
+import { succeeded } from "../driver.ts";
+import { type Scenario, type Scene, shortTtlMs } from "../scene.ts";
+
+/** Starts a node that also serves plain HTTP without a token, for the operator. */
+async function startSecuredCluster(): Promise<Cluster> {
+  const cluster = await Cluster.create({ size: 1 });
+  await holdfast(["cert", "--config", cluster.configPath], []);
+  appendFileSync(cluster.configPath, "security: { tls: tls, plain: true, anonymous: admin }\n");
+  for (const node of cluster.nodes) node.start();
+  await cluster.leader();
+  return cluster;
+}
+
+/** Gives the token `worker` a new secret, and returns the file that has it. */
+async function issueToken(scene: Scene, fields: object = {}): Promise<string> {
+  const file = join(scene.cluster.directory, "worker.token");
+  const body = { grants: [{ role: "acquire", names: scene.prefix }], newSecret: true, ...fields };
+  // A new cluster rejects tokens until it has raised its version.
+  await scene.until("a token", async () => {
+    const { token } = await scene.operator.request("PUT", "tokens/worker", body);
+    if (token !== undefined) writeFileSync(file, `${token}\n`);
+    return token !== undefined;
+  });
+  return file;
+}
+
+const caOf = ({ cluster }: Scene): string => join(cluster.directory, "tls/ca.crt");
+const overTls = (url: string): string => url.replace("http:", "https:");
+const withoutScheme = (url: string): string => url.replace("http://", "");
+const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le");
+
+interface Inputs {
+  readonly endpoints: (url: string) => string;
+  /** How the CA and the token were saved. Without it, `HOLDFAST_CA` has the PEM text itself. */
+  readonly save?: (text: string) => string | Buffer;
+  readonly caComment?: string;
+}
+
+const inputs: Readonly<Record<string, Inputs>> = {
+  Notepad: {
+    endpoints: (url) => ` ${url.replace("http:", "HTTPS:")}/ , `,
+    save: (text) => `\ufeff${text.replaceAll("\n", "\r\n")}`,
+  },
+  PowerShell: { endpoints: (url) => `${overTls(url)}/v1`, save: utf16 },
+  "CR, no final newline": {
+    endpoints: withoutScheme,
+    save: (text) => text.trim().replaceAll("\n", "\r"),
+    caComment: "# Zürich\n",
+  },
+  "PEM text": { endpoints: (url) => `${overTls(url)}/v1/` },
+};
+
+export const credentials: readonly Scenario[] = [
+  {
+    title: "connects over TLS with its token's permissions, and picks up a rotated token",
+    needs: ["tls"],
+    cluster: startSecuredCluster,
+    async run(scene) {
+      const environment = { HOLDFAST_CA: caOf(scene), HOLDFAST_TOKEN_FILE: await issueToken(scene) };
+      const { client } = await scene.client({ environment, spell: overTls });
+      const hold = await client.lock(scene.name("a"));
+      expect((await client.request("elsewhere").reply).error).toBe("other");
+
+      await issueToken(scene);
+
+      await client.lock(scene.name("b"));
+      await client.release(hold);
+      expect(await scene.operator.heldUnder("")).toEqual([scene.name("b")]);
+    },
+  },
+  {
+    title: "reads endpoints, CA files and token files however they were typed or saved",
+    needs: ["tls"],
+    cluster: startSecuredCluster,
+    async run(scene) {
+      const [ca, token] = [readFileSync(caOf(scene), "utf8"), readFileSync(await issueToken(scene), "utf8")];
+      for (const [name, { endpoints, save, caComment = "" }] of Object.entries(inputs)) {
+        const saved = (suffix: string, text: string): string => {
+          const file = join(scene.cluster.directory, name + suffix);
+          writeFileSync(file, save?.(text) ?? text);
+          return file;
+        };
+        const environment = {
+          HOLDFAST_CA: save === undefined ? ca : saved(".crt", caComment + ca),
+          HOLDFAST_TOKEN_FILE: saved(".token", token),
+        };
+        const { client, proxy } = await scene.client({ environment, spell: endpoints });
+
+        expect(await client.request(scene.name(name)).reply, name).toHaveProperty("fence");
+        expect(proxy.hasSeenToken, "a token in plaintext").toBe(false);
+        client.signal("SIGKILL");
+      }
+    },
+  },
+  {
+    title: "uses a cluster without TLS through endpoints without a scheme, but sends it no token",
+    needs: ["tls"],
+    async run(scene) {
+      const environment = { HOLDFAST_TOKEN: "hft_secret" };
+      const { client, proxy } = await scene.client({
+        ttlMs: 2 * shortTtlMs,
+        environment,
+        spell: withoutScheme,
+      });
+
+      const hold = await client.lock(scene.name("a"));
+      await proxy.response(/"leaseMs"/);
+      await client.release(hold);
+
+      expect(proxy.hasSeenToken, "a token in plaintext").toBe(false);
+    },
+  },
+  {
+    title: "continues a hold and a wait over new connections after its token has expired",
+    needs: ["tls", "position"],
+    cluster: startSecuredCluster,
+    async run(scene) {
+      const environment = { HOLDFAST_TOKEN_FILE: await issueToken(scene) };
+      const { client, proxy } = await scene.client({ environment });
+      const hold = await client.lock(scene.name("held"));
+      const rival = await scene.operator.compete(scene.name("awaited"));
+      // The client must resend its acquire, because it gets no response.
+      proxy.responseDelayMs = 2_000;
+      const wait = client.request(scene.name("awaited"));
+      await scene.untilQueued(scene.name("awaited"));
+
+      await scene.operator.request("PUT", "tokens/worker", { expiresAt: "2020-01-01T00:00:00Z" });
+      proxy.responseDelayMs = 0;
+      proxy.reset();
+      await pause(1_000);
+      await rival.release();
+
+      await succeeded(wait);
+      await client.release(hold);
+      expect((await client.request(scene.name("new")).reply).error).toBe("other");
+    },
+  },
+  {
+    title: "calls its token supplier again when a node rejects the token",
+    needs: ["supplier"],
+    cluster: startSecuredCluster,
+    async run(scene) {
+      const ttlMs = 9_000;
+      const options = { ttlMs, environment: { HOLDFAST_CA: caOf(scene) }, spell: withoutScheme };
+      const { client } = await scene.client({ ...options, tokenFile: await issueToken(scene) });
+      const hold = await client.lock(scene.name("a"));
+      expect((await client.request("elsewhere").reply).error).toBe("other");
+
+      await issueToken(scene, { oldSecretMs: 0 });
+      await pause(ttlMs + 1_000);
+
+      expect(await client.holds(hold)).toBe(true);
+      await client.lock(scene.name("b"));
+    },
+  },
+];

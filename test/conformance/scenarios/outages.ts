@@ -1,0 +1,131 @@
+/** Slow responses, outages and internal failures cost no more than they must, and are reported as such. */
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { expect } from "vitest";
+import { pause } from "../../support/wait.ts";
+import { succeeded } from "../driver.ts";
+import { type Scenario, shortTtlMs } from "../scene.ts";
+
+const timeoutMs = 3_000;
+
+export const outages: readonly Scenario[] = [
+  {
+    title: "keeps its lock while every response takes a third of its TTL",
+    needs: ["failover"],
+    async run(scene) {
+      const ttlMs = 21_000;
+      const { client, proxy } = await scene.client({ ttlMs });
+      const hold = await client.lock(scene.name("a"));
+      await pause(2_000);
+
+      proxy.responseDelayMs = ttlMs / 3;
+      await pause(ttlMs + 1_000);
+
+      expect(await client.holds(hold), "a slow response counted as lost").toBe(true);
+    },
+  },
+  {
+    title: "records a job after an outage that outlasts its request timeout",
+    needs: ["callbacks"],
+    async run(scene) {
+      const { client, proxy } = await scene.client({ timeoutMs });
+      const call = client.send("work", { name: scene.name("a"), via: "once" });
+      await scene.untilEvent(client, call, "working");
+
+      proxy.isDown = true;
+      proxy.reset();
+      await client.call("resume", { hold: call.id });
+      await pause(2 * timeoutMs);
+      proxy.isDown = false;
+
+      await succeeded(call);
+      expect((await scene.operator.lock(scene.name("a"))).note).toBe("k");
+    },
+  },
+  {
+    title: "reports a job that succeeded but could not be recorded",
+    needs: ["callbacks"],
+    async run(scene) {
+      const { client, proxy } = await scene.client({ ttlMs: 2 * shortTtlMs, timeoutMs });
+      const call = client.send("work", { name: scene.name("a"), via: "once" });
+      await scene.untilEvent(client, call, "working");
+
+      proxy.partition();
+      await client.call("resume", { hold: call.id });
+
+      expect((await call.reply).error).toBe("not-recorded");
+    },
+  },
+  {
+    title: "completes a release after an outage that outlasts its request timeout",
+    needs: ["callbacks"],
+    async run(scene) {
+      const { client, proxy } = await scene.client({ timeoutMs });
+      const hold = await client.lock(scene.name("a"));
+      const rival = await scene.operator.compete(scene.name("a"));
+
+      proxy.isDown = true;
+      proxy.reset();
+      await client.send("release", { hold: hold.id }).reply;
+      proxy.isDown = false;
+
+      await rival.granted();
+    },
+  },
+  {
+    title: "opens its session although every call has a short deadline and one endpoint is silent",
+    needs: ["callbacks"],
+    async run(scene) {
+      const silent = createServer((socket) => socket.resume().on("error", () => undefined));
+      await once(silent.listen(0, "127.0.0.1"), "listening");
+      scene.defer(() => silent.close());
+      const silentUrl = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`;
+      const { client } = await scene.client({ nodeUrls: [silentUrl, ...scene.cluster.urls] });
+
+      await scene.until("a grant", async () => {
+        return (await client.request(scene.name("a"), { deadlineMs: 250 }).reply).error === undefined;
+      });
+    },
+  },
+  {
+    title: "notifies its holders after an internal failure, and then works again",
+    needs: ["break"],
+    async run(scene) {
+      const { client, proxy } = await scene.client({ ttlMs: shortTtlMs });
+      const hold = await client.lock(scene.name("a"));
+
+      await client.call("break");
+      proxy.reset();
+
+      await (await scene.operator.compete(scene.name("a"))).granted();
+      // No `check` comes first, because that would make the client read its clock.
+      await scene.untilEvent(client, hold, "lost");
+      await client.call("mend");
+      const next = await client.lock(scene.name("b"));
+      await pause(shortTtlMs + 1_000);
+      expect(await client.holds(next)).toBe(true);
+    },
+  },
+  {
+    title: "never reports an unreachable cluster as a lock that another client holds",
+    needs: ["failover"],
+    async run(scene) {
+      const { client, proxy } = await scene.client({ timeoutMs });
+      const errors = () =>
+        Promise.all(
+          [0, 1_000].map(async (waitMs) => (await client.request(scene.name("a"), { waitMs }).reply).error),
+        );
+
+      proxy.partition();
+      expect(await errors()).toEqual(["other", "other"]);
+      proxy.reset();
+      proxy.heal();
+      await scene.until(
+        "a session",
+        async () => (await client.request(scene.name("b")).reply).error === undefined,
+      );
+      proxy.partition();
+      expect(await errors()).toEqual(["other", "other"]);
+    },
+  },
+];
