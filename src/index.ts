@@ -8,6 +8,7 @@ export {
   IndeterminateError,
   LockLostError,
   NotAcquiredError,
+  NotRecordedError,
   RefusedError,
   UnavailableError,
 } from "./clients/typescript/errors.ts";
@@ -19,6 +20,7 @@ export type { OnceKey, OnceOptions, OnceResult } from "./clients/typescript/once
 export type {
   ChangesOptions,
   ElectOptions,
+  Holder,
   HoldfastOptions,
   Leader,
   LockEvent,
@@ -28,6 +30,7 @@ export type {
   PermitOptions,
   ReleaseEvent,
   Term,
+  WaitFailedEvent,
   Work,
   WorkOptions,
 } from "./clients/typescript/options.ts";

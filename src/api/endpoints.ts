@@ -12,5 +12,13 @@ export function nodeUrl(text: string): URL | undefined {
   return /^https?:$/.test(url.protocol) ? url : undefined;
 }
 
+/**
+ * Returns the origin of a valid node address, or the address as `host:port` if it was written without a scheme.
+ * Whether that means HTTPS depends on the client's credentials.
+ */
+export function endpointOf(text: string, { origin }: URL): string {
+  return text.includes("://") ? origin : text.replace(/[/?#].*/, "").toLowerCase();
+}
+
 /** Default client addresses of `holdfast dev`. Used when no endpoint is configured. */
 export const localEndpoints: readonly string[] = [7400, 7401, 7402].map((port) => `http://127.0.0.1:${port}`);

@@ -73,8 +73,9 @@ export function createHttpClient(options: RequestsOptions, slow: () => void = ()
     plain: requests,
     /** The per-request timeout. */
     timeoutMs: options.timeoutMs,
+    /** The endpoints as another client or process should get them. `plain` has their URLs. */
     get endpoints(): readonly string[] {
-      return requests.endpoints;
+      return requests.endpoints.map((origin) => requests.portable(origin));
     },
     learnMembers: (): Promise<void> => requests.learnMembers(),
     request: async (request: ApiRequest): Promise<ApiResponse> => {

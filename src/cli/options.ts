@@ -4,7 +4,7 @@
  */
 import { resolve } from "node:path";
 import { InvalidArgumentError, Option } from "commander";
-import { nodeUrl } from "../api/endpoints.ts";
+import { endpointOf, nodeUrl } from "../api/endpoints.ts";
 import { parseDuration } from "../base/duration.ts";
 import { usageError } from "./exit-codes.ts";
 import { type OutputFormat, outputFormats } from "./output.ts";
@@ -120,7 +120,7 @@ export function exportCredentialFiles({
   readonly ca?: string;
   readonly tokenFile?: string;
 }): void {
-  if (ca !== undefined) process.env["HOLDFAST_CA"] = resolve(ca);
+  if (ca !== undefined) process.env["HOLDFAST_CA"] = ca.includes("-----BEGIN") ? ca : resolve(ca);
   if (tokenFile !== undefined) process.env["HOLDFAST_TOKEN_FILE"] = resolve(tokenFile);
 }
 
@@ -168,10 +168,11 @@ function collectEndpoints(text: string, previous: readonly string[] = []): reado
   return [...previous, ...urls];
 }
 
-/** Returns the URL's origin. Rejects a path, because every node serves the API at its root. */
+/** Rejects a path other than `/v1`, because every node serves the API at its root. */
 function endpointUrl(text: string): string {
   const url = nodeUrl(text);
-  if (url?.pathname === "/" && url.search === "") return url.origin;
+  if (url !== undefined && /^\/(v1\/?)?$/.test(url.pathname) && url.search === "")
+    return endpointOf(text, url);
   throw new InvalidArgumentError("Expected a URL such as http://127.0.0.1:7400.");
 }
 

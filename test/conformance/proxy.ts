@@ -140,7 +140,8 @@ export class ClientProxy {
       if (gateway.failures-- > 0) return this.#reject(link, "502 Bad Gateway");
       link.gatewayTimer = setTimeout(() => this.#reject(link, "504 Gateway Timeout"), gateway.timeoutMs);
     }
-    link.node.write(bytes);
+    // The nodes reject host names that are not in the cluster file.
+    link.node.write(bytes.toString("latin1").replace(/^host: n\d\.h\.test/im, "host: 127.0.0.1"), "latin1");
   }
 
   #reject({ client, node }: Link, status: string): void {

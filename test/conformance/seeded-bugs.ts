@@ -13,7 +13,7 @@ export interface SeededBug {
   /** A part of the scenario's title. */
   readonly scenario: string;
   readonly failure: RegExp;
-  /** True if the scenario fails by timing out. */
+  /** True if the scenario fails by timing out, or only after a long wait. */
   readonly hangs?: true;
 }
 
@@ -106,6 +106,29 @@ export const seededBugs: readonly SeededBug[] = [
     change: ["endpoints.length < 2", "true"],
     scenario: "two clusters",
     failure: /waiting for the rejection/,
+    hangs: true,
+  },
+  {
+    name: "closes its session under running callbacks",
+    file: "callbacks.js",
+    change: ["this.#running.set(owner, (this.#running.get(owner) ?? 0) + 1);", ""],
+    scenario: "signals its running functions",
+    failure: twoHolders,
+  },
+  {
+    name: "abandons a keepalive after 5 s",
+    file: "keepalive.js",
+    change: ['attemptMs: "all"', "attemptMs: 5_000"],
+    scenario: "a third of its TTL",
+    failure: /a slow response counted as lost/,
+    hangs: true,
+  },
+  {
+    name: "relies on its renewal thread to report the deadline",
+    file: "thread-keeper.js",
+    change: ["nextEndMs(lease) - lease.nowMs", "1e9"],
+    scenario: "internal failure",
+    failure: /waiting for the event "lost"/,
     hangs: true,
   },
 ];

@@ -16,7 +16,7 @@ import type { Invocation, Online } from "../declare.ts";
 import type { Examination } from "../doctor/examine.ts";
 import type { RecoverySource } from "../doctor/salvage.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { type ApiResponse, connect } from "../http-client.ts";
+import { type ApiResponse, connect, type HttpClient } from "../http-client.ts";
 import { pathOf } from "../operands.ts";
 import { properties, table } from "../output.ts";
 import { loadNodeConfig, type NodeCommandOptions } from "./server.ts";
@@ -50,7 +50,7 @@ export async function backup({
   // Probe for a reachable node first, so that during an outage the command fails with the usual message.
   const client = connect(options);
   mustSucceed(await client.request({ method: "GET", path: "/v1/cluster" }));
-  const { loaded, bytes, sha256 } = await downloadBackup(client.endpoints, file);
+  const { loaded, bytes, sha256 } = await downloadBackup(client.plain, file);
   const { clusterId, last } = loaded;
   const details = properties({ "cluster id": clusterId, bytes, sha256 });
   output.line(
@@ -66,12 +66,15 @@ function checkFree(path: string, isForced = false): void {
 }
 
 /** Downloads the backup from the first node that serves it. */
-async function downloadBackup(endpoints: readonly string[], path: string): Promise<Backup> {
+async function downloadBackup(
+  { endpoints, isAnonymous }: HttpClient["plain"],
+  path: string,
+): Promise<Backup> {
   const { BackupError, receiveBackup } = await import("../../server/snapshots/backup-file.ts");
   let failure: CliError | undefined;
   for (const endpoint of endpoints) {
     try {
-      return await receiveBackup(await requestBackup(endpoint), path);
+      return await receiveBackup(await requestBackup(endpoint, isAnonymous), path);
     } catch (error) {
       if (error instanceof BackupError && error.kind !== "damaged") throw unusableFileFailure(error);
       // Prefer an error response over a connection error, because it is more informative.
@@ -102,10 +105,10 @@ function downloadFailure(reason: string): CliError {
 }
 
 /** Requests the backup, following redirects to the leader. */
-async function requestBackup(endpoint: string): Promise<IncomingMessage> {
+async function requestBackup(endpoint: string, isAnonymous: boolean): Promise<IncomingMessage> {
   let url = `${endpoint}/v1/cluster/backup`;
   for (let redirects = 0; redirects <= redirectsMax; redirects++) {
-    const message = await openStream(url);
+    const message = await openStream(url, isAnonymous);
     if (message.statusCode === 200) return message;
     const { status, headers, text } = await readResponse(message);
     const { location } = headers;
@@ -120,10 +123,10 @@ async function requestBackup(endpoint: string): Promise<IncomingMessage> {
 }
 
 /** Opens the backup stream, which fails if it stays idle for `idleMsMax`. */
-async function openStream(url: string): Promise<IncomingMessage> {
+async function openStream(url: string, isAnonymous: boolean): Promise<IncomingMessage> {
   const timeout = new AbortController();
   const timer = setTimeout(() => timeout.abort(), snapshotTimeoutMs);
-  const opening = open(url, { signal: timeout.signal }).finally(() => clearTimeout(timer));
+  const opening = open(url, { signal: timeout.signal, isAnonymous }).finally(() => clearTimeout(timer));
   const message = await opening.catch((error: unknown) => {
     throw timeout.signal.aborted ? new Error("timed out waiting for a response") : error;
   });

@@ -68,7 +68,10 @@ export async function fetchLeaderView(
   const { node, leader, members } = response.body;
   const url = members.find(({ id }) => id === leader)?.http;
   if (leader === undefined || leader === node || url === undefined) return response;
-  const leaderClient = createHttpClient({ endpoints: [url], timeoutMs: Math.min(client.timeoutMs, 1000) });
+  const leaderClient = createHttpClient({
+    endpoints: [client.plain.portable(url)],
+    timeoutMs: Math.min(client.timeoutMs, 1000),
+  });
   return leaderClient.request(request).then(
     (leaderResponse) => mustSucceed<ClusterView>(leaderResponse),
     () => response,

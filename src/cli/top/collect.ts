@@ -58,7 +58,7 @@ export function createCollector(client: HttpClient, prefix: string | undefined):
   return async (signal) => {
     const { body: cluster } = await fetchLeaderView(client, signal);
     const [scrapes, contended, isCounted] = await Promise.all([
-      scrapeAll(cluster, signal),
+      scrapeAll(cluster, client.plain.isAnonymous, signal),
       contention({ client, prefix, signal }, cluster),
       hasCounts(cluster),
     ]);
@@ -73,7 +73,11 @@ export function createCollector(client: HttpClient, prefix: string | undefined):
 
 type Scrapes = ReadonlyMap<string, ScrapedMetrics>;
 
-async function scrapeAll({ members }: ClusterView, signal: AbortSignal | undefined): Promise<Scrapes> {
+async function scrapeAll(
+  { members }: ClusterView,
+  isAnonymous: boolean,
+  signal: AbortSignal | undefined,
+): Promise<Scrapes> {
   const scrapes = new Map<string, ScrapedMetrics>();
   const { controller, release } = deriveController(signal);
   // The request to each member adds a listener to this signal, so lift the listener limit.
@@ -82,7 +86,7 @@ async function scrapeAll({ members }: ClusterView, signal: AbortSignal | undefin
   const scrape = async ({ id, http }: MemberView): Promise<void> => {
     if (http === undefined) return;
     try {
-      const { status, text } = await exchange(`${http}/metrics`, { signal: controller.signal });
+      const { status, text } = await exchange(`${http}/metrics`, { signal: controller.signal, isAnonymous });
       if (status === 200) scrapes.set(id, new ScrapedMetrics(text));
     } catch {
       // The sample reports this node as not responding.

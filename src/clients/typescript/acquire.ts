@@ -11,6 +11,7 @@ import { ClaimAttempt, type DeniedAttempt } from "./claim-attempt.ts";
 import { type ClientDenial, denialOf, errorOf } from "./denials.ts";
 import { AlreadyHeldError, LockLostError, NotAcquiredError } from "./errors.ts";
 import { grantedName, Hold, hasResource } from "./hold.ts";
+import type { LockEventListener } from "./lock-events.ts";
 import { namesIn, type RequestedResources, resourcesIn, wantedName } from "./resources.ts";
 import { type RawResponse, viewOf } from "./responses.ts";
 import { type ClientSession, isScopedClaim } from "./session.ts";
@@ -61,7 +62,44 @@ type Next = "retry" | "fail" | Error | Extract<AcquireResult, { readonly hold: H
  * Acquires the requested resources. Rejects with any error from `Claims` or `session`, or with the signal's
  * abort reason. Also rejects with LockLostError if the hold ended before the response arrived.
  */
-export async function acquire(context: AcquireContext, request: AcquireRequest): Promise<AcquireResult> {
+export function acquire(context: AcquireContext, request: AcquireRequest): Promise<AcquireResult> {
+  const { onEvent } = request;
+  return onEvent === undefined
+    ? sendClaims(context, request)
+    : reportingFailedWait(context, request, onEvent);
+}
+
+async function reportingFailedWait(
+  context: AcquireContext,
+  request: AcquireRequest,
+  report: LockEventListener,
+): Promise<AcquireResult> {
+  const startedMs = context.clock.now();
+  let state: "sent" | "waiting" | "over" = "sent";
+  const onEvent: LockEventListener = (event) => {
+    // The blocking claims are fetched separately, and may arrive after the call has ended.
+    if (event.kind === "waiting" && state === "over") return;
+    if (event.kind === "waiting") state = "waiting";
+    report(event);
+  };
+  const fail = (error: unknown): void => {
+    const waitedMs = context.clock.now() - startedMs;
+    if (state === "waiting")
+      report({ kind: "wait-failed", name: wantedName(request.wanted), waitedMs, error });
+  };
+  try {
+    const result = await sendClaims(context, { ...request, onEvent });
+    if (result.kind === "denied") fail(result.error);
+    return result;
+  } catch (error) {
+    fail(error);
+    throw error;
+  } finally {
+    state = "over";
+  }
+}
+
+async function sendClaims(context: AcquireContext, request: AcquireRequest): Promise<AcquireResult> {
   const call: Call = { context, request, startedMs: context.clock.now(), limitMs: claimWaitMsMax };
   const waitOrigin = { since: undefined };
   for (;;) {

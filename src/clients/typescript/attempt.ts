@@ -24,11 +24,13 @@ export interface ApiRequest {
   readonly queued?: (() => void) | undefined;
   /** Overrides the client's timeout. */
   readonly timeoutMs?: number;
+  /** Per-attempt timeout. With `all`, an attempt may use the request's whole timeout. */
+  readonly attemptMs?: number | "all";
   /**
-   * Per-attempt timeout. With `half`, each attempt may use half of the remaining time. That is long enough to
-   * accept a slow response, and still leaves time to try other nodes if one hangs.
+   * Set for a duplicate of a request that is still in flight. The nth duplicate starts at the nth next node,
+   * uses a connection of its own, and asks a follower to proxy it.
    */
-  readonly attemptMs?: number | "half";
+  readonly hedge?: number;
   readonly signal?: AbortSignal | undefined;
   /** True if the request must be served by the addressed node rather than by the leader. */
   readonly isDirect?: boolean;
@@ -85,6 +87,8 @@ export interface AttemptFailure {
    * Such a node knows nothing about the cluster.
    */
   readonly isOutside?: boolean;
+  /** True if the endpoint responded to a TLS handshake with something else. */
+  readonly lacksTls?: boolean;
 }
 
 /**
@@ -133,7 +137,7 @@ export async function attempt(
     abort();
   };
   // Start the timeout timer only after the attempt has become slow, because most attempts finish sooner.
-  const slowAfterMs = Math.min(timeoutMs, request.attemptMs === "half" ? slowKeepAliveMs : slowMs);
+  const slowAfterMs = Math.min(timeoutMs, request.attemptMs === "all" ? slowKeepAliveMs : slowMs);
   let isSlow = false;
   let stopWatching: (() => void) | undefined;
   let cancelTimer = host.after(slowAfterMs, () => {
@@ -149,7 +153,8 @@ export async function attempt(
   const httpRequest: ClientHttpRequest = {
     method: request.method,
     ending,
-    ...(request.isDirect === true && { isDirect: true }),
+    ...((request.isDirect === true || request.hedge !== undefined) && { isDirect: true }),
+    ...(request.attemptMs === "all" && { isPatient: true }),
     headers: headersOf(request, passOn),
     ...(body === undefined ? undefined : { body: JSON.stringify(body) }),
     ...(pollMs === undefined
@@ -252,7 +257,16 @@ function failureFromError(origin: string, error: HttpFailure, isLate: boolean): 
   if (code === "HPE_INVALID_CONSTANT")
     return { kind: "foreign", text: `${origin} does not speak HTTP`, ...none, isUnsent: true };
   const kind = untrustedCodes.has(code) || code === "ERR_TLS_CERT_ALTNAME_INVALID" ? "untrusted" : "broken";
-  return { kind, text: formatConnectionError(origin, code, message), ...none };
+  return {
+    kind,
+    text: formatConnectionError(origin, code, message),
+    ...none,
+    ...(lacksTls(message) && { lacksTls: true }),
+  };
+}
+
+function lacksTls(message: string): boolean {
+  return /wrong version number|packet length too long/.test(message);
 }
 
 const untrustedCodes: ReadonlySet<string> = new Set([
@@ -269,8 +283,7 @@ function formatConnectionError(origin: string, code: string, message: string): s
     return `the certificate of ${origin} is not trusted (${code}): set HOLDFAST_CA to the cluster's ca.crt`;
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID")
     return `the certificate of ${origin} does not match its host name (valid for ${message.replace(/^.*altnames: /, "").replace(/\s+/g, " ")}): use the node's address from the cluster file`;
-  if (message.includes("wrong version number"))
-    return `${origin} does not use TLS: use http:// instead of https://`;
+  if (lacksTls(message)) return `${origin} does not use TLS: use http:// instead of https://`;
   if (message === "socket hang up")
     return `${origin} closed the connection without responding: check that this is not the node's \`peer\` port`;
   if (code.startsWith("HPE_")) return `${origin} sent an invalid HTTP response: ${message}`;

@@ -34,6 +34,7 @@ type AttemptResult =
 const freshMs = 100;
 /** Extra time allowed after a wait times out, for looking up the blocking claims. */
 const explainedMsMax = 1_000;
+const withdrawalMsMax = 1_000;
 
 export class ClaimAttempt {
   readonly #context: AcquireContext;
@@ -44,6 +45,7 @@ export class ClaimAttempt {
   /** When the request that returned the grant was sent. */
   #sentAtMs: number;
   #isWaitReported = false;
+  #isQueued = false;
 
   constructor(
     context: AcquireContext,
@@ -61,10 +63,11 @@ export class ClaimAttempt {
 
   async run(waitMs: number): Promise<AttemptResult> {
     const response = await untilAborted(this.#decide(this.#fields(waitMs)), this.#request.signal).catch(
-      (error: unknown) => {
+      async (error: unknown) => {
         // The claim may already have been granted, or may be granted later. No caller would release it, so
         // release it here.
-        void this.#giveUp();
+        const withdrawn = this.#giveUp();
+        if (this.#isQueued && !this.#context.queueing.endsOnDisconnect) await this.#briefly(withdrawn);
         throw error;
       },
     );
@@ -73,6 +76,14 @@ export class ClaimAttempt {
       return response.kind === "held" ? this.#hold(response.claim) : { kind: "denied", response };
     void this.#giveUp();
     return { kind: "session-over" };
+  }
+
+  /** The process may exit as soon as the call fails, which would leave the claim in the queue. */
+  #briefly(withdrawn: Promise<void>): Promise<void> {
+    return new Promise((resolve) => {
+      const cancelTimer = this.#context.clock.host.after(withdrawalMsMax, resolve);
+      void withdrawn.then(resolve, resolve).finally(cancelTimer);
+    });
   }
 
   #fields(waitMs: number): ClaimFields {
@@ -98,10 +109,14 @@ export class ClaimAttempt {
     const { onEvent, latest, maxHoldMs } = this.#request;
     const session = this.#session;
     const isFollowed = onEvent !== undefined || latest !== undefined;
-    const first = await queueing.submit(session, fields, isFollowed ? () => this.#queued() : undefined);
+    const first = await queueing.submit(session, fields, () => {
+      this.#isQueued = true;
+      if (isFollowed) this.#queued();
+    });
     if (first === undefined) return undefined;
     let response = parseClaim(first);
     if (response.kind === "waiting") {
+      this.#isQueued = true;
       this.#reportWait(response.claim);
       const decided = await queueing.decided(session, this.#claimId, response.claim);
       if (decided === undefined) return undefined;

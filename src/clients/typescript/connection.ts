@@ -101,6 +101,7 @@ class Connections {
     if (known !== undefined) return known;
     const connection = new Connection(origin, this.#beatMs, this.#host, {
       passOn: request.headers?.[passOnHeader] !== undefined,
+      isAnonymous: request.isAnonymous === true,
       sendOverHttp: (url, request) => this.#sendOverHttp(url, request),
       // Close the old connections, so that their pending requests fail and are retried on the new one. The
       // client switches nodes only after the previous node has failed or lost leadership.
@@ -133,6 +134,7 @@ interface PendingRequest {
 interface ConnectionParts {
   /** Whether to ask a follower to proxy this connection to the leader. */
   readonly passOn: boolean;
+  readonly isAnonymous: boolean;
   sendOverHttp(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse>;
   opened(): void;
   closed(): void;
@@ -220,7 +222,7 @@ class Connection {
     const webSocket = new Client(url, frameProtocol, {
       ...(ca === undefined ? undefined : { ca }),
       headers: {
-        ...(token !== undefined && { "holdfast-token": token }),
+        ...(token !== undefined && !this.#parts.isAnonymous && { "holdfast-token": token }),
         ...(this.#parts.passOn && { [passOnHeader]: "yes" }),
       },
       perMessageDeflate: false,
@@ -267,7 +269,8 @@ class Connection {
     // If the event loop was blocked, the pong may have arrived without being processed yet.
     const isLate = nowMs - this.#beatAtMs > 1.5 * this.#beatMs;
     this.#beatAtMs = nowMs;
-    if (this.#isSilent && !isLate) return this.end();
+    const isAwaited = (): boolean => [...this.#pending.values()].some(({ request }) => request.isPatient);
+    if (this.#isSilent && !isLate && !isAwaited()) return this.end();
     if (this.#pending.size === 0) return;
     this.#isSilent = true;
     this.#webSocket?.ping();
@@ -303,7 +306,13 @@ class Connection {
 
   #handleMessage(text: string): void {
     this.#isSilent = false;
-    const parsed = JSON.parse(text) as ResponseFrame | readonly ResponseFrame[];
+    let parsed: ResponseFrame | readonly ResponseFrame[];
+    try {
+      parsed = JSON.parse(text) as typeof parsed;
+    } catch {
+      // An exception in a socket's listener would end the application.
+      return this.end();
+    }
     if (Array.isArray(parsed)) for (const each of parsed as readonly ResponseFrame[]) this.#settle(each);
     else this.#settle(parsed as ResponseFrame);
   }

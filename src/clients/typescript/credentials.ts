@@ -8,6 +8,14 @@ import { readFileSync, statSync } from "node:fs";
 
 const marker = "-----BEGIN CERTIFICATE-----";
 
+/** A token that an application's function supplies. */
+export interface TokenSource {
+  /** Undefined until the first `refresh` has succeeded. */
+  readonly current: string | undefined;
+  /** Calls the function. Rejects only if there is no earlier token to keep. */
+  refresh(): Promise<void>;
+}
+
 interface Content {
   readonly mtimeMs: number;
   readonly text: string;
@@ -26,7 +34,7 @@ function contentOf(file: string, source: string, validate: (text: string) => str
   try {
     const { mtimeMs } = statSync(file);
     if (known?.mtimeMs === mtimeMs) return known.text;
-    const text = readFileSync(file, "utf8");
+    const text = decode(readFileSync(file));
     const problem = validate(text);
     if (problem !== undefined) throw new Error(`${source} points to ${file}, which ${problem}`);
     files.set(file, { mtimeMs, text });
@@ -38,6 +46,15 @@ function contentOf(file: string, source: string, validate: (text: string) => str
       ? error
       : new Error(`${source} points to ${file}, which cannot be read: ${message}`, { cause: error });
   }
+}
+
+/** Tokens and PEM are ASCII, so this also decodes UTF-16, and drops a byte order mark. */
+function decode(bytes: Buffer): string {
+  return bytes
+    .toString("latin1")
+    .replace(/^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)/, "")
+    .replaceAll("\0", "")
+    .replace(/\r\n?/g, "\n");
 }
 
 /**
@@ -65,16 +82,19 @@ export function caFor(given: string | undefined): string | undefined {
  * Returns the token from the library option `given`, HOLDFAST_TOKEN, or the file at HOLDFAST_TOKEN_FILE, in
  * that order. Error messages never contain the token.
  */
-export function tokenFor(given: string | undefined): string | undefined {
+export function tokenFor(given: string | TokenSource | undefined): string | undefined {
+  if (typeof given === "object") return given.current;
   const source = given === undefined ? "HOLDFAST_TOKEN" : "the `token` option";
   const token = (given ?? process.env["HOLDFAST_TOKEN"] ?? "").trim();
-  if (token !== "") {
-    const problem = validateToken(token);
-    if (problem === undefined) return token;
-    throw new Error(`${source} ${problem}`);
-  }
+  if (token !== "") return checkedToken(token, source);
   const file = process.env["HOLDFAST_TOKEN_FILE"] ?? "";
   return file === "" ? undefined : contentOf(file, "HOLDFAST_TOKEN_FILE", validateToken).trim();
+}
+
+export function checkedToken(token: string, source: string): string {
+  const problem = validateToken(token);
+  if (problem === undefined) return token;
+  throw new Error(`${source} ${problem}`);
 }
 
 /**

@@ -170,6 +170,20 @@ export class IndeterminateError extends HoldfastError {
   readonly retryable = true;
 }
 
+/** The job of a `once` call succeeded, but that was not recorded. The next caller may run it again. */
+export class NotRecordedError extends HoldfastError {
+  override readonly name = "NotRecordedError";
+  readonly code = "not-recorded";
+  readonly retryable = false;
+
+  constructor(lock: string, cause: Error) {
+    super(
+      `the job under ${lock} succeeded, but may run again because it was not recorded: ${cause.message}`,
+      { cause },
+    );
+  }
+}
+
 /** The enclosing callback already holds, or is waiting for, this lock, so the call would deadlock. */
 export class AlreadyHeldError extends HoldfastError {
   override readonly name = "AlreadyHeldError";

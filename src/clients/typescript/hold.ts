@@ -75,6 +75,11 @@ export interface Lock {
   readonly mode?: "exclusive" | "shared";
   readonly state: LockState;
   /**
+   * Set while an operator's revoke is pending: the hold ends in `remainingMs`. The client learns of a revoke
+   * with its next renewal.
+   */
+  readonly revocation: { readonly reason: string; readonly remainingMs: number } | undefined;
+  /**
    * Aborted with a LockLostError when the hold can no longer be relied on. Releasing the lock does not abort
    * it.
    */
@@ -200,6 +205,13 @@ export class Hold implements Lock, Dependent {
     if (this.#releasing !== undefined) return "released";
     const status = this.#options.session.statusOf(this.claimId);
     return status.kind === "held" ? status.phase : "unknown";
+  }
+
+  get revocation(): Lock["revocation"] {
+    const { session } = this.#options;
+    const revoke = session.revokeOf(this.claimId);
+    if (revoke === undefined || !this.isHeld) return undefined;
+    return { reason: revoke.note, remainingMs: Math.max(0, revoke.untilMs - session.lease().nowMs) };
   }
 
   get signal(): AbortSignal {

@@ -6,13 +6,14 @@
  */
 
 import { setMaxListeners } from "node:events";
-import { localEndpoints } from "../../api/endpoints.ts";
-import { lockNameErrorOf } from "../../api/names.ts";
+import { endpointOf, localEndpoints, nodeUrl } from "../../api/endpoints.ts";
+import { encodeLockName, lockNameErrorOf } from "../../api/names.ts";
 import type { ChangesView, ChangeView, ClusterView, LockView } from "../../api/types.ts";
 import { sleep } from "./abort.ts";
 import { acquire, holdOf, waitMsMaxIn } from "./acquire.ts";
 import type { AcquireContext } from "./acquire-request.ts";
 import type { ApiRequest, ApiResponse } from "./attempt.ts";
+import { Callbacks } from "./callbacks.ts";
 import { eachChange, follow, type MissedChanges, pollChanges } from "./changes.ts";
 import { type Claims, createClaims, failureOf } from "./claims.ts";
 import { createConnectedHost } from "./connection.ts";
@@ -27,6 +28,7 @@ import {
   isWorthRetrying,
   LockLostError,
   NotAcquiredError,
+  NotRecordedError,
   RefusedError,
 } from "./errors.ts";
 import type { Hold, Lock } from "./hold.ts";
@@ -43,6 +45,7 @@ import {
   clientOptions,
   type ElectOptions,
   electOptions,
+  type Holder,
   type HoldfastOptions,
   type Leader,
   type LockOptions,
@@ -61,7 +64,7 @@ import {
 } from "./options.ts";
 import { type ClientOwner, heldAlready, Owners, runInOrder } from "./owners.ts";
 import { persistentQueueing } from "./queueing.ts";
-import { createRequests, learnEveryMs, originOf, type Requests } from "./requests.ts";
+import { createRequests, learnEveryMs, type Requests } from "./requests.ts";
 import {
   isOnlyPermits,
   locksIn,
@@ -73,6 +76,7 @@ import {
 } from "./resources.ts";
 import { parseProblem, problemOf, viewOf } from "./responses.ts";
 import { ClientSession } from "./session.ts";
+import { createTokenSource } from "./token-supplier.ts";
 import { createWebLocks, type WebLocks } from "./web-locks.ts";
 
 /** A handle to a counting semaphore, returned by `Holdfast.semaphore`. */
@@ -120,7 +124,8 @@ export interface Holdfast {
    * runs the job.
    *
    * Rejects with the same errors as `withLock`. Also rejects with RefusedError, before `work` starts, if
-   * there is no space to record the result.
+   * there is no space to record the result, and with NotRecordedError if `work` succeeded but
+   * that could not be recorded.
    */
   once<T>(name: string, key: OnceKey, work: Work<T>): Promise<OnceResult<T>>;
   once<T>(name: string, key: OnceKey, options: OnceOptions, work: Work<T>): Promise<OnceResult<T>>;
@@ -149,6 +154,8 @@ export interface Holdfast {
    * retain some changes. `{ state: "missed" }` is then yielded in their place.
    */
   changes(prefix?: string, options?: ChangesOptions): AsyncIterable<ChangeView | MissedChanges>;
+  /** Lists the lock's current holders. The result may be out of date by the time it arrives. */
+  holders(name: string): Promise<readonly Holder[]>;
   /**
    * Releases all locks and permits held by the named holder (the `as` option), regardless of which process
    * acquired them. Rejects with LockLostError if any of them had already been lost. Rejects with TypeError if
@@ -163,9 +170,10 @@ export interface Holdfast {
   /** The same locks, exposed through the Web Locks API (`navigator.locks`). */
   readonly locks: WebLocks;
   /**
-   * Closes the client and releases all its locks immediately:
-   * `process.once("SIGTERM", () => holdfast.close())`. Call this only after all work has finished. Any lock
-   * that is still held counts as lost, and its signal is aborted.
+   * Closes the client: `process.once("SIGTERM", () => holdfast.close())`. Every lock that is still held counts
+   * as lost, and its signal is aborted. The locks are released once no callback of `withLock`, `withPermits`,
+   * `once` or `elect` is running. This waits up to 5 s for that, but not for a callback that calls it. If a
+   * callback never returns, the session expires.
    */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -182,7 +190,8 @@ export interface Health {
 
 /** Creates a client. It does not contact the cluster until its first call. */
 export function createHoldfast(options: HoldfastOptions = {}): Holdfast {
-  const { ca, token } = options;
+  const { ca, token: given } = options;
+  const token = typeof given === "function" ? createTokenSource(given) : given;
   // Fail fast on an invalid `ca` or `token`. If the error surfaced only at the first acquire, it would look
   // like an unreachable cluster.
   caFor(ca);
@@ -202,6 +211,8 @@ const healthMs = 2_000;
 const retryBaseMs = 100;
 /** Grace period for in-flight requests after `close`. */
 const closeGraceMs = 1_000;
+/** How long `close` waits for running callbacks. */
+const callbacksMsMax = 5_000;
 
 type AnyOptions = LockOptions & PermitOptions;
 type HoldWork<T> = (hold: Hold) => Promise<T> | T;
@@ -220,7 +231,11 @@ class Client implements Holdfast {
   #lastSession: ClientSession | undefined;
   /** Sessions that accept no new claims but still have holds. */
   #retired: readonly ClientSession[] = [];
-  #closing: Promise<void> | undefined;
+  /** Set by `close`. Resolves once the holders have been notified. */
+  #closing: Promise<readonly ClientSession[]> | undefined;
+  #stopped: readonly ClientSession[] = [];
+  #closed: Promise<void> | undefined;
+  readonly #callbacks = new Callbacks();
   readonly #ownsHost: boolean;
   #unnamed: Client | undefined;
 
@@ -389,7 +404,7 @@ class Client implements Holdfast {
     const hold = await this.#acquire(wanted, options, owner, true);
     let result: T;
     try {
-      result = await this.#owners.run(owner, async () => work(hold));
+      result = await this.#run(owner, hold, work);
     } catch (error) {
       const loss = await lossUntilRelease(hold);
       // If `work` was aborted because the lock was lost, throw the LockLostError instead. Any other error
@@ -401,6 +416,23 @@ class Client implements Holdfast {
     const loss = await lossUntilRelease(hold);
     if (loss !== undefined) throw loss;
     return result;
+  }
+
+  async #run<T>(owner: ClientOwner, hold: Hold, work: HoldWork<T>): Promise<T> {
+    // The client may have been closed since the grant, and then no longer waits for callbacks.
+    if (this.#closing !== undefined) throw new ClosedError("the client is closed");
+    this.#callbacks.begin(owner);
+    try {
+      return await this.#owners.run(owner, async () => work(hold));
+    } finally {
+      this.#callbacks.end(owner);
+      if (this.#closing !== undefined && !this.#callbacks.areRunning) await this.#closeSessions();
+    }
+  }
+
+  async holders(name: string): Promise<readonly Holder[]> {
+    const view = expectView<LockView>(await this.#get(`/v1/locks/${encodeLockName(normalizeName(name))}`));
+    return view.holders.map(({ label, fence, metadata }) => ({ label, fence, metadata }));
   }
 
   async lock(resources: string | readonly Resource[], options: LockOptions = {}): Promise<Lock> {
@@ -556,25 +588,47 @@ class Client implements Holdfast {
     return { ok: false, session, reason: `the session's lease is in the "${session}" phase` };
   }
 
-  close(): Promise<void> {
-    this.#closing ??= this.#close();
-    return this.#closing;
+  async close(): Promise<void> {
+    const own = this.#owners.current();
+    await (this.#closing ??= this.#stopSessions());
+    await this.#callbacks.finished(own, callbacksMsMax, this.#host);
+    if (!this.#callbacks.areRunning) return this.#closeSessions();
+    // The last callback to return closes the sessions. If one never returns, they expire.
+    this.#disconnectSoon();
   }
 
-  async #close(): Promise<void> {
-    // A request that gets no response must not keep the process alive.
-    const end = (): void => {
-      this.#ended.abort(new ClosedError("the client is closed"));
-      if (this.#ownsHost) this.#host.close?.();
-    };
+  async #stopSessions(): Promise<readonly ClientSession[]> {
     // A session that is still being opened holds nothing, so the request can be aborted without notifying the
     // cluster.
-    const cancelTimer = this.#host.after(closeGraceMs, end);
+    const cancelTimer = this.#host.after(closeGraceMs, () => this.#disconnect());
     const session = await this.#session?.catch(() => undefined);
     cancelTimer();
-    await Promise.all([...this.#retired, session, this.#unnamed].map((one) => one?.close()));
+    this.#stopped = session === undefined ? this.#retired : [...this.#retired, session];
+    for (const one of this.#stopped) one.stop();
+    if (this.#unnamed !== undefined) await (this.#unnamed.#closing ??= this.#unnamed.#stopSessions());
     this.#clock.stop();
-    this.#host.after(closeGraceMs, end, true);
+    return this.#stopped;
+  }
+
+  #closeSessions(): Promise<void> {
+    this.#closed ??= (async () => {
+      const sessions = (await this.#closing) ?? [];
+      await Promise.all([...sessions.map((one) => one.close()), this.#unnamed?.close()]);
+      this.#disconnectSoon();
+    })();
+    return this.#closed;
+  }
+
+  /** Gives withdrawals that are in flight a moment to finish. */
+  #disconnectSoon(): void {
+    this.#host.after(closeGraceMs, () => this.#disconnect(), true);
+  }
+
+  /** A request that gets no response must not keep the process alive. */
+  #disconnect(): void {
+    for (const session of this.#stopped) session.abandon();
+    this.#ended.abort(new ClosedError("the client is closed"));
+    if (this.#ownsHost) this.#host.close?.();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -605,13 +659,11 @@ function originsOf(given: string | readonly string[]): readonly string[] {
   if (endpoints.length === 0)
     throw new TypeError("endpoints: at least one node address is required, such as http://10.0.3.7:7400");
   return endpoints.map((endpoint) => {
-    try {
-      return originOf(endpoint.trim());
-    } catch {
-      throw new TypeError(
-        `endpoints: ${endpoint} is not a valid node address; expected one like http://10.0.3.7:7400`,
-      );
-    }
+    const url = nodeUrl(endpoint.trim());
+    if (url !== undefined) return endpointOf(endpoint.trim(), url);
+    throw new TypeError(
+      `endpoints: ${endpoint} is not a valid node address; expected one like http://10.0.3.7:7400`,
+    );
   });
 }
 
@@ -640,6 +692,7 @@ function namedHolderLoss(name: string | undefined, error: Error): Error {
 }
 
 function isAbort(error: unknown, loss: LockLostError): boolean {
+  if (error instanceof NotRecordedError) return false;
   return error instanceof Error && (error.name === "AbortError" || error.cause === loss);
 }
 

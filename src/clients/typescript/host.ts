@@ -3,6 +3,7 @@
  * time. Only `connection.ts` and the renewal thread bypass it.
  */
 import { randomBytes } from "node:crypto";
+import type { TokenSource } from "./credentials.ts";
 import type { ClockSample } from "./elapsed.ts";
 import { readHostClocks } from "./host-clock.ts";
 import { exchange } from "./http.ts";
@@ -44,7 +45,7 @@ export interface ClientHost {
    * The token sent with every request. Default: HOLDFAST_TOKEN, or else the contents of the file at
    * HOLDFAST_TOKEN_FILE.
    */
-  readonly token?: string | undefined;
+  readonly token?: string | TokenSource | undefined;
 }
 
 export function randomHex(host: ClientHost, bytes: number): string {

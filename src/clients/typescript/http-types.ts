@@ -4,6 +4,10 @@
  */
 
 export interface ClientHttpRequest {
+  /** If true, no token is sent. */
+  readonly isAnonymous?: boolean;
+  /** If true, a missed ping does not end the request, because its sender also tries other routes. */
+  readonly isPatient?: boolean;
   /** Default: `GET`. */
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;

@@ -4,7 +4,7 @@
  * with 0.03 s for this module.
  */
 import { Agent, type IncomingMessage, request } from "node:http";
-import { caFor, tokenFor } from "./credentials.ts";
+import { caFor, type TokenSource, tokenFor } from "./credentials.ts";
 import type { ClientHttpRequest, ClientHttpResponse, HttpFailure } from "./http-types.ts";
 import { lookup } from "./lookup.ts";
 
@@ -14,7 +14,7 @@ type OpenOptions = Omit<ClientHttpRequest, "ending"> & {
   /** The CA that signs the nodes' certificates, as PEM data or a file path. Default: HOLDFAST_CA. */
   readonly ca?: string | undefined;
   /** Default: HOLDFAST_TOKEN, or else the contents of the file at HOLDFAST_TOKEN_FILE. */
-  readonly token?: string | undefined;
+  readonly token?: string | TokenSource | undefined;
 };
 
 interface Protocol {
@@ -56,12 +56,12 @@ async function loadSecured(ca: string): Promise<Protocol> {
  */
 export async function open(
   url: string,
-  { method = "GET", headers = {}, body, signal, ca, token: given }: OpenOptions = {},
+  { method = "GET", headers = {}, body, signal, ca, token: given, isAnonymous }: OpenOptions = {},
 ): Promise<IncomingMessage> {
   const isSecure = url.startsWith("https:");
   const protocol = isSecure ? await securedBy(caFor(ca)) : plain;
   signal?.throwIfAborted();
-  const token = tokenFor(given);
+  const token = isAnonymous === true ? undefined : tokenFor(given);
   // Without this header, Node.js would send the body of a DELETE request without a Content-Length.
   const length = body === undefined ? {} : { "content-length": Buffer.byteLength(body) };
   return new Promise((resolve, reject) => {

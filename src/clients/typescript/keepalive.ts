@@ -1,6 +1,9 @@
 /** Sends keepalives, and converts their responses into inputs for `lease.ts` (Guarantees §2). */
+import { setMaxListeners } from "node:events";
 import type { KeepAliveView } from "../../api/types.ts";
-import type { ApiResponse } from "./attempt.ts";
+import { deriveController } from "./abort.ts";
+import type { ApiRequest, ApiResponse } from "./attempt.ts";
+import type { ClientHost } from "./host.ts";
 import type { LeaseEnd, LeaseGrant } from "./lease.ts";
 import type { KeepAliveReply, KeepAliveRequest } from "./lease-keeper.ts";
 import type { Requests } from "./requests.ts";
@@ -8,20 +11,23 @@ import { problemOf, viewOf } from "./responses.ts";
 
 /** Returns the function that `createLeaseKeeper` uses to renew this session. */
 export function renewalOver(
-  requests: Pick<Requests, "request">,
+  requests: Pick<Requests, "request" | "followConfiguration">,
   sessionId: string,
+  host: ClientHost,
 ): (request: KeepAliveRequest) => Promise<KeepAliveReply> {
-  return async (request) => {
-    const { leftMs, signal, seen } = request;
+  return async ({ leftMs, signal, seen }) => {
     try {
-      const response = await requests.request({
+      const body = seen === undefined ? {} : { seen };
+      const request = {
         method: "POST",
         path: keepAlivePath(sessionId),
-        body: seen === undefined ? {} : { seen },
+        body,
         signal,
-        timeoutMs: leftMs,
-        attemptMs: "half",
-      });
+        attemptMs: "all",
+      } as const;
+      const response = await hedged(requests, request, leftMs, host);
+      const index = viewOf<Partial<KeepAliveView>>(response)?.configurationIndex;
+      if (index !== undefined) requests.followConfiguration(index);
       if (response.status === 404 || response.status === 410) return { kind: "gone", ...endIn(response) };
       // Any other error response is treated like a missing response, so the lease stays valid until its
       // deadline.
@@ -37,6 +43,42 @@ export function renewalOver(
       return { kind: "no-response", why: (error as Error).message };
     }
   };
+}
+
+const hedgeMsMin = 500;
+
+/**
+ * A slow response is not a lost one, so the request stays in flight for all of `leftMs`. Whenever a third of
+ * the remaining time has passed, a duplicate goes to another node. The first result counts.
+ */
+function hedged(
+  requests: Pick<Requests, "request">,
+  request: ApiRequest,
+  leftMs: number,
+  host: ClientHost,
+): Promise<ApiResponse> {
+  const { controller, release } = deriveController(request.signal);
+  let cancelTimer = (): void => undefined;
+  return new Promise<ApiResponse>((resolve, reject) => {
+    const send = (hedge: number, timeoutMs: number): void => {
+      const sent = requests.request({
+        ...request,
+        timeoutMs,
+        signal: controller.signal,
+        ...(hedge > 0 && { hedge }),
+      });
+      sent.then(resolve, hedge === 0 ? reject : () => undefined);
+      const pauseMs = Math.max(hedgeMsMin, timeoutMs / 3);
+      if (pauseMs < timeoutMs)
+        cancelTimer = host.after(pauseMs, () => send(hedge + 1, timeoutMs - pauseMs), true);
+    };
+    setMaxListeners(0, controller.signal);
+    send(0, leftMs);
+  }).finally(() => {
+    cancelTimer();
+    release();
+    controller.abort();
+  });
 }
 
 export function keepAlivePath(sessionId: string): string {

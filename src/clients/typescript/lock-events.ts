@@ -5,9 +5,9 @@
  */
 import { AsyncResource } from "node:async_hooks";
 import { channel } from "node:diagnostics_channel";
-import type { HoldfastOptions, LockEvent, ReleaseEvent } from "./options.ts";
+import type { HoldfastOptions, LockEvent, ReleaseEvent, WaitFailedEvent } from "./options.ts";
 
-export type LockEventListener = (event: LockEvent | ReleaseEvent) => void;
+export type LockEventListener = (event: LockEvent | ReleaseEvent | WaitFailedEvent) => void;
 
 const lockChannel = channel("holdfast:lock");
 
@@ -15,12 +15,18 @@ const lockChannel = channel("holdfast:lock");
  * Creates the event listener for one acquisition. Returns undefined if there is no hook or subscriber, so
  * that the caller can skip the request that looks up the blocking claims.
  */
-export function createEventListener({ onLock, onRelease }: HoldfastOptions): LockEventListener | undefined {
-  if (onLock === undefined && onRelease === undefined && !lockChannel.hasSubscribers) return undefined;
-  return AsyncResource.bind((event: LockEvent | ReleaseEvent): void => {
-    lockChannel.publish(event);
+export function createEventListener({
+  onLock,
+  onRelease,
+  onWaitFailed,
+}: HoldfastOptions): LockEventListener | undefined {
+  if ((onLock ?? onRelease ?? onWaitFailed) === undefined && !lockChannel.hasSubscribers) return undefined;
+  return AsyncResource.bind((event: LockEvent | ReleaseEvent | WaitFailedEvent): void => {
+    // Subscribers of released versions know only the other kinds.
+    if (event.kind !== "wait-failed") lockChannel.publish(event);
     try {
       if (event.kind === "released") onRelease?.(event);
+      else if (event.kind === "wait-failed") onWaitFailed?.(event);
       else onLock?.(event);
     } catch (error) {
       // An exception in a hook must not cause the lock to be lost.

@@ -15,11 +15,22 @@ const cacheMs = 30_000;
 
 const lookups = new Map<string, Promise<LookupResult>>();
 
-/** Like `dns.lookup`, but shares in-flight lookups and caches slow results. */
+/** The last successful result for each host. A DNS outage must not keep a client from reconnecting. */
+const lastKnown = new Map<string, LookupResult>();
+
+/** Like `dns.lookup`, but shares in-flight lookups, and uses the last result if a lookup fails or is slow. */
 export const lookup: LookupFunction = (host, options, done) => {
   const key = JSON.stringify([host, options]);
   const pending = lookups.get(key) ?? find(key, host, options);
-  void pending.then((result) => done(...result));
+  const known = lastKnown.get(key);
+  if (known === undefined) return void pending.then((result) => done(...result));
+  void new Promise<LookupResult>((resolve) => {
+    const timer = setTimeout(resolve, slowMs, known);
+    void pending.then((result) => {
+      clearTimeout(timer);
+      resolve(result[0] === null ? result : known);
+    });
+  }).then((result) => done(...result));
 };
 
 function find(key: string, host: string, options: Parameters<LookupFunction>[1]): Promise<LookupResult> {
@@ -29,6 +40,7 @@ function find(key: string, host: string, options: Parameters<LookupFunction>[1])
       const forget = (): boolean => lookups.delete(key);
       if (result[0] === null && performance.now() - beganMs > slowMs) setTimeout(forget, cacheMs).unref();
       else forget();
+      if (result[0] === null) lastKnown.set(key, result);
       resolve(result);
     });
   });

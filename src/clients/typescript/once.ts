@@ -3,8 +3,9 @@
  * `jobs.ts`.
  */
 import { guardNameOf } from "../../api/names.ts";
+import { sleep, untilAborted } from "./abort.ts";
 import type { ElapsedClock } from "./elapsed-clock.ts";
-import { RefusedError } from "./errors.ts";
+import { HoldfastError, NotRecordedError, RefusedError } from "./errors.ts";
 import type { Hold, Lock } from "./hold.ts";
 import type { Job } from "./jobs.ts";
 import { omitUndefined } from "./omit-undefined.ts";
@@ -50,17 +51,17 @@ export function once<T>(
 ): Promise<OnceResult<T>> {
   const startedMs = clock.now();
   return withLock(name, options, (hold) => {
-    if (withGuard === undefined) return runJob(hold, job, work);
+    if (withGuard === undefined) return runJob(clock, hold, job, work);
     const { signal, lockDelayMs } = options;
     const waitMs = options.waitMs && Math.max(0, Math.floor(options.waitMs - (clock.now() - startedMs)));
     return withGuard(guardNameOf(hold.name), omitUndefined({ waitMs, signal, lockDelayMs }), (guard) => {
       hold.dependOn(guard);
-      return runJob(hold, job, work);
+      return runJob(clock, hold, job, work);
     });
   });
 }
 
-async function runJob<T>(hold: Hold, job: Job, work: Work<T>): Promise<OnceResult<T>> {
+async function runJob<T>(clock: ElapsedClock, hold: Hold, job: Job, work: Work<T>): Promise<OnceResult<T>> {
   const check = await hold.checkJob(job);
   if (check.kind === "not-a-number") {
     const detail = `The note on ${hold.name} is ${JSON.stringify(check.note)}, which is not a number. Remove it with lock.write("").`;
@@ -70,6 +71,24 @@ async function runJob<T>(hold: Hold, job: Job, work: Work<T>): Promise<OnceResul
   // The lease may have expired during the check.
   hold.assertHeld();
   const result = await work(hold);
-  await hold.recordJob(job);
+  hold.assertHeld();
+  await record(clock, hold, job).catch((error: Error) => {
+    throw new NotRecordedError(hold.name, error);
+  });
   return { ran: true, result };
+}
+
+const recordRetryMs = 200;
+
+/** Retries for as long as the hold is valid, because the next holder would otherwise repeat the job. */
+async function record({ host }: ElapsedClock, hold: Hold, job: Job): Promise<void> {
+  for (;;) {
+    try {
+      return await untilAborted(hold.recordJob(job), hold.signal);
+    } catch (error) {
+      if (!(error instanceof HoldfastError) || !["unavailable", "indeterminate"].includes(error.code))
+        throw error;
+      await sleep(recordRetryMs, hold.signal, host);
+    }
+  }
 }

@@ -22,9 +22,10 @@ export interface HoldfastOptions {
   readonly ca?: string | undefined;
   /**
    * The access token sent with each request. Default: the HOLDFAST_TOKEN environment variable, or else the
-   * contents of the file at HOLDFAST_TOKEN_FILE.
+   * contents of the file at HOLDFAST_TOKEN_FILE. A function is called for the first request, and again
+   * whenever a node rejects the token.
    */
-  readonly token?: string | undefined;
+  readonly token?: string | (() => string | Promise<string>) | undefined;
   /**
    * Holds locks as a named holder, such as a pipeline ID. All processes that use the same name, on any
    * machine, count as one holder and share its locks. The locks are released by `releaseAll`. They also
@@ -68,6 +69,23 @@ export interface HoldfastOptions {
   readonly onLock?: ((event: LockEvent) => void) | undefined;
   /** Like `onLock`, but called when a hold that was not lost is released, or ends because the client closes. */
   readonly onRelease?: ((event: ReleaseEvent) => void) | undefined;
+  /** Like `onLock`, but called when a call that was waiting ends without a grant. */
+  readonly onWaitFailed?: ((event: WaitFailedEvent) => void) | undefined;
+}
+
+export interface WaitFailedEvent {
+  readonly kind: "wait-failed";
+  readonly name: string;
+  readonly waitedMs: number;
+  /** What the call rejects with. */
+  readonly error: unknown;
+}
+
+/** A current holder of a lock. */
+export interface Holder {
+  readonly label: string;
+  readonly fence: number;
+  readonly metadata: Readonly<Record<string, string>>;
 }
 
 export type LockEvent =
@@ -206,7 +224,7 @@ type OptionTypes<Options> = Readonly<Record<keyof Options, readonly Kind[]>>;
 export const clientOptions: OptionTypes<HoldfastOptions> = {
   endpoints: ["string", "object"],
   ca: ["string"],
-  token: ["string"],
+  token: ["string", "function"],
   as: ["string"],
   ttlMs: ["number"],
   lockDelayMs: ["number"],
@@ -217,6 +235,7 @@ export const clientOptions: OptionTypes<HoldfastOptions> = {
   onState: ["function"],
   onLock: ["function"],
   onRelease: ["function"],
+  onWaitFailed: ["function"],
 };
 
 export const lockOptions: OptionTypes<LockOptions> = {

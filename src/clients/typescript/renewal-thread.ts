@@ -3,16 +3,18 @@
  * busy (see `thread-keeper.ts`). A hung process must lose its locks, so renewals stop after `maxStallMs`
  * without a heartbeat from the main thread.
  */
-import { parentPort } from "node:worker_threads";
+import { type MessagePort, parentPort } from "node:worker_threads";
 import { createConnectedHost } from "./connection.ts";
 import { createElapsedClock } from "./elapsed-clock.ts";
+import type { ClientHost } from "./host.ts";
 import { passedMs, readHostClocks } from "./host-clock.ts";
 import { renewalOver } from "./keepalive.ts";
 import type { Lease } from "./lease.ts";
 import { createLeaseKeeper } from "./lease-keeper.ts";
 import { createRequests, learnEveryMs, type Requests } from "./requests.ts";
 import type { alive } from "./shared-thread.ts";
-import type { LeaseReport, Renewal, RenewalTask } from "./thread-keeper.ts";
+import { type LeaseReport, type Renewal, type RenewalTask, tokenWanted } from "./thread-keeper.ts";
+import { createTokenSource } from "./token-supplier.ts";
 
 const clock = createElapsedClock();
 let aliveAtMs = clock.now();
@@ -30,24 +32,35 @@ setInterval(() => {
 /** Sessions with the same initial endpoints share their discovered node addresses. */
 const known = new Map<string, Requests>();
 
-function requestsTo({ endpoints, grant, trust }: RenewalTask): Requests {
+function requestsTo({ endpoints, grant, trust, hasSupplier, port }: RenewalTask): Requests {
+  const create = (token: ClientHost["token"]): Requests => {
+    const host = createConnectedHost(undefined, { ca: trust.ca, token });
+    if (hasSupplier) port.once("close", () => host.close?.());
+    return createRequests({ endpoints, timeoutMs: grant.leaseMs, learnEveryMs, host });
+  };
+  if (hasSupplier) return create(createTokenSource(() => requestToken(port), trust.token));
   const key = JSON.stringify([[...endpoints].sort(), trust]);
-  const found = known.get(key);
-  if (found !== undefined) return found;
-  const requests = createRequests({
-    endpoints,
-    timeoutMs: grant.leaseMs,
-    learnEveryMs,
-    host: createConnectedHost(undefined, trust),
-  });
+  const requests = known.get(key) ?? create(trust.token);
   known.set(key, requests);
   return requests;
+}
+
+function requestToken(port: MessagePort): Promise<string> {
+  return new Promise((resolve) => {
+    const receive = (message: Renewal | string): void => {
+      if (typeof message !== "string") return;
+      port.off("message", receive);
+      resolve(message);
+    };
+    port.on("message", receive);
+    port.postMessage(tokenWanted);
+  });
 }
 
 function renew(task: RenewalTask): void {
   const { port, sessionId, grant, sentAt, maxStallMs } = task;
   const requests = requestsTo(task);
-  const send = renewalOver(requests, sessionId);
+  const send = renewalOver(requests, sessionId, clock.host);
   const ended = new AbortController();
   let renewals = 0;
 
@@ -70,7 +83,9 @@ function renew(task: RenewalTask): void {
     port.postMessage({ at, lease: keeper.current(), renewals, endpoints } satisfies LeaseReport);
   };
 
-  port.on("message", ({ renewal, seen }: Renewal) => {
+  port.on("message", (message: Renewal | string) => {
+    if (typeof message === "string") return;
+    const { renewal, seen } = message;
     void keeper.renew(seen === undefined ? {} : { seen }).then(() => {
       renewals = Math.max(renewals, renewal);
       report();

@@ -5,7 +5,7 @@
  */
 import { nodeUrl } from "../../api/endpoints.ts";
 import type { ClusterView } from "../../api/types.ts";
-import { sleep } from "./abort.ts";
+import { sleep, untilAborted } from "./abort.ts";
 import {
   type ApiRequest,
   type ApiResponse,
@@ -14,16 +14,22 @@ import {
   attempt,
 } from "./attempt.ts";
 import { findOtherCluster } from "./cluster-id-check.ts";
+import type { TokenSource } from "./credentials.ts";
 import { FailoverWatch } from "./failover-watch.ts";
 import { type ClientHost, jitter, machineHost } from "./host.ts";
 import { NodeIds } from "./node-ids.ts";
 import { NoResponse, RequestFailures } from "./request-failures.ts";
 import { RequestRoute } from "./request-route.ts";
 import { viewOf } from "./responses.ts";
+import { Schemes } from "./schemes.ts";
 
 export interface Requests {
   /** The configured endpoints, plus those discovered from the cluster. */
   readonly endpoints: readonly string[];
+  /** True if no token may be sent (`schemes.ts`). */
+  readonly isAnonymous: boolean;
+  /** Spells an origin for another client or process, which then chooses the same scheme and token. */
+  portable(origin: string): string;
   /** The node that the next request is sent to, which is usually the leader. */
   readonly origin: string;
   /** Rejects with NoResponse, or with the signal's reason if it is aborted. */
@@ -33,6 +39,8 @@ export interface Requests {
    * refresh once `learnEveryMs` has passed. Failures are ignored.
    */
   learnMembers(): Promise<void>;
+  /** Calls `learnMembers` unless the known members are those of this configuration. */
+  followConfiguration(index: number): void;
   /**
    * Rejects with NoResponse if the configured endpoints belong to different clusters. The check runs only
    * once.
@@ -47,7 +55,7 @@ export interface Requests {
 }
 
 export interface RequestsOptions {
-  /** Node origins. Must not be empty. */
+  /** Node origins, or `host:port` if the user wrote no scheme. Must not be empty. */
   readonly endpoints: readonly string[];
   /**
    * Timeout for one request, including all attempts. If the server may hold the request open, that time is
@@ -78,8 +86,6 @@ export interface RequestsOptions {
 }
 
 const defaultAttemptMs = 5000;
-/** Minimum attempt timeout with `attemptMs: "half"`. */
-const halfMsMin = 250;
 const defaultRefusedRounds = 7;
 const learnMsMax = 2000;
 const getCluster = { method: "GET", path: "/v1/cluster" } as const;
@@ -96,6 +102,8 @@ class RotatingRequests implements Requests {
   mismatch: NoResponse | undefined;
   readonly #options: RequestsOptions;
   readonly #host: ClientHost;
+  readonly #schemes: Schemes;
+  #configurationIndex: number | undefined;
   #endpoints: readonly string[];
   /** Monotonic time of the next member discovery. */
   #learnAgainMs: number;
@@ -113,8 +121,10 @@ class RotatingRequests implements Requests {
 
   constructor(options: RequestsOptions) {
     this.#options = options;
-    this.#host = options.host ?? machineHost;
-    const { endpoints } = options;
+    const host = options.host ?? machineHost;
+    this.#schemes = new Schemes(options.endpoints, host);
+    this.#host = withholdingToken(host, this.#schemes);
+    const { origins: endpoints } = this.#schemes;
     const isLasting = options.learnEveryMs !== undefined;
     this.#endpoints = (isLasting ? this.#host.inOrder?.(endpoints) : undefined) ?? endpoints;
     this.#origin = this.#endpoints[0] ?? "";
@@ -140,15 +150,60 @@ class RotatingRequests implements Requests {
     return this.#origin;
   }
 
+  get isAnonymous(): boolean {
+    return this.#schemes.isAnonymous;
+  }
+
+  portable(origin: string): string {
+    return this.#schemes.portable(origin);
+  }
+
   #nowMs(): number {
     return this.#host.readClocks().monotonicMs;
   }
 
-  async request(request: ApiRequest): Promise<ApiResponse> {
+  request(request: ApiRequest): Promise<ApiResponse> {
+    const { token } = this.#host;
+    return typeof token === "object" ? this.#requestWith(token, request) : this.#request(request);
+  }
+
+  async #requestWith(token: TokenSource, request: ApiRequest): Promise<ApiResponse> {
+    const { signal = this.#options.ended } = request;
+    if (token.current === undefined) await untilAborted(token.refresh(), signal);
+    const sent = token.current;
+    const response = await this.#request(request);
+    if (response.status !== 401) return response;
+    if (token.current === sent) await untilAborted(token.refresh(), signal);
+    return token.current === sent ? response : this.#request(request);
+  }
+
+  #routeOf({ hedge }: ApiRequest): RequestRoute {
+    if (hedge === undefined) return new RequestRoute(this.#origin, this.#passOn);
+    const endpoints = this.#endpoints;
+    const origin = endpoints[(endpoints.indexOf(this.#origin) + hedge) % endpoints.length];
+    return new RequestRoute(origin ?? this.#origin, true);
+  }
+
+  /** Returns true if the endpoints now use HTTP. */
+  #maybeFallBack(): boolean {
+    const wasAnonymous = this.#schemes.isAnonymous;
+    if (!this.#schemes.fallBack()) return false;
+    if (wasAnonymous) return true;
+    this.#endpoints = this.#schemes.origins;
+    this.#origin = this.#endpoints[0] ?? "";
+    // The check has so far only tried TLS.
+    if (this.#check !== undefined) {
+      this.#check = undefined;
+      this.checkCluster().catch(() => undefined);
+    }
+    return true;
+  }
+
+  async #request(request: ApiRequest): Promise<ApiResponse> {
     const { signal = this.#options.ended } = request;
     const startedMs = this.#nowMs();
     const time = new RequestTime(request, this.#options);
-    const route = new RequestRoute(this.#origin, this.#passOn);
+    const route = this.#routeOf(request);
     const failures = new RequestFailures();
     /** A response that `isEnough` rejected, kept in case no other node returns a better one. */
     let fallback: ApiResponse | undefined;
@@ -180,6 +235,10 @@ class RotatingRequests implements Requests {
       const failure = route.follow(result);
       if (failure === undefined) {
         failures.isAnyReached = true;
+        continue;
+      }
+      if (failure.lacksTls === true && time.leftMs > 0 && this.#maybeFallBack()) {
+        route.moveTo(this.#origin);
         continue;
       }
       const hasFailedOver = this.#failovers > failovers && this.#origin !== origin;
@@ -219,6 +278,7 @@ class RotatingRequests implements Requests {
     this.#origin = origin;
     this.#passOn = passOn;
     this.#hasResponded = true;
+    this.#schemes.recordResponse(origin);
     // Membership can change during a client's lifetime.
     if (startedMs >= this.#learnAgainMs) void this.learnMembers();
   }
@@ -248,15 +308,24 @@ class RotatingRequests implements Requests {
       this.#nodes.members = members;
       const learned = members.flatMap(({ http }) => (typeof http === "string" ? [originOf(http)] : []));
       this.adopt(learned);
+      this.#configurationIndex = cluster?.configuration?.index;
     } catch {
-      // On failure, keep the endpoints that are already known.
+      // Keep the endpoints that are already known. The next keepalive triggers another try.
+      this.#configurationIndex = undefined;
     }
   }
 
+  followConfiguration(index: number): void {
+    if (index === this.#configurationIndex) return;
+    // Set now, so that the sessions that share this object do not all fetch the members.
+    this.#configurationIndex = index;
+    void this.learnMembers();
+  }
+
   checkCluster(): Promise<void> {
-    this.#check ??= findOtherCluster(this.#nodes, this.#options.endpoints).then((failure) => {
+    this.#check ??= findOtherCluster(this.#nodes, this.#schemes.origins).then((failure) => {
       if (failure === undefined) return;
-      this.mismatch = new NoResponse(failure, this.#options.endpoints, {
+      this.mismatch = new NoResponse(failure, this.#schemes.origins, {
         isInDoubt: false,
         wasQueued: false,
       });
@@ -267,7 +336,7 @@ class RotatingRequests implements Requests {
 
   adopt(endpoints: readonly string[]): void {
     // If all configured endpoints use https, never adopt an http endpoint.
-    const { endpoints: given } = this.#options;
+    const { origins: given } = this.#schemes;
     const isPlain = given.some((origin) => origin.startsWith("http:"));
     const learned = endpoints.filter((origin) => isPlain || origin.startsWith("https:"));
     const all = new Set([...given, ...learned]);
@@ -275,11 +344,20 @@ class RotatingRequests implements Requests {
   }
 }
 
+/** Returns a host that sends no token once the client has fallen back to HTTP. */
+function withholdingToken(host: ClientHost, schemes: Schemes): ClientHost {
+  if (!schemes.mayFallBack) return host;
+  return {
+    ...host,
+    exchange: (url, request) => host.exchange(url, { ...request, isAnonymous: schemes.isAnonymous }),
+  };
+}
+
 /** The remaining time budget of one request, across all attempts. */
 class RequestTime {
   leftMs: number;
   readonly #totalMs: number;
-  readonly #attemptMs: number | "half";
+  readonly #attemptMs: number;
 
   constructor(request: ApiRequest, options: RequestsOptions) {
     const {
@@ -288,14 +366,13 @@ class RequestTime {
       attemptMs = options.attemptMs ?? defaultAttemptMs,
     } = request;
     this.#totalMs = timeoutMs + pollMs;
-    this.#attemptMs = attemptMs === "half" ? attemptMs : Math.min(attemptMs, timeoutMs) + pollMs;
+    this.#attemptMs = attemptMs === "all" ? this.#totalMs : Math.min(attemptMs, timeoutMs) + pollMs;
     this.leftMs = this.#totalMs;
   }
 
   nextAttempt(): { readonly limitMs: number; readonly isCutShort: boolean } {
-    const usualMs = this.#attemptMs === "half" ? Math.max(halfMsMin, this.leftMs / 2) : this.#attemptMs;
-    const limitMs = Math.max(1, Math.min(usualMs, this.leftMs));
-    return { limitMs, isCutShort: limitMs !== usualMs };
+    const limitMs = Math.max(1, Math.min(this.#attemptMs, this.leftMs));
+    return { limitMs, isCutShort: limitMs !== this.#attemptMs };
   }
 
   spend(ms: number): void {
@@ -312,7 +389,7 @@ class RequestTime {
 }
 
 /** Returns the origin of a node address. Throws TypeError if the address is invalid. */
-export function originOf(address: string): string {
+function originOf(address: string): string {
   const url = nodeUrl(address);
   if (url !== undefined) return url.origin;
   throw new TypeError(`${address} is not a valid node address`);

@@ -9,7 +9,7 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:wor
 import { WakeableSleep } from "./abort.ts";
 import type { ClockSample } from "./elapsed.ts";
 import { createElapsedClock, type ElapsedClock } from "./elapsed-clock.ts";
-import { type ClientHost, machineHost } from "./host.ts";
+import { machineHost } from "./host.ts";
 import { passedMs, readHostClocks } from "./host-clock.ts";
 import { beginLease, isOver, type Lease, type LeaseGrant, nextEndMs, stepLease } from "./lease.ts";
 import { createLeaseKeeper, type LeaseKeeper, type LeaseKeeperOptions } from "./lease-keeper.ts";
@@ -24,8 +24,13 @@ export interface RenewalTask {
   /** When the request that returned `grant` was sent. */
   readonly sentAt: ClockSample;
   readonly maxStallMs: number;
-  readonly trust: Pick<ClientHost, "ca" | "token">;
+  readonly trust: { readonly ca: string | undefined; readonly token: string | undefined };
+  /** True if the token comes from a function. After a rejection, the worker posts `tokenWanted`. */
+  readonly hasSupplier: boolean;
 }
+
+/** The worker's request for a new token. The main thread responds with the token as a string. */
+export const tokenWanted = "token";
 
 /**
  * The lease state as reported by the worker. `at` is a clock reading taken at or just before `lease.nowMs`.
@@ -45,7 +50,7 @@ export interface Renewal {
   readonly seen: number | undefined;
 }
 
-export interface ThreadKeeperOptions extends Omit<RenewalTask, "port"> {
+export interface ThreadKeeperOptions extends Omit<RenewalTask, "port" | "trust" | "hasSupplier"> {
   /** The main thread's clock. */
   readonly clock: ElapsedClock;
   /** Sends a keepalive from the main thread. Used if the worker has exited. */
@@ -116,15 +121,26 @@ class ThreadKeeper implements LeaseKeeper {
     const { port1, port2 } = new MessageChannel();
     this.#port = port1;
     this.#thread = joinThread(thread, () => this.#fallBack());
-    this.#thread.post({ ...task, port: port2 } satisfies RenewalTask, [port2]);
-    this.#port.on("message", (report: LeaseReport) => {
+    const { ca, token } = clock.host;
+    const hasSupplier = typeof token === "object";
+    const trust = { ca, token: hasSupplier ? token.current : token };
+    this.#thread.post({ ...task, trust, hasSupplier, port: port2 } satisfies RenewalTask, [port2]);
+    this.#port.on("message", (report: LeaseReport | typeof tokenWanted) => {
       this.#accept(report);
       this.#timer.wake();
     });
     this.#port.unref();
   }
 
-  #accept(report: LeaseReport): void {
+  async #supplyToken(): Promise<void> {
+    const { token } = this.#clock.host;
+    if (typeof token !== "object") return;
+    await token.refresh();
+    if (!this.#isEnded) this.#port.postMessage(token.current);
+  }
+
+  #accept(report: LeaseReport | typeof tokenWanted): void {
+    if (report === tokenWanted) return void this.#supplyToken();
     const isNew = report.endpoints.join() !== this.#report.endpoints.join();
     this.#report = report;
     const clockMs = this.#clock.now();
@@ -152,7 +168,7 @@ class ThreadKeeper implements LeaseKeeper {
       received !== undefined;
       received = receiveMessageOnPort(this.#port)
     )
-      this.#accept(received.message as LeaseReport);
+      this.#accept(received.message as LeaseReport | typeof tokenWanted);
     return stepLease(this.#report.lease, { kind: "checked", nowMs: this.#nowMs() });
   }
 

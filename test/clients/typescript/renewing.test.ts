@@ -31,7 +31,7 @@ async function phaseWith(responseTimesMs: readonly number[]): Promise<string> {
     });
   const host = { ...machineHost, readClocks, exchange };
   const clock = createElapsedClock(host);
-  const send = renewalOver(createRequests({ endpoints, timeoutMs: grant.leaseMs, host }), "s1");
+  const send = renewalOver(createRequests({ endpoints, timeoutMs: grant.leaseMs, host }), "s1", host);
   const keeper = createLeaseKeeper({ clock, grant, sentAtMs: clock.now(), send });
   const ended = new AbortController();
   const kept = keeper.keep(ended.signal, () => {});

@@ -1,13 +1,16 @@
 // The driver for the TypeScript library. CONFORMANCE_LIBRARY selects a copy of it with a seeded bug.
+import { readFile } from "node:fs/promises";
 import { emit, serve, setClock } from "./serve.mjs";
 
 const { createHoldfast } = await import(process.env.CONFORMANCE_LIBRARY ?? "../../../lib/index.js");
 
 const features =
   `shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd
-  position failover tls clock invalid`.split(/\s+/);
+  position failover tls clock invalid callbacks break inspect supplier`.split(/\s+/);
 
 let holdfast;
+let renewalThread;
+process.on("worker", (worker) => (renewalThread = worker));
 const holds = new Map();
 const controllers = new Map();
 
@@ -21,14 +24,25 @@ const aborted = (signal) => new Promise((resolve) => signal.addEventListener("ab
 const abort = ({ hold }) => controllers.get(hold).abort();
 
 const operations = {
-  open({ ttlMs, as, setsClock }) {
+  open({ ttlMs, as, setsClock, timeoutMs = 30_000, tokenFile }) {
     // `set-clock` does not reach the renewal thread, so do without it.
-    holdfast = createHoldfast({ ttlMs, as, timeoutMs: 30_000, maxStallMs: setsClock ? 0 : undefined });
+    holdfast = createHoldfast({
+      ttlMs,
+      as,
+      timeoutMs,
+      maxStallMs: setsClock ? 0 : undefined,
+      token: tokenFile && (() => readFile(tokenFile, "utf8")),
+      onWaitFailed: ({ name }) => emit({ event: "wait-failed", name }),
+    });
     return { features };
   },
-  async acquire({ id, resources, waitMs, maxHoldMs, invalid }) {
+  async acquire({ id, resources, waitMs, maxHoldMs, invalid, deadlineMs, exits }) {
     const wanted = invalid ? `${resources[0].lock}\ud800` : resources;
-    const lock = await holdfast.lock(wanted, { waitMs, maxHoldMs, signal: signalOf(id) });
+    if (deadlineMs !== undefined) setTimeout(abort, deadlineMs, { hold: id });
+    const lock = await holdfast.lock(wanted, { waitMs, maxHoldMs, signal: signalOf(id) }).catch((error) => {
+      if (exits) process.exit();
+      throw error;
+    });
     holds.set(id, lock);
     lock.signal.addEventListener("abort", () => emit({ event: "lost", id }));
     return { fence: lock.fence, note: lock.note, slots: lock.slots };
@@ -43,7 +57,24 @@ const operations = {
       await aborted(signalOf(id));
       await holdfast.withLock(inner, () => undefined);
     }),
+  async work({ id, name, via, closes }) {
+    const resumed = aborted(signalOf(id));
+    const work = async ({ signal }) => {
+      signal.addEventListener("abort", () => emit({ event: "signaled", id }));
+      if (closes) await holdfast.close();
+      emit({ event: "working", id });
+      await resumed;
+    };
+    if (via === "once") await holdfast.once(name, "k", work);
+    else await (via === "elect" ? holdfast.elect(name, work) : holdfast.withLock(name, work));
+  },
   resume: abort,
+  close: () => holdfast.close(),
+  holders: async ({ name }) => ({ labels: (await holdfast.holders(name)).map(({ label }) => label) }),
+  revocation: ({ hold }) => ({ reason: holds.get(hold).revocation?.reason ?? null }),
+  // The renewal thread dies without a word.
+  break: async () => void (await renewalThread.removeAllListeners("exit").terminate()),
+  mend: () => undefined,
   once: ({ name, key }) => holdfast.once(name, key, () => undefined),
   elect: ({ id, name, value }) =>
     new Promise((resolve, reject) => {
@@ -68,6 +99,11 @@ const operations = {
 serve(operations, ({ name, reason }) => {
   if (reason === "deadlock") return "deadlock";
   return (
-    { NotAcquiredError: "not-acquired", LockLostError: "lost", AbortError: "cancelled" }[name] ?? "other"
+    {
+      NotAcquiredError: "not-acquired",
+      LockLostError: "lost",
+      AbortError: "cancelled",
+      NotRecordedError: "not-recorded",
+    }[name] ?? "other"
   );
 });

@@ -79,10 +79,7 @@ export const addresses: readonly Scenario[] = [
       const [http, peer] = await cluster.spareAddresses(2);
       const config = join(cluster.directory, "grown.yaml");
       const entry = `  - { id: n2, peer: "${peer}", http: "${http}" }\n`;
-      writeFileSync(
-        config,
-        readFileSync(cluster.configPath, "utf8").replace(/^ {2}- \{ id: n1, .*\n/m, `$&${entry}`),
-      );
+      writeFileSync(config, readFileSync(cluster.configPath, "utf8").replace(/^members:\n/m, `$&${entry}`));
       const next = new ClusterNode({ id: "n2", url: `http://${http}`, directory: cluster.directory, config });
       scene.defer(() => next.kill());
       await next.init({ joins: true });
@@ -114,12 +111,12 @@ export const addresses: readonly Scenario[] = [
       const backup = join(cluster.directory, "all.backup");
       const { client } = await scene.client({ ttlMs: shortTtlMs });
       const hold = await client.lock(scene.name("a"));
-      expect((await holdfast(["backup", backup], cluster.urls)).stderr).not.toContain("error");
+      expect(await holdfast(["cluster", "backup", backup], cluster.urls)).toMatchObject({ code: 0 });
 
       await node.kill();
       rmSync(node.dataPath, { recursive: true });
       const target = ["--config", cluster.configPath, "--id", "n1", "--data", node.dataPath];
-      expect(await holdfast(["restore", backup, ...target], [])).toMatchObject({ code: 0 });
+      expect(await holdfast(["cluster", "restore", backup, ...target], [])).toMatchObject({ code: 0 });
       node.start();
 
       await scene.untilEvent(client, hold, "lost");

@@ -180,6 +180,7 @@ export function stubNode(
   return {
     term: 7,
     isServing: true,
+    configurationIndex: 0,
     changes: new Changes(0),
     // Acts as the leader by default, so that tests can send it proposals.
     notLeading: () => undefined,
