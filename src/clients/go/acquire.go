@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"strings"
 	"time"
@@ -40,6 +41,7 @@ type acquisition struct {
 	*claimSpec
 	client     *Client
 	wait       time.Duration
+	begun      time.Time
 	isDetached bool   // The call does not use the owner in its context.
 	blocked    *Error // Set once the call has waited.
 }
@@ -49,8 +51,7 @@ func (c *Client) acquire(ctx context.Context, resources []Resource, wait time.Du
 	if err != nil {
 		return nil, err
 	}
-	begun := time.Now()
-	a := &acquisition{claimSpec: spec, client: c, wait: wait}
+	a := &acquisition{claimSpec: spec, client: c, wait: wait, begun: time.Now()}
 	for {
 		s, err := c.live(ctx)
 		if err != nil {
@@ -58,7 +59,7 @@ func (c *Client) acquire(ctx context.Context, resources []Resource, wait time.Du
 		}
 		l, last, err := a.attempt(ctx, s)
 		if err == nil {
-			l.announce(ctx, time.Since(begun))
+			l.announce(ctx, time.Since(a.begun))
 			return l, nil
 		}
 		if ctx.Err() == nil && c.ctx.Err() == nil {
@@ -72,14 +73,39 @@ func (c *Client) acquire(ctx context.Context, resources []Resource, wait time.Du
 
 // failure returns the error for the caller. It names the holder if the caller gave up while waiting.
 func (a *acquisition) failure(ctx context.Context, err error) error {
-	if a.client.ctx.Err() != nil && ctx.Err() == nil {
-		return ErrClosed
+	switch {
+	case a.client.ctx.Err() != nil && ctx.Err() == nil:
+		err = ErrClosed
+	case ctx.Err() != nil && a.blocked != nil:
+		a.blocked.cause, err = contextError(ctx), a.blocked
+	case ctx.Err() != nil && !errors.Is(err, ctx.Err()):
+		err = fmt.Errorf("%w (%w)", err, ctx.Err())
 	}
-	if ctx.Err() == nil || a.blocked == nil {
-		return err
+	if a.blocked != nil {
+		a.client.emit(ctx, Event{Kind: WaitFailed, Name: a.name, Waited: time.Since(a.begun), Err: err})
 	}
-	a.blocked.cause = ctx.Err()
-	return a.blocked
+	return err
+}
+
+// withdraw ends the claim in the background, and waits briefly for that: the process may exit next, and the lock would then go to it.
+func (a *acquisition) withdraw(l *Lock) {
+	timeout := 100 * time.Millisecond
+	if a.blocked != nil { // The claim is known to be queued.
+		timeout = time.Second
+	}
+	done := make(chan struct{})
+	if a.client.run(func() { l.release(func(error) { close(done) }) }) {
+		sleepUnless(context.Background(), timeout, done)
+		return
+	}
+	a.client.mutex.Lock()
+	mayLinger := a.client.running > 0
+	a.client.mutex.Unlock()
+	if mayLinger { // The client is closing, but its session may be left to expire.
+		r := request{method: "DELETE", path: "/v1/claims/" + l.claim, session: l.session.id, timeout: timeout, canPassOn: true}
+		_, _ = a.client.nodes.request(context.Background(), r)
+		a.client.nodes.closeIdleConnections()
+	}
 }
 
 // attempt sends one claim. If it returns an error, the claim has ended or is being withdrawn, so it cannot become a ghost grant.
@@ -115,7 +141,7 @@ func (a *acquisition) attempt(ctx context.Context, s *session) (*Lock, response,
 		// once it is no longer polled.
 		s.disown(l)
 	} else {
-		a.client.run(func() { l.release(func(error) {}) })
+		a.withdraw(l)
 	}
 	if err == nil {
 		if last.Reason == "max-hold" {

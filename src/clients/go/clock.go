@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
 )
@@ -43,6 +45,15 @@ func joined(ctx, other context.Context) (context.Context, context.CancelFunc) {
 	}
 	stop := context.AfterFunc(other, end)
 	return ctx, func() { stop(); cancel(nil) }
+}
+
+// contextError returns an error that matches both ctx.Err() and the cause with which ctx was canceled.
+func contextError(ctx context.Context) error {
+	cause := context.Cause(ctx)
+	if errors.Is(cause, ctx.Err()) {
+		return cause
+	}
+	return fmt.Errorf("%w: %w", ctx.Err(), cause)
 }
 
 // sleep returns false if ctx has ended.

@@ -25,7 +25,7 @@ func (c *Client) Elect(ctx context.Context, name, value string, lead Work, optio
 	for {
 		l, err := c.Lock(ctx, name, options...)
 		if err == nil {
-			err = l.runAndUnlock(ctx, lead)
+			err = l.runAndUnlock(ctx, func(ctx context.Context, l *Lock) error { return c.runWork(ctx, l, lead) })
 			if !errors.Is(context.Cause(l.ctx), ErrLost) && !errors.Is(l.unlockResult(), ErrLost) {
 				return err
 			}

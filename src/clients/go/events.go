@@ -17,6 +17,8 @@ const (
 	Granted  EventKind = "granted"
 	Released EventKind = "released"
 	Lost     EventKind = "lost"
+	// WaitFailed goes to Options.OnWaitFailed only.
+	WaitFailed EventKind = "wait-failed"
 )
 
 // Event is passed to Options.OnEvent.
@@ -24,10 +26,10 @@ type Event struct {
 	Kind   EventKind
 	Name   string
 	Holder string        // Waiting: the label of the client that blocks the call, if any.
-	Fence  int64         // All kinds except Waiting.
-	Waited time.Duration // Granted: the duration of the call.
+	Fence  int64         // Granted, Released and Lost.
+	Waited time.Duration // Granted and WaitFailed: the duration of the call.
 	Held   time.Duration // Released and Lost: the time since the grant.
-	Err    error         // Lost: the cause. Released: set if no node has confirmed the release.
+	Err    error         // Lost and WaitFailed: the cause. Released: set if no node has confirmed the release.
 }
 
 func (c *Client) emit(ctx context.Context, event Event) {
@@ -37,12 +39,16 @@ func (c *Client) emit(ctx context.Context, event Event) {
 		if event.Fence != 0 {
 			attributes = append(attributes, "fence", event.Fence)
 		}
-		if event.Err != nil {
+		if event.Err != nil && event.Kind != WaitFailed {
 			level, attributes = slog.LevelWarn, append(attributes, "error", event.Err)
 		}
 		logger.Log(ctx, level, "holdfast: lock "+string(event.Kind), attributes...)
 	}
-	if c.options.OnEvent == nil {
+	hook := c.options.OnEvent
+	if event.Kind == WaitFailed {
+		hook = c.options.OnWaitFailed
+	}
+	if hook == nil {
 		return
 	}
 	defer func() { // A panic would leave a granted lock without a caller to unlock it.
@@ -54,7 +60,7 @@ func (c *Client) emit(ctx context.Context, event Event) {
 			logger.ErrorContext(ctx, "holdfast: OnEvent panicked", "panic", fmt.Sprint(value))
 		}
 	}()
-	c.options.OnEvent(ctx, event)
+	hook(ctx, event)
 }
 
 func (c *Client) warn(ctx context.Context, message string, err error) {

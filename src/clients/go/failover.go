@@ -34,7 +34,7 @@ func (n *nodes) attempt(ctx context.Context, origin string, r request, timeout t
 		delay = min(time.Second, timeout/2)
 	}
 	timer := time.AfterFunc(delay, func() { n.addSlow(slow) })
-	result, err := n.send(ctx, origin, r, r.canPassOn && n.needsProxy(origin), timeout)
+	result, err := n.send(ctx, origin, r, r.hedge > 0 || r.canPassOn && n.needsProxy(origin), timeout)
 	if !timer.Stop() {
 		n.removeSlow(slow)
 	}
@@ -91,15 +91,26 @@ func (n *nodes) watchFailover(ctx context.Context) {
 	}
 }
 
+// nodeAt returns the node's ID or, if that is unknown, the origin. A client may know a node by another name than the cluster does. The
+// caller holds the mutex.
+func (n *nodes) nodeAt(origin string) string {
+	if i := slices.IndexFunc(n.members, func(m memberView) bool { return m.origin() == origin }); i >= 0 {
+		return n.members[i].ID
+	} else if id, ok := n.ids.Load(origin); ok {
+		return id.(string)
+	}
+	return origin
+}
+
 // nextPoll chooses a node without slow attempts. It returns an empty origin if there is none.
 func (n *nodes) nextPoll(turn int) (string, request) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	isSlow, afterTerm := map[string]bool{}, n.term
 	for slow := range n.slow {
-		isSlow[slow.origin], afterTerm = true, min(afterTerm, slow.term)
+		isSlow[n.nodeAt(slow.origin)], afterTerm = true, min(afterTerm, slow.term)
 	}
-	others := slices.DeleteFunc(slices.Clone(n.known), func(origin string) bool { return isSlow[origin] })
+	others := slices.DeleteFunc(slices.Clone(n.known), func(origin string) bool { return isSlow[n.nodeAt(origin)] })
 	if len(others) == 0 {
 		return "", request{}
 	}
@@ -108,7 +119,7 @@ func (n *nodes) nextPoll(turn int) (string, request) {
 	if afterTerm > 0 && len(n.members) > 0 { // Otherwise the client must fetch them first.
 		r.held = pollDuration
 		r.path += fmt.Sprintf("?afterTerm=%d&pollMs=%d", afterTerm, r.held.Milliseconds())
-		if i := slices.IndexFunc(n.members, func(m memberView) bool { return isSlow[m.origin()] }); i >= 0 {
+		if i := slices.IndexFunc(n.members, func(m memberView) bool { return isSlow[m.ID] }); i >= 0 {
 			r.path += "&member=" + queryEscape(n.members[i].ID)
 		}
 	}
@@ -126,7 +137,7 @@ func (n *nodes) handleView(polled string, view clusterView) bool {
 	n.adoptMembers(view.Members)
 	leader, isSilent := "", map[string]bool{}
 	for _, member := range view.Members {
-		if isSilent[member.origin()] = member.isSilentFollower(); member.ID == view.Leader {
+		if isSilent[member.ID] = member.isSilentFollower(); member.ID == view.Leader {
 			leader = member.origin()
 		}
 	}
@@ -138,8 +149,8 @@ func (n *nodes) handleView(polled string, view clusterView) bool {
 		n.leader, n.term = next, view.Term
 	}
 	for slow := range n.slow {
-		isDeposed := slow.term > 0 && view.Term > slow.term && slow.origin != leader
-		if isDeposed || isSilent[slow.origin] {
+		isDeposed := slow.term > 0 && view.Term > slow.term && n.nodeAt(slow.origin) != view.Leader
+		if isDeposed || isSilent[n.nodeAt(slow.origin)] {
 			if n.leader == "" || n.leader == slow.origin {
 				n.leader = next
 			}

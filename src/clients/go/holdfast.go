@@ -18,6 +18,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -28,11 +29,14 @@ import (
 // Options configures a client. All fields are optional.
 type Options struct {
 	// Endpoints are node addresses. One is enough, because the client discovers the others. Default: the comma-separated list in
-	// HOLDFAST_ENDPOINTS, or else local ports 7400 to 7402.
+	// HOLDFAST_ENDPOINTS, or else local ports 7400 to 7402. With a token or a CA, an address without a scheme uses HTTPS.
 	Endpoints []string
 	// Token authenticates with a secured cluster. Default: HOLDFAST_TOKEN, or else the content of the file HOLDFAST_TOKEN_FILE.
 	Token string
-	// CA is the path of the cluster's CA certificate. Default: HOLDFAST_CA, or else the system's roots.
+	// TokenFunc supplies the token instead. It is called for the first request, and again whenever a node rejects the token. If it fails, the
+	// last token stays in use.
+	TokenFunc func(context.Context) (string, error)
+	// CA is the cluster's CA certificate, as a path or as PEM text. Default: HOLDFAST_CA, or else the system's roots.
 	CA string
 	// TLS configures connections to https:// endpoints. Its RootCAs, if set, take precedence over CA.
 	TLS *tls.Config
@@ -50,6 +54,8 @@ type Options struct {
 	// OnEvent is called when a call starts waiting, and when a lock is granted, released or lost. Its context has the values of the one
 	// passed to the acquiring call, but is never canceled. OnEvent may be called concurrently.
 	OnEvent func(context.Context, Event)
+	// OnWaitFailed is like OnEvent, but is called when a call that reported Waiting ends without a grant.
+	OnWaitFailed func(context.Context, Event)
 	// Logger receives lock events at debug level, and losses and retried failures as warnings. Default: no logging.
 	Logger *slog.Logger
 }
@@ -63,13 +69,14 @@ type Client struct {
 	cancel  context.CancelCauseFunc
 	unnamed *Client // Holds the guard locks of a named holder's run-once jobs. Nil without Options.As.
 
-	turn         chan struct{} // A cancelable mutex for the next three fields.
-	session      *session
-	openErr      error // Why the cluster was unavailable at openFailedAt.
-	openFailedAt time.Time
+	turn    chan struct{} // A cancelable mutex for the next two fields.
+	session *session
+	opening *opening
 
-	mutex sync.Mutex // Prevents additions to work after Close.
-	work  sync.WaitGroup
+	mutex   sync.Mutex // Prevents additions to work and running after Close.
+	work    sync.WaitGroup
+	running int           // The Work functions that have not returned.
+	changed chan struct{} // Closed and replaced when one of them returns after Close.
 }
 
 // New returns a client. It sends no request until it is first used.
@@ -97,36 +104,9 @@ func clientOn(nodes *nodes, options Options) *Client {
 		options.Label = filepath.Base(os.Args[0]) + "@" + host
 	}
 	options.Metadata = merged(nil, options.Metadata)
-	c := &Client{options: options, nodes: nodes, clock: clock{start: time.Now()}, turn: make(chan struct{}, 1)}
+	c := &Client{options: options, nodes: nodes, clock: clock{start: time.Now()}, turn: make(chan struct{}, 1), changed: make(chan struct{})}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	return c
-}
-
-// Close ends all calls and releases all locks, whose Err then matches both ErrLost and ErrClosed. If no node responds within two seconds,
-// Close returns an error, and the locks become available when the session expires.
-func (c *Client) Close() error {
-	c.mutex.Lock()
-	c.cancel(ErrClosed)
-	c.mutex.Unlock()
-	var err error
-	if c.unnamed != nil {
-		err = c.unnamed.Close()
-	}
-	c.turn <- struct{}{}
-	defer func() { <-c.turn }()
-	if s := c.session; s != nil {
-		c.session = nil
-		s.end(ErrClosed) // Holders must be notified before the cluster can reassign their locks.
-		if !c.isNamed() {
-			r := request{method: "DELETE", path: "/v1/sessions/" + s.id, timeout: 2 * time.Second, canPassOn: true}
-			if _, err = c.nodes.request(context.Background(), r); isSessionOver(err) {
-				err = nil
-			}
-		}
-	}
-	c.work.Wait()
-	c.nodes.closeIdleConnections()
-	return err
 }
 
 // run starts a goroutine that Close waits for. After Close it starts none, and returns false.
@@ -144,34 +124,59 @@ func (c *Client) run(work func()) bool {
 	return true
 }
 
-// live returns the current session, opening one if there is none.
+// opening is one attempt to open a session. It runs in the background, so that a caller's deadline cannot undo it.
+type opening struct {
+	done    chan struct{} // Closed once the other fields are set.
+	session *session
+	err     error
+}
+
+// live returns the current session, opening one if there is none. Concurrent calls share one attempt.
 func (c *Client) live(ctx context.Context) (*session, error) {
-	begun := time.Now()
+	s, o, err := c.sessionOrOpening(ctx)
+	if o == nil {
+		return s, err
+	}
+	select {
+	case <-o.done:
+		return o.session, o.err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: no session is open yet: %w", ErrUnavailable, ctx.Err())
+	}
+}
+
+func (c *Client) sessionOrOpening(ctx context.Context) (*session, *opening, error) {
 	select {
 	case c.turn <- struct{}{}:
 		defer func() { <-c.turn }()
 	case <-ctx.Done():
-		return nil, ctx.Err()
 	}
 	switch {
 	case c.ctx.Err() != nil:
-		return nil, ErrClosed
+		return nil, nil, ErrClosed
 	case ctx.Err() != nil:
-		return nil, ctx.Err()
+		return nil, nil, ctx.Err()
 	case c.nodes.mismatch.Load() != nil:
-		return nil, c.nodes.mismatch.Load()
+		return nil, nil, c.nodes.mismatch.Load()
 	case c.session != nil && c.session.isLive():
-		return c.session, nil
-	case c.openFailedAt.After(begun): // Otherwise concurrent calls would time out one after another.
-		return nil, c.openErr
+		return c.session, nil, nil
+	case c.opening != nil:
+		return nil, c.opening, nil
 	}
-	ctx, stop := joined(ctx, c.ctx)
-	defer stop()
-	s, err := c.open(ctx)
-	if err == nil {
-		c.session = s
-	} else if ctx.Err() == nil && errors.Is(err, ErrUnavailable) {
-		c.openErr, c.openFailedAt = err, time.Now()
+	o := &opening{done: make(chan struct{})}
+	if !c.run(func() { c.openInto(o) }) {
+		return nil, nil, ErrClosed
 	}
-	return s, err
+	c.opening = o
+	return nil, o, nil
+}
+
+func (c *Client) openInto(o *opening) {
+	o.session, o.err = c.open(c.ctx)
+	c.turn <- struct{}{}
+	if c.opening = nil; o.err == nil {
+		c.session = o.session
+	}
+	<-c.turn
+	close(o.done)
 }

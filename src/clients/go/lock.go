@@ -24,6 +24,7 @@ type Lock struct {
 
 	until      time.Duration // When a revoke or MaxHold ends the hold. The session's mutex guards this and untilCause.
 	untilCause error
+	revocation *Revocation // Also guarded by the session's mutex.
 
 	mutex     sync.Mutex // Guards the next two fields. Never acquire the session's mutex while holding it.
 	resources []resourceView
@@ -186,9 +187,31 @@ func (l *Lock) Err() error {
 	return context.Cause(l.ctx)
 }
 
+// Revocation is an operator's pending revoke.
+type Revocation struct {
+	Reason   string
+	Deadline time.Time // When the lock will be lost.
+}
+
+// Revocation returns the pending revoke, if there is one. The client learns of it with its next renewal.
+func (l *Lock) Revocation() (Revocation, bool) {
+	if l.Err() != nil {
+		return Revocation{}, false
+	}
+	l.session.mutex.Lock()
+	defer l.session.mutex.Unlock()
+	if l.revocation == nil {
+		return Revocation{}, false
+	}
+	return *l.revocation, true
+}
+
 // Unlock releases the lock. Call it on a lost lock too, once the work has stopped: it returns ErrLost, and the next holder waits less. If
 // no node responds, it returns ErrUnavailable, and the client keeps retrying. Unlock is idempotent.
-func (l *Lock) Unlock() error {
+func (l *Lock) Unlock() error { return l.UnlockContext(context.Background()) }
+
+// UnlockContext is like Unlock, but also stops waiting for the cluster when ctx ends. The release then continues in the background.
+func (l *Lock) UnlockContext(ctx context.Context) error {
 	l.unlock.Do(l.startUnlock)
 	timer := time.NewTimer(l.session.client.nodes.timeout)
 	defer timer.Stop()
@@ -199,6 +222,10 @@ func (l *Lock) Unlock() error {
 	case <-timer.C:
 		if err = context.Cause(l.ctx); !errors.Is(err, ErrLost) {
 			err = fmt.Errorf("%w: %s is not unlocked yet", ErrUnavailable, l.name)
+		}
+	case <-ctx.Done():
+		if err = context.Cause(l.ctx); !errors.Is(err, ErrLost) {
+			err = fmt.Errorf("%s is not unlocked yet: %w", l.name, contextError(ctx))
 		}
 	}
 	l.reportEnd(err)

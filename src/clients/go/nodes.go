@@ -18,12 +18,15 @@ type nodes struct {
 	mismatch atomic.Pointer[Error] // Set once the endpoints are known to belong to two clusters.
 
 	transport
-	given      []string
-	timeout    time.Duration
-	hasTimeout bool          // The caller set Options.Timeout, perhaps because the nodes start together with the application.
-	slots      chan struct{} // One element per short request in flight.
+	configurationIndex atomic.Int64 // Of the last discovery.
+	rediscover         chan struct{}
+	timeout            time.Duration
+	hasTimeout         bool          // The caller set Options.Timeout, perhaps because the nodes start together with the application.
+	slots              chan struct{} // One element per short request in flight.
 
 	mutex        sync.Mutex
+	given        []string
+	plain        []string // What replaces given if the cluster has no TLS. Nil if the client must not fall back.
 	known        []string // The given and the discovered addresses. Replaced, never modified.
 	members      []memberView
 	leader       string // The node to try first, as of term. Empty after it has failed.
@@ -38,30 +41,69 @@ type nodes struct {
 
 func newNodes(options Options) (*nodes, error) {
 	n := &nodes{
-		timeout: options.Timeout, hasTimeout: options.Timeout != 0, slots: make(chan struct{}, callsMax),
+		timeout: options.Timeout, hasTimeout: options.Timeout != 0, slots: make(chan struct{}, callsMax), rediscover: make(chan struct{}, 1),
 		unreachable: map[string]time.Time{}, slow: map[*slowAttempt]struct{}{},
 	}
 	if !n.hasTimeout {
 		n.timeout = 10 * time.Second
 	}
+	if err := n.configure(options); err != nil {
+		return nil, err
+	}
 	endpoints := options.Endpoints
 	if len(endpoints) == 0 {
 		endpoints = strings.Split(os.Getenv("HOLDFAST_ENDPOINTS"), ",")
 	}
+	isSecured := n.token != "" || n.tokenFunc != nil || n.roots != nil || options.TLS != nil
 	for _, each := range endpoints {
 		if each = strings.TrimSpace(each); each != "" {
 			address, err := addressOf(each)
 			if err != nil {
 				return nil, err
 			}
+			n.plain = append(n.plain, address)
+			if isSecured && !strings.Contains(each, "://") {
+				address = "https" + strings.TrimPrefix(address, "http")
+			}
 			n.given = append(n.given, address)
 		}
+	}
+	if slices.ContainsFunc(n.plain, isTLS) || slices.Equal(n.plain, n.given) {
+		n.plain = nil
 	}
 	if len(n.given) == 0 { // The nodes that `holdfast dev` starts.
 		n.given = []string{"http://127.0.0.1:7400", "http://127.0.0.1:7401", "http://127.0.0.1:7402"}
 	}
 	n.known = n.given
-	return n, n.configure(options)
+	return n, nil
+}
+
+// fallBackToHTTP is called if an endpoint does not speak TLS, and returns true if those without a scheme now use HTTP. They get no token: a
+// cluster without TLS ignores it, and an impostor must not receive it.
+func (n *nodes) fallBackToHTTP() bool {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if n.plain != nil && !n.isAnonymous.Swap(true) {
+		n.given, n.known, n.leader = n.plain, n.plain, ""
+	}
+	return n.plain != nil
+}
+
+// hedgeTarget returns the node at which the nth duplicate of a request starts, or "" for the original.
+func (n *nodes) hedgeTarget(hedge int) string {
+	if hedge == 0 {
+		return ""
+	}
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	return n.known[(slices.Index(n.known, n.leader)+hedge)%len(n.known)]
+}
+
+// followConfiguration triggers discovery unless the known members are those of this configuration.
+func (n *nodes) followConfiguration(index int64) {
+	if n.configurationIndex.Load() != index {
+		signal(n.rediscover)
+	}
 }
 
 // pick returns the leader if it is known, and otherwise the next node that the request has not tried. A request that a follower can proxy
@@ -100,7 +142,9 @@ func (n *nodes) recordResponse(origin, leader string, term int64) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	delete(n.unreachable, origin)
-	n.hasResponded = true
+	if n.hasResponded = true; isTLS(origin) {
+		n.plain = nil
+	}
 	if leader != "" {
 		n.leader, n.term = leader, term
 	}
@@ -121,14 +165,20 @@ func (n *nodes) recordFailure(origin string, isUnreachable bool) {
 // responses and got none within the timeout.
 func (n *nodes) checkCluster(ctx context.Context, timeout time.Duration) (hasResponded bool, err error) {
 	n.mutex.Lock()
-	isNeeded := !n.isChecked && len(n.given) > 1
+	given := n.given
+	isNeeded := !n.isChecked && len(given) > 1
 	n.mutex.Unlock()
 	if !isNeeded {
 		return true, nil
 	}
-	views := make([]response, len(n.given))
+	if n.tokenFunc != nil {
+		if _, err := n.suppliedToken(ctx, ""); err != nil {
+			return false, err
+		}
+	}
+	views := make([]response, len(given))
 	var all sync.WaitGroup
-	for i, origin := range n.given {
+	for i, origin := range given {
 		all.Add(1)
 		go func(i int, origin string) {
 			defer all.Done()
@@ -144,7 +194,7 @@ func (n *nodes) checkCluster(ctx context.Context, timeout time.Duration) (hasRes
 		if count++; first < 0 {
 			first = i
 		} else if view.ClusterID != views[first].ClusterID {
-			both := n.given[first] + " in " + views[first].ClusterID + " and " + n.given[i] + " in " + view.ClusterID
+			both := given[first] + " in " + views[first].ClusterID + " and " + given[i] + " in " + view.ClusterID
 			mismatch := &Error{Code: "two-clusters", Detail: "the endpoints belong to two clusters, " + both + ": list the nodes of only one"}
 			n.mismatch.Store(mismatch)
 			return true, mismatch
@@ -155,22 +205,23 @@ func (n *nodes) checkCluster(ctx context.Context, timeout time.Duration) (hasRes
 	}
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	n.isChecked = count == len(n.given)
+	n.isChecked = count == len(given)
 	n.adoptMembers(views[first].Members)
 	if n.leader == "" { // Do not start with an endpoint that has just failed to respond.
-		n.leader, n.term = n.given[first], views[first].Term
+		n.leader, n.term = given[first], views[first].Term
 	}
 	return true, nil
 }
 
 // discover refreshes the members' addresses until ctx ends. After a failure, the known ones stay in use.
 func (n *nodes) discover(ctx context.Context) {
-	for pause := time.Duration(0); sleep(ctx, pause); {
+	for pause := time.Duration(0); sleepUnless(ctx, pause, n.rediscover); {
 		pause = 5 * time.Second
 		if cluster, err := n.request(ctx, request{method: "GET", path: "/v1/cluster", timeout: 2 * time.Second, isDirect: true}); err == nil {
 			n.mutex.Lock()
 			n.adoptMembers(cluster.Members)
 			n.mutex.Unlock()
+			n.configurationIndex.Store(cluster.Configuration.Index)
 			pause = time.Minute
 		}
 	}

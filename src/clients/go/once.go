@@ -11,7 +11,8 @@ import (
 type Work func(ctx context.Context, lock *Lock) error
 
 // Once runs work under the lock, unless a job with this key has already succeeded there. It reports whether work was called. If work fails
-// or the process dies, the next caller runs the job again. The lock's note records the success, as with `holdfast run --once`.
+// or the process dies, the next caller runs the job again. The lock's note records the success, as with `holdfast run --once`. If work
+// succeeded but that could not be recorded, the error matches ErrNotRecorded.
 func (c *Client) Once(ctx context.Context, name, key string, work Work, options ...LockOption) (ran bool, err error) {
 	if key == "" {
 		return false, invalid("The key must not be empty.")
@@ -45,11 +46,16 @@ func (c *Client) once(ctx context.Context, name string, j job, work Work, option
 		} else if err := l.Err(); err != nil {
 			return err
 		}
-		ran = true
-		if err := work(ctx, l); err != nil {
+		err := c.runWork(ctx, l, func(ctx context.Context, l *Lock) error {
+			ran = true
+			return work(ctx, l)
+		})
+		if err != nil {
+			return err
+		} else if err := l.Err(); err != nil {
 			return err
 		}
-		return j.record(l)
+		return j.recordWhileHeld(l)
 	}
 	l, err := c.Lock(ctx, name, options...)
 	if err != nil {
@@ -111,6 +117,18 @@ func (j job) isDueAfter(note string) (bool, error) {
 		return false, invalid(fmt.Sprintf(`The lock's note is %q, which is not a number. Remove it with Write("").`, note))
 	}
 	return last < j.number, nil
+}
+
+// recordWhileHeld retries for as long as the hold is valid, because the next holder would otherwise repeat the job.
+func (j job) recordWhileHeld(l *Lock) error {
+	err := j.record(l)
+	for errors.Is(err, ErrUnavailable) && l.Err() == nil && sleep(l.ctx, retryPause) {
+		err = j.record(l)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrNotRecorded, err)
+	}
+	return nil
 }
 
 // record ignores the caller's context, because a job that has succeeded must not run again. It never lowers a recorded number.

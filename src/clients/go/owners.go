@@ -2,7 +2,9 @@ package holdfast
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 )
 
 // owner is the unit of the cluster's deadlock detection, which assumes that a waiting owner releases none of its holds. A context can
@@ -17,11 +19,22 @@ type heldKey struct{}
 
 // heldIn returns the locks whose Context ctx derives from, outermost first.
 func heldIn(ctx context.Context) []*Lock {
-	if ctx.Done() == nil { // Detached by context.WithoutCancel.
+	held, _ := ctx.Value(heldKey{}).([]*Lock)
+	if len(held) == 0 || isDetached(ctx) {
 		return nil
 	}
-	held, _ := ctx.Value(heldKey{}).([]*Lock)
 	return held
+}
+
+// isDetached reports whether context.WithoutCancel lies between ctx and the innermost lock's context, so that releasing the lock would not
+// end ctx. Nothing but its description reveals such a context, because it passes values through.
+func isDetached(ctx context.Context) bool {
+	described, ok := ctx.(fmt.Stringer)
+	if !ok {
+		return ctx.Done() == nil
+	}
+	chain := described.String()
+	return ctx.Done() == nil || strings.Contains(chain[max(0, strings.LastIndex(chain, "holdfast.heldKey")):], ".WithoutCancel")
 }
 
 func withHeld(ctx context.Context, l *Lock) context.Context {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -22,6 +23,7 @@ type request struct {
 	isDirect     bool          // Any node serves it, so its response does not identify the leader.
 	isRenewal    bool
 	canPassOn    bool // A follower can proxy it to the leader.
+	hedge        int  // Set for a duplicate of a request that is still in flight: the nth starts at the nth next node.
 }
 
 // isCall reports whether the request counts toward callsMax.
@@ -41,12 +43,66 @@ type retries struct {
 // request retries the request, unchanged, until a response is final. It follows redirects, and tries another node after a failure. A rejection
 // is returned as an *Error, together with its response.
 func (n *nodes) request(ctx context.Context, r request) (response, error) {
+	if n.tokenFunc == nil {
+		return n.retry(ctx, r)
+	}
+	sent, err := n.suppliedToken(ctx, "")
+	if err != nil {
+		return response{}, err
+	}
+	result, err := n.retry(ctx, r)
+	if result.status == http.StatusUnauthorized {
+		if token, _ := n.suppliedToken(ctx, sent); token != sent {
+			return n.retry(ctx, r)
+		}
+	}
+	return result, err
+}
+
+// hedged keeps the request in flight for its whole timeout, because a slow response is not a lost one. Whenever a third of the remaining
+// time has passed, a duplicate goes to another node. The first result counts.
+func (n *nodes) hedged(ctx context.Context, r request) (response, error) {
+	type outcome struct {
+		response
+		err error
+	}
+	var all sync.WaitGroup
+	defer all.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	first := make(chan outcome, 1)
+	for ; ; r.hedge++ {
+		all.Add(1)
+		go func(r request) {
+			defer all.Done()
+			if result, err := n.request(ctx, r); r.hedge == 0 || result.status != 0 {
+				select {
+				case first <- outcome{result, err}:
+				default:
+				}
+			}
+		}(r)
+		pause := max(r.timeout/3, 500*time.Millisecond)
+		timer := time.NewTimer(pause)
+		if r.timeout -= pause; r.timeout <= 0 {
+			timer.Stop()
+		}
+		select {
+		case o := <-first:
+			timer.Stop()
+			return o.response, o.err
+		case <-timer.C:
+		}
+	}
+}
+
+func (n *nodes) retry(ctx context.Context, r request) (response, error) {
 	if r.timeout == 0 {
 		r.timeout = n.timeout
 	}
 	now := time.Now()
 	state := retries{begun: now, end: now.Add(r.timeout + r.held), tried: map[string]bool{}, isPermanent: map[string]bool{}}
-	for redirect := ""; ; {
+	for redirect := n.hedgeTarget(r.hedge); ; {
 		if !n.takeSlot(ctx, r, &state) {
 			return response{}, state.giveUp(ctx)
 		}
@@ -54,7 +110,11 @@ func (n *nodes) request(ctx context.Context, r request) (response, error) {
 		if origin == "" {
 			origin = n.pick(state.tried, r.canPassOn)
 		}
-		result, err := n.attempt(ctx, origin, r, max(100*time.Millisecond, min(attemptTimeout+r.held, time.Until(state.end))))
+		timeout := time.Until(state.end)
+		if !r.isRenewal {
+			timeout = min(timeout, attemptTimeout+r.held)
+		}
+		result, err := n.attempt(ctx, origin, r, max(100*time.Millisecond, timeout))
 		isTransient := slices.Contains([]int{307, 408, 502, 503, 504}, result.status) || result.Code == "tls-required"
 		isFinal := err == nil && (result.status < 300 || result.Code != "" && !isTransient)
 		n.returnSlot(r, isFinal)
@@ -62,6 +122,8 @@ func (n *nodes) request(ctx context.Context, r request) (response, error) {
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return response{}, state.giveUp(ctx)
+		case lacksTLS(err) && time.Now().Before(state.end) && n.fallBackToHTTP():
+			continue
 		case result.Reason == "version" && time.Since(state.begun) < min(r.timeout, 5*time.Second):
 			// A new cluster rejects newer fields until all members have reported their version.
 			sleep(ctx, retryPause)
@@ -182,6 +244,8 @@ func (n *nodes) isFutile(s *retries) bool {
 func (s *retries) giveUp(ctx context.Context) error {
 	failure := s.failure
 	switch {
+	case failure == nil && ctx.Err() == context.DeadlineExceeded:
+		failure = errors.New("no node has responded yet")
 	case failure == nil && ctx.Err() != nil:
 		return context.Cause(ctx)
 	case failure == nil:

@@ -210,12 +210,14 @@ func (s *session) isUnknown(ctx context.Context) bool {
 func (s *session) sendRenewal(ctx context.Context, seen int64) (response, error) {
 	s.mutex.Lock()
 	sent := s.client.clock.now()
-	// Half of the remaining lease accepts a slow response, and still leaves time for another node.
-	timeout := min(max((s.until-sent)/2, 2*retryPause), attemptTimeout)
+	timeout := max(s.until-sent, retryPause)
 	s.mutex.Unlock()
 	r := request{method: "POST", path: "/v1/sessions/" + s.id + ":keepalive", timeout: timeout, isRenewal: true, canPassOn: true}
 	r.body = map[string]any{"seen": seen}
-	renewal, err := s.client.nodes.request(ctx, r)
+	renewal, err := s.client.nodes.hedged(ctx, r)
+	if index := renewal.ConfigurationIndex; index != nil {
+		s.client.nodes.followConfiguration(*index)
+	}
 
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
@@ -243,6 +245,7 @@ func (s *session) applyRenewal(l *Lock) {
 	for _, revoke := range s.renewal.Revokes {
 		if revoke.ClaimID == l.claim {
 			l.limit(s.renewalSent+milliseconds(revoke.LeftMs), revokedError(revoke.Reason))
+			l.revocation = &Revocation{Reason: revoke.Reason, Deadline: time.Now().Add(l.until - s.client.clock.now())}
 		}
 	}
 	for _, end := range s.renewal.Ended.holds {

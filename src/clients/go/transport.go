@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,6 +25,8 @@ const (
 	callsMax = 16
 	// attemptTimeout allows for a name lookup, which takes 5 s if a DNS server is down.
 	attemptTimeout = 6 * time.Second
+	// handshakeTimeout only frees a connection whose request has long given up.
+	handshakeTimeout = 30 * time.Second
 )
 
 // transport sends one request to one node. Renewals have their own connections, so that other traffic cannot starve them.
@@ -31,6 +34,11 @@ type transport struct {
 	calls, polls, renewals *http.Transport
 	tokenFile, caFile      string
 	tls                    *tls.Config
+	dialer                 dialer
+	ids                    sync.Map    // The ID of the node at each origin that has responded.
+	isAnonymous            atomic.Bool // Set if no token may be sent.
+	tokenFunc              func(context.Context) (string, error)
+	supplying              chan struct{} // A cancelable mutex for calls of tokenFunc.
 
 	credentials sync.Mutex // Guards the next two fields.
 	token       string
@@ -44,6 +52,9 @@ func (t *transport) configure(options Options) error {
 	if t.token == "" {
 		t.tokenFile = os.Getenv("HOLDFAST_TOKEN_FILE")
 	}
+	if options.TokenFunc != nil {
+		t.tokenFunc, t.supplying, t.token, t.tokenFile = options.TokenFunc, make(chan struct{}, 1), "", ""
+	}
 	if t.tls = options.TLS.Clone(); t.tls == nil {
 		t.tls = &tls.Config{}
 	}
@@ -56,7 +67,7 @@ func (t *transport) configure(options Options) error {
 	pool := func(limit int) *http.Transport {
 		// Proxy settings in the environment are ignored, because redirects name the nodes themselves.
 		return &http.Transport{
-			DialContext: (&net.Dialer{Timeout: attemptTimeout}).DialContext, DialTLSContext: t.dialTLS,
+			DialContext: t.dialer.dial, DialTLSContext: t.dialTLS,
 			IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: callsMax, MaxConnsPerHost: limit,
 		}
 	}
@@ -70,51 +81,32 @@ func (t *transport) closeIdleConnections() {
 	}
 }
 
-// readToken runs for every request, so that the token can be rotated. While the file is unreadable, the last token stays in use.
-func (t *transport) readToken() error {
-	if t.tokenFile == "" {
-		return nil
-	}
-	t.credentials.Lock()
-	defer t.credentials.Unlock()
-	text, err := os.ReadFile(t.tokenFile)
-	if err != nil {
-		return fmt.Errorf("HOLDFAST_TOKEN_FILE: %w", err)
-	}
-	words := strings.Fields(strings.TrimPrefix(string(text), "\ufeff"))
-	if len(words) != 1 {
-		return fmt.Errorf("%s contains no token: expected a single word that starts with hft_", t.tokenFile)
-	}
-	t.token = words[0]
-	return nil
-}
-
-// readCA runs for every connection, so that the CA can be rotated.
-func (t *transport) readCA() error {
-	if t.caFile == "" {
-		return nil
-	}
-	text, err := os.ReadFile(t.caFile)
-	if err != nil {
-		return fmt.Errorf("HOLDFAST_CA: %w", err)
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(text) {
-		return fmt.Errorf("%s contains no certificate: use the cluster's ca.crt", t.caFile)
-	}
-	t.credentials.Lock()
-	defer t.credentials.Unlock()
-	t.roots = roots
-	return nil
-}
-
 func (t *transport) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
 	_ = t.readCA()
-	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: attemptTimeout}, Config: t.tls.Clone()}
+	config := t.tls.Clone()
 	t.credentials.Lock()
-	dialer.Config.RootCAs = t.roots
+	config.RootCAs = t.roots
 	t.credentials.Unlock()
-	return dialer.DialContext(ctx, network, address)
+	if config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(address)
+	}
+	plain, err := t.dialer.dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	secure := tls.Client(plain, config)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		_ = plain.Close()
+		return nil, err
+	}
+	return secure, nil
+}
+
+func lacksTLS(err error) bool {
+	var record tls.RecordHeaderError
+	return errors.As(err, &record)
 }
 
 // send returns an error if there was no response. It does not follow redirects.
@@ -135,6 +127,9 @@ func (t *transport) send(ctx context.Context, origin string, r request, passOn b
 	t.credentials.Lock()
 	headers := map[string]string{"Content-Type": "application/json", "Holdfast-Session": r.session, "Holdfast-Token": t.token}
 	t.credentials.Unlock()
+	if t.isAnonymous.Load() {
+		delete(headers, "Holdfast-Token")
+	}
 	if passOn {
 		headers["Holdfast-Pass-On"] = "yes"
 	}
@@ -163,6 +158,9 @@ func (t *transport) send(ctx context.Context, origin string, r request, passOn b
 	}
 	result.status, result.location = received.StatusCode, received.Header.Get("Location")
 	result.term, _ = strconv.ParseInt(received.Header.Get("Holdfast-Term"), 10, 64)
+	if id := received.Header.Get("Holdfast-Node"); id != "" && r.isDirect { // A follower may proxy any other request.
+		t.ids.Store(origin, id)
+	}
 	return result, nil
 }
 
@@ -170,13 +168,12 @@ func (t *transport) send(ctx context.Context, origin string, r request, passOn b
 func explain(origin string, err error) (why error, isPermanent bool) {
 	var authority x509.UnknownAuthorityError
 	var host x509.HostnameError
-	var record tls.RecordHeaderError
 	switch {
 	case errors.As(err, &authority):
 		return fmt.Errorf("the certificate of %s is not trusted: set HOLDFAST_CA to the cluster's ca.crt: %w", origin, err), true
 	case errors.As(err, &host):
 		return fmt.Errorf("the certificate of %s is for other names: use the node's address from the cluster file: %w", origin, err), true
-	case errors.As(err, &record):
+	case lacksTLS(err):
 		return fmt.Errorf("%s speaks no TLS: use http:// instead of https://: %w", origin, err), true
 	case strings.Contains(err.Error(), "malformed HTTP"):
 		return fmt.Errorf("%s does not speak HTTP: %w", origin, err), true

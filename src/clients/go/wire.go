@@ -26,6 +26,7 @@ type response struct {
 	LeaseMs, RenewAfterMs int64
 	Ended                 endedView
 	Revokes               []revokeView
+	ConfigurationIndex    *int64
 
 	// Long polls.
 	Claims    []claimView
@@ -113,6 +114,7 @@ type changeView struct {
 
 type clusterView struct {
 	ClusterID, Leader string
+	Configuration     struct{ Index int64 }
 	Term              int64
 	Members           []memberView
 	Settings          struct{ WaitMsMax int64 }

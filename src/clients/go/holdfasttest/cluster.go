@@ -34,15 +34,11 @@ type Cluster struct {
 // HOLDFAST_BIN, or else `holdfast` on the PATH.
 func Start(t testing.TB) *Cluster {
 	t.Helper()
-	program := os.Getenv("HOLDFAST_BIN")
-	if program == "" {
-		program = "holdfast"
-	}
 	port, err := freePort()
 	if err != nil {
 		t.Fatalf("holdfasttest: %v", err)
 	}
-	command := exec.Command(program, "dev", "--nodes", "1", "--port", strconv.Itoa(port), "--data", t.TempDir(), "--output", "json")
+	command := exec.Command(program(), "dev", "--nodes", "1", "--port", strconv.Itoa(port), "--data", t.TempDir(), "--output", "json")
 	var stderr bytes.Buffer
 	command.Stderr, command.WaitDelay = &stderr, stopTimeout
 	stdout, err := command.StdoutPipe()
@@ -82,6 +78,22 @@ func (c *Cluster) Client(t testing.TB, options holdfast.Options) *holdfast.Clien
 	}
 	t.Cleanup(func() { _ = client.Close() })
 	return client
+}
+
+// Revoke force-unlocks the lock, as an operator would. Its holder notices the loss with its next renewal, within a third of its TTL.
+func (c *Cluster) Revoke(t testing.TB, name string) {
+	t.Helper()
+	command := exec.Command(program(), "revoke", "--endpoint", c.Endpoints[0], "--reason", "revoked by a test", "--", name)
+	if output, err := command.CombinedOutput(); err != nil {
+		t.Fatalf("holdfasttest: %v: %s", err, output)
+	}
+}
+
+func program() string {
+	if path := os.Getenv("HOLDFAST_BIN"); path != "" {
+		return path
+	}
+	return "holdfast"
 }
 
 func awaitReady(output io.Reader) bool {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 	_ "unsafe" // For go:linkname.
 
@@ -17,7 +18,7 @@ import (
 )
 
 const features = `shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd position failover tls
-invalid clock`
+invalid clock callbacks break inspect supplier`
 
 type fields = map[string]any
 
@@ -26,6 +27,9 @@ type request struct {
 	Op, As, Note, Outer, Inner string
 	Name, Key, Value, Prefix   string
 	TTLMs, WaitMs, MaxHoldMs   *int64
+	TimeoutMs, DeadlineMs      *int64
+	Via, TokenFile             string
+	Exits, Closes              bool
 	ByMs                       int64
 	Invalid                    bool
 	Resources                  []struct {
@@ -87,13 +91,15 @@ func emit(r request, line fields) {
 
 func kindOf(err error) string {
 	switch {
+	case errors.Is(err, holdfast.ErrNotRecorded):
+		return "not-recorded"
 	case errors.Is(err, holdfast.ErrDeadlock):
 		return "deadlock"
 	case errors.Is(err, holdfast.ErrLost):
 		return "lost"
 	case errors.Is(err, context.Canceled):
 		return "cancelled"
-	case errors.Is(err, holdfast.ErrLocked), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, holdfast.ErrLocked):
 		return "not-acquired"
 	}
 	return "other"
@@ -111,7 +117,7 @@ func handle(r request, c *call) (result fields, err error) {
 	target, _ := found.(*call)
 	switch r.Op {
 	case "open":
-		client, err = holdfast.New(holdfast.Options{TTL: duration(r.TTLMs), As: r.As, Timeout: 30 * time.Second})
+		client, err = holdfast.New(optionsOf(r))
 		return fields{"features": strings.Fields(features)}, err
 	case "acquire":
 		return acquire(r, c)
@@ -132,6 +138,26 @@ func handle(r request, c *call) (result fields, err error) {
 		return nil, target.lock.Unlock()
 	case "nest":
 		return nil, nest(r, c)
+	case "work":
+		return nil, work(r, c)
+	case "close":
+		return nil, client.Close()
+	case "holders":
+		holders, err := client.Holders(c.ctx, r.Name)
+		labels := []string{}
+		for _, holder := range holders {
+			labels = append(labels, holder.Label)
+		}
+		return fields{"labels": labels}, err
+	case "revocation":
+		if revocation, ok := target.lock.Revocation(); ok {
+			return fields{"reason": revocation.Reason}, nil
+		}
+		return fields{"reason": nil}, nil
+	case "break": // The process runs out of file descriptors.
+		return nil, limitFiles(0)
+	case "mend":
+		return nil, limitFiles(1024)
 	case "once":
 		ran, err := client.Once(c.ctx, r.Name, r.Key, func(context.Context, *holdfast.Lock) error { return nil })
 		return fields{"ran": ran}, err
@@ -177,8 +203,14 @@ func acquire(r request, c *call) (fields, error) {
 	} else if r.WaitMs != nil {
 		lockAll = client.TryLockAll
 	}
+	if r.DeadlineMs != nil {
+		time.AfterFunc(duration(r.DeadlineMs), c.cancel)
+	}
 	lock, err := lockAll(ctx, resources, options...)
 	if err != nil {
+		if r.Exits {
+			os.Exit(1)
+		}
 		return nil, err
 	}
 	c.lock = lock
@@ -189,6 +221,49 @@ func acquire(r request, c *call) (fields, error) {
 		}
 	})
 	return fields{"fence": lock.Fence(), "note": lock.Note(), "slots": append([]int{}, lock.Slots()...)}, nil
+}
+
+func optionsOf(r request) holdfast.Options {
+	options := holdfast.Options{TTL: duration(r.TTLMs), As: r.As, Timeout: 30 * time.Second}
+	if r.TimeoutMs != nil {
+		options.Timeout = duration(r.TimeoutMs)
+	}
+	if r.TokenFile != "" {
+		options.TokenFunc = func(context.Context) (string, error) {
+			token, err := os.ReadFile(r.TokenFile)
+			return string(token), err
+		}
+	}
+	options.OnWaitFailed = func(_ context.Context, event holdfast.Event) {
+		emit(request{}, fields{"event": "wait-failed", "name": event.Name})
+	}
+	return options
+}
+
+func limitFiles(count uint64) error {
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		return err
+	}
+	limit.Cur = count
+	return syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
+}
+
+func work(r request, c *call) error {
+	run := func(ctx context.Context, _ *holdfast.Lock) error {
+		context.AfterFunc(ctx, func() { emit(r, fields{"event": "signaled"}) })
+		if r.Closes {
+			_ = client.Close()
+		}
+		emit(r, fields{"event": "working"})
+		<-c.ctx.Done()
+		return nil
+	}
+	if r.Via == "elect" {
+		return client.Elect(background, r.Name, "", run)
+	}
+	_, err := client.Once(background, r.Name, "k", run)
+	return err
 }
 
 func nest(r request, c *call) error {
