@@ -3,14 +3,17 @@
 import asyncio
 import json
 import os
+import pathlib
+import socket
 import sys
+import threading
 import time
 
-from holdfast import Holdfast, LockLost, NotAcquired
+from holdfast import Holdfast, LockLost, NotAcquired, NotRecorded
 
 FEATURES = (
     "shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd "
-    "position failover tls clock invalid"
+    "position failover tls clock invalid callbacks break inspect supplier"
 )
 
 
@@ -27,14 +30,30 @@ class Driver:
         self.holds, self.tasks, self.resumed, self.watchers = {}, {}, {}, []
 
     async def open(self, request):
-        self.client = Holdfast(ttl=seconds(request["ttlMs"]), as_=request.get("as"), timeout=30)
+        self.client = Holdfast(
+            ttl=seconds(request["ttlMs"]),
+            as_=request.get("as"),
+            timeout=seconds(request.get("timeoutMs", 30_000)),
+            token=pathlib.Path(request["tokenFile"]).read_text if "tokenFile" in request else None,
+            on_wait_failed=lambda failure: emit(event="wait-failed", name=failure.name),
+        )
         return {"features": FEATURES.split()}
 
     async def acquire(self, request):
         resources = request["resources"]
         wanted = resources[0]["lock"] + "\ud800" if request.get("invalid") else resources
         wait, max_hold = seconds(request.get("waitMs")), seconds(request.get("maxHoldMs"))
-        hold = await self.client.lock(wanted, wait=wait, max_hold=max_hold).acquire_async()
+        acquiring = self.client.lock(wanted, wait=wait, max_hold=max_hold).acquire_async()
+        try:
+            hold = await (
+                asyncio.wait_for(acquiring, seconds(request["deadlineMs"]))
+                if "deadlineMs" in request
+                else acquiring
+            )
+        except Exception:
+            if request.get("exits"):
+                os._exit(1)
+            raise
         self.holds[request["id"]] = hold
         del self.tasks[request["id"]]
         self.watchers.append(asyncio.ensure_future(self.report_loss(request["id"], hold)))
@@ -78,6 +97,56 @@ class Driver:
             async with self.client.lock(request["inner"]):
                 pass
 
+    async def work(self, request):
+        """Uses the blocking API, each call on a thread of its own."""
+        loop, resumed = asyncio.get_running_loop(), threading.Event()
+        self.resumed[request["id"]] = resumed
+
+        async def report_signal(hold):
+            await hold.lost
+            emit(event="signaled", id=request["id"])
+
+        def work(hold):
+            self.watchers.append(asyncio.run_coroutine_threadsafe(report_signal(hold), loop))
+            if request.get("closes"):
+                self.client.close()
+            loop.call_soon_threadsafe(lambda: emit(event="working", id=request["id"]))
+            resumed.wait()
+
+        def run():
+            if request["via"] == "once":
+                self.client.once(request["name"], "k", work)
+            elif request["via"] == "elect":
+                self.client.elect(request["name"], work)
+            else:
+                with self.client.lock(request["name"]) as hold:
+                    work(hold)
+
+        await loop.run_in_executor(None, run)
+
+    async def close(self, _):
+        await self.client.close_async()
+
+    async def holders(self, request):
+        return {"labels": [each.label for each in await self.client.holders_async(request["name"])]}
+
+    async def revocation(self, request):
+        revocation = self.holds[request["hold"]].revocation
+        return {"reason": revocation and revocation.reason}
+
+    async def break_(self, _):
+        """Kills every thread of the client that sends a request."""
+
+        def send(stream, data):
+            if stream.family == socket.AF_UNIX:  # The event loop's own.
+                return super(socket.socket, stream).send(data)
+            raise SystemExit
+
+        socket.socket.send = send
+
+    async def mend(self, _):
+        del socket.socket.send
+
     async def once(self, request):
         result = await self.client.once_async(request["name"], request["key"], lambda _: asyncio.sleep(0))
         return {"ran": result.ran}
@@ -104,7 +173,9 @@ class Driver:
     async def handle(self, request):
         self.tasks[request["id"]] = asyncio.current_task()
         try:
-            response = await getattr(self, request["op"].replace("-", "_"))(request) or {}
+            response = (
+                await getattr(self, request["op"].replace("-", "_").replace("break", "break_"))(request) or {}
+            )
         except asyncio.CancelledError:
             response = {"error": "cancelled"}
         except Exception as error:
@@ -113,6 +184,8 @@ class Driver:
 
 
 def code_of(error):
+    if isinstance(error, NotRecorded):
+        return "not-recorded"
     if isinstance(error, NotAcquired):
         return "deadlock" if error.code == "deadlock" else "not-acquired"
     return "lost" if isinstance(error, LockLost) else "other"

@@ -8,13 +8,13 @@
 `async with` does the same under asyncio. See docs/reference/python.md in the Holdfast repository.
 """
 
-from ._changes import Leader
+from ._changes import Holder, Leader
 from ._client import Holdfast
 from ._concurrency import AwaitableEvent
-from ._errors import HoldfastError, LockLost, NotAcquired
-from ._events import LockEvent
+from ._errors import HoldfastError, LockLost, NotAcquired, NotRecorded
+from ._events import FailedWait, LockEvent
 from ._health import Health
-from ._hold import Hold
+from ._hold import Hold, Revocation
 from ._lock import Lock as Lock
 from ._once import OnceResult
 from ._version import __version__ as __version__
@@ -22,13 +22,17 @@ from ._version import __version__ as __version__
 # Without Lock, so that `import *` does not shadow threading.Lock.
 __all__ = [
     "AwaitableEvent",
+    "FailedWait",
     "Health",
     "Hold",
+    "Holder",
     "Holdfast",
     "HoldfastError",
     "Leader",
     "LockEvent",
     "LockLost",
     "NotAcquired",
+    "NotRecorded",
     "OnceResult",
+    "Revocation",
 ]

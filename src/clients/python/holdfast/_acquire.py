@@ -60,6 +60,7 @@ class Acquisition:
         self._latest_since: int | None = None
         self._current: tuple[Session, Claim] | None = None  # The claim that may be queued or held.
         self._is_cancelled = False
+        self._is_last_claim = False  # Whether the current claim waits until the deadline.
         self._steps = self._run()
 
     def step(self) -> Pause | None:
@@ -122,7 +123,8 @@ class Acquisition:
 
     def _submit(self, session: Session, claim: Claim) -> Generator[Pause, None, _Outcome]:
         """Sends one claim, and follows it until it is granted or denied."""
-        wait = self._wait_max if self._deadline == math.inf else self._left
+        wait = min(self._wait_max, self._left)
+        self._is_last_claim = wait < self._wait_max
         fields = {**self._target.fields, "claimId": claim.id, "waitMs": int(wait * 1000), "pollMs": 0}
         if self.owner is not None:
             fields["owner"] = self.owner
@@ -146,7 +148,7 @@ class Acquisition:
         if "maxHoldLeftMs" in body and now() - sent > 0.1:
             # The time left counts from when the request was sent, and this request waited for the grant.
             return self._fetch(session, claim, 0)
-        if status == 200 and body.get("reason") == "wait-timeout" and self._deadline < math.inf:
+        if status == 200 and body.get("reason") == "wait-timeout" and self._is_last_claim:
             # The rejection of a resent acquire lists the blocking claims.
             again = session.nodes.request("POST", self._target.path, fields, session.id)
             if again[0] == 423:
@@ -260,8 +262,8 @@ class Acquisition:
         raise rejection_error(body, name)
 
     def _has_left_queue_early(self, body: Json) -> bool:
-        if body.get("reason") == "wait-timeout":  # An unlimited wait outlasts each of its claims.
-            return self._deadline == math.inf
+        if body.get("reason") == "wait-timeout":  # A long wait outlasts each of its claims.
+            return not self._is_last_claim
         return bool(body.get("forgotten")) or body.get("reason") in ("forgotten", "cancelled")
 
     def _check_not_released(self, session: Session, body: Json) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import inspect
 import math
 import numbers
@@ -28,6 +29,17 @@ class Target(NamedTuple):
     @property
     def name(self) -> str:
         return ", ".join(self.names)
+
+    def conflicts_with(self, other: Target) -> bool:
+        return not self.lock_names.isdisjoint(other._exclusive()) or not other.lock_names.isdisjoint(
+            self._exclusive()
+        )
+
+    def _exclusive(self) -> set[str]:
+        resources = self.fields.get("resources") or [
+            {**self.fields, "lock": name} for name in self.lock_names
+        ]
+        return {trim(each["lock"]) for each in resources if "lock" in each and each.get("mode") != "shared"}
 
 
 def lock_target(name: str | Iterable[Resource], shared: bool, fields: Json) -> Target:
@@ -82,6 +94,10 @@ def trim(name: str) -> str:
     return "/".join(segment.strip() for segment in name.split("/"))
 
 
+def named_session_id(name: str) -> str:
+    return "as." + hashlib.sha256(name.encode()).hexdigest()[:40]
+
+
 def quote(name: str) -> str:
     return urllib.parse.quote(name, safe="")
 
@@ -99,6 +115,8 @@ def check_type(argument: str, value: object, expected: type, description: str) -
 def seconds(argument: str, duration: Duration | None) -> float | None:
     if isinstance(duration, timedelta):
         return duration.total_seconds()
+    if duration is True:  # It reads as "wait indefinitely", but would mean one second.
+        raise TypeError(f"{argument} must be a number of seconds or a timedelta, not True")
     check_type(argument, duration, numbers.Number, "a number of seconds or a timedelta")
     value = None if duration is None else float(cast(SupportsFloat, duration))
     if value is not None and math.isnan(value):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import atexit
 import contextlib
 import inspect
 import math
@@ -12,7 +14,7 @@ import threading
 import time
 from typing import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping, TypeVar
 
-from . import _changes, _elections
+from . import _changes, _elections, _process
 from ._arguments import (
     Duration,
     Resource,
@@ -22,28 +24,34 @@ from ._arguments import (
     lock_target,
     metadata_field,
     milliseconds,
+    named_session_id,
     normalize,
     seconds,
     semaphore_target,
     trim,
     without_none,
 )
-from ._changes import ChangeSource, Leader, LeaderSource
+from ._changes import ChangeSource, Holder, Leader, LeaderSource
 from ._concurrency import run_in_thread
 from ._errors import HoldfastError, Json, lost_earlier_error, rejection_error
-from ._events import Hook
-from ._fork import PerProcess
+from ._events import FailedWait, Hook, Hooks
+from ._fork import PerProcess, in_child
 from ._health import Health, check_health
 from ._hold import Hold
 from ._lock import Lock
 from ._nodes import Nodes
 from ._once import Job, OnceResult
-from ._runtime import Runtime
-from ._session import Session, named_session_id
+from ._owners import Caller
+from ._runtime import Runtime, closed_error
+from ._session import Session
 
 T = TypeVar("T")
 
 _LABEL_LENGTH_MAX = 128
+_BLOCKS_SECONDS = 5.0  # How long `close` waits for `with` blocks.
+
+atexit.register(_process.release_holds)
+in_child(_process.disown_holds)
 
 
 class Holdfast:
@@ -63,22 +71,31 @@ class Holdfast:
         ttl: Duration | None = None,
         lock_delay: Duration | None = None,
         label: str | None = None,
-        token: str | None = None,
+        token: str | Callable[[], str] | None = None,
         ca: str | os.PathLike[str] | None = None,
         timeout: Duration | None = None,
         as_: str | None = None,
         *,
         metadata: Mapping[str, str] | None = None,
         on_lock: Hook | None = None,
+        on_wait_failed: Callable[[FailedWait], object] | None = None,
     ) -> None:
-        for argument, value in (("label", label), ("token", token), ("as_", as_)):
+        for argument, value in (
+            ("label", label),
+            ("token", None if callable(token) else token),
+            ("as_", as_),
+        ):
             check_type(argument, value, str, "a string")
         if on_lock is not None and (not callable(on_lock) or inspect.iscoroutinefunction(on_lock)):
             raise TypeError("on_lock must be a synchronous function that takes a LockEvent")
+        if on_wait_failed is not None and (
+            not callable(on_wait_failed) or inspect.iscoroutinefunction(on_wait_failed)
+        ):
+            raise TypeError("on_wait_failed must be a synchronous function that takes a FailedWait")
         nodes = self._nodes = Nodes(endpoints, token, ca, seconds("timeout", timeout))
         name = self._name = as_ or None
         closed = self._closed = threading.Event()
-        self._hook = on_lock
+        self._hooks = Hooks(on_lock, on_wait_failed)
         common = {
             "lockDelayMs": milliseconds("lock_delay", lock_delay),
             "label": label or _default_label(name),
@@ -215,6 +232,15 @@ class Holdfast:
     def changes_async(self, prefix: str = "", since: int | None = None) -> AsyncIterator[Json]:
         return _changes.iterate_async(self._change_source(prefix, since), self._closed)
 
+    def holders(self, name: str) -> list[Holder]:
+        """Lists the lock's current holders. The result may be out of date by the time it arrives."""
+        if self._closed.is_set():
+            raise closed_error()
+        return _changes.list_holders(self._nodes, normalize("name", name))
+
+    async def holders_async(self, name: str) -> list[Holder]:
+        return await self._runtime.get().workers.submit(lambda: self.holders(name)).result()
+
     def health(self) -> Health:
         """Reports whether a node responds within two seconds and knows a leader. Does not raise."""
         return Health(False, "the client is closed") if self._closed.is_set() else check_health(self._nodes)
@@ -226,7 +252,7 @@ class Holdfast:
         """Releases everything that the named holder has, in any process. Raises LockLost after a loss."""
         if self._name is None:
             raise HoldfastError("invalid", "release_all() needs a named holder (as_). Use close() instead.")
-        self._runtime.get().close_session(is_release=True)
+        self._runtime.get().release_session()
         path = f"/v1/sessions/{named_session_id(self._name)}"
         status, view = self._nodes.request("GET", path)
         session = view["ended"] if status == 410 else view
@@ -247,14 +273,31 @@ class Holdfast:
         await run_in_thread(self.release_all).finish()
 
     def close(self) -> None:
-        """Releases everything, except a named holder's locks. The client cannot be used afterward."""
-        self._closed.set()
-        self._runtime.get().close_session()
-        self._guard_runtime.get().close_session()
-        self._nodes.close()
+        """Marks all holds as lost, and releases them, except a named holder's locks.
+
+        The release happens once no `with` block, `once` or `elect` uses a hold. This waits up to five seconds
+        for those of other threads. If one never ends, the session expires.
+        """
+        thread = threading.get_ident()
+        self._close(lambda caller: caller.thread == thread)
 
     async def close_async(self) -> None:
-        await run_in_thread(self.close).finish()
+        thread, tasks = threading.get_ident(), (None, asyncio.current_task(), _elections.campaign_task.get())
+        await run_in_thread(
+            lambda: self._close(lambda caller: caller.thread == thread and caller.task in tasks)
+        ).finish()
+
+    def _close(self, is_own: Callable[[Caller], bool]) -> None:
+        self._closed.set()
+        runtimes = self._runtime.get(), self._guard_runtime.get()
+        deadline = time.monotonic() + _BLOCKS_SECONDS
+        for runtime in runtimes:
+            runtime.stop_session()
+        for runtime in runtimes:
+            while not all(map(is_own, list(runtime.blocks.values()))) and time.monotonic() < deadline:
+                time.sleep(0.01)
+            runtime.finish_closing()
+        self._nodes.close()
 
     def __enter__(self) -> Holdfast:
         return self
@@ -273,13 +316,15 @@ class Holdfast:
         return self._runtime.get().session
 
     def _create(self, target: Target, wait: Duration | None) -> Lock:
-        return Lock(self._runtime, self._name, self._hook, target, seconds("wait", wait))
+        return Lock(self._runtime, self._name, self._hooks, target, seconds("wait", wait))
 
     def _guard(self, hold: Hold, wait: Duration | None, started: float) -> Lock:
         """Excludes the named holder's other processes, which share the hold on the job's lock."""
         total = seconds("wait", wait)
         left = math.inf if total is None else max(0, total - (time.monotonic() - started))
-        return Lock(self._guard_runtime, None, None, lock_target(f"{trim(hold.name)}#once", False, {}), left)
+        return Lock(
+            self._guard_runtime, None, Hooks(), lock_target(f"{trim(hold.name)}#once", False, {}), left
+        )
 
     def _candidate(self, name: str, value: str | None) -> Lock:
         if self._name is not None:

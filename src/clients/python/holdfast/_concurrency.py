@@ -89,8 +89,15 @@ class Job(Generic[T]):
             self._error = error
         self.done.set()
 
+    def wait(self) -> T:
+        self.done.wait()
+        return self._outcome()
+
     async def result(self) -> T:
         await self.done
+        return self._outcome()
+
+    def _outcome(self) -> T:
         if self._error is not None:
             raise self._error
         return self._value

@@ -3,31 +3,55 @@
 from __future__ import annotations
 
 import os
+import re
 import ssl
 import time
+from typing import Callable
 
 from ._errors import HoldfastError
+from ._events import logger
 
 # Checking the files costs two system calls, each of which hands the GIL to another thread.
 _CHECK_SECONDS = 1.0
+_PEM = re.compile(r"-----BEGIN ([A-Z ]*CERTIFICATE)-----.*?-----END \1-----", re.DOTALL)
 
 
 class Credentials:
-    def __init__(self, token: str | None, ca: str | os.PathLike[str] | None, token_file: str | None) -> None:
+    def __init__(
+        self, token: str | Callable[[], str] | None, ca: str | os.PathLike[str] | None, token_file: str | None
+    ) -> None:
         self._token, self._ca, self._token_file = token, ca, token_file
         self._loaded: tuple[list[int], ssl.SSLContext | None, str] | None = None
         self._system_tls: ssl.SSLContext | None = None
         self._check_at = 0.0
+        self._supplied = ""  # The last result of a token function.
+        self.is_anonymous = False  # If true, no token may be sent.
 
     def current(self, origin: str) -> tuple[ssl.SSLContext | None, str]:
         """Returns the TLS context, if `origin` needs one, and the token, which may be empty."""
         loaded = self._loaded
         _, tls, token = self.load() if loaded is None or time.monotonic() >= self._check_at else loaded
+        if callable(self._token):
+            token = self._supplied or self._supply(self._token)
         if not origin.startswith("https:"):
             return None, token
         if tls is None:  # Loading the system's CAs is slow, so it waits until they are needed.
             tls = self._system_tls = self._system_tls or ssl.create_default_context()
         return tls, token
+
+    def has_new_token(self, rejected: str, status: int) -> bool:
+        if not callable(self._token):
+            return self.load()[2] != rejected
+        return self._supplied != rejected or (status == 401 and self._supply(self._token) != rejected)
+
+    def _supply(self, supplier: Callable[[], str]) -> str:
+        try:
+            self._supplied = _check_token(supplier(), "its result")
+        except Exception as error:
+            if not self._supplied:
+                raise HoldfastError("setup", f"The token function failed: {error}") from error
+            logger.warning("The token function failed, so the last token stays in use: %s", error)
+        return self._supplied
 
     def expire(self) -> None:
         """Makes the next request check the files, which may have been replaced since the last check."""
@@ -35,9 +59,10 @@ class Credentials:
 
     def load(self) -> tuple[list[int], ssl.SSLContext | None, str]:
         try:
-            times = [os.stat(file).st_mtime_ns for file in (self._ca, self._token_file) if file]
+            ca_file = None if _PEM.search(str(self._ca)) else self._ca
+            times = [os.stat(file).st_mtime_ns for file in (ca_file, self._token_file) if file]
             if self._loaded is None or times != self._loaded[0]:
-                tls = ssl.create_default_context(cafile=self._ca) if self._ca else None
+                tls = _trusting(_read_text(ca_file) if ca_file else str(self._ca)) if self._ca else None
                 self._loaded = times, tls, self._read_token()
             self._check_at = time.monotonic() + _CHECK_SECONDS
         except (OSError, ValueError) as error:
@@ -52,15 +77,31 @@ class Credentials:
         copy = Credentials(self._token, self._ca, self._token_file)
         if self._loaded is not None:  # The fallback if the files are no longer readable.
             copy._loaded = [], self._loaded[1], self._loaded[2]
+        copy.is_anonymous = self.is_anonymous
         return copy
 
     def _read_token(self) -> str:
-        text = self._token or ""
         if self._token_file:
-            with open(self._token_file, encoding="utf-8-sig") as file:
-                text = file.read()
-        text = text.strip()
-        if not text.isascii() or len(text.split()) > 1 or (self._token_file and not text):
-            source = self._token_file or "the value"
-            raise ValueError(f"{source} is not a token, which is a single word that starts with hft_")
-        return text
+            return _check_token(_read_text(self._token_file), self._token_file)
+        is_given = isinstance(self._token, str) and self._token.strip()
+        return _check_token(str(self._token), "the value") if is_given else ""
+
+
+def _check_token(text: str, source: str) -> str:
+    if not text.isascii() or len(text.split()) != 1:
+        raise ValueError(f"{source} is not a token, which is a single word that starts with hft_")
+    return text.strip()
+
+
+def _read_text(path: str | os.PathLike[str]) -> str:
+    with open(path, "rb") as file:
+        content = file.read()
+    is_utf16 = content.startswith((b"\xff\xfe", b"\xfe\xff"))
+    return re.sub(r"\r\n?", "\n", content.decode("utf-16" if is_utf16 else "utf-8-sig", "replace"))
+
+
+def _trusting(text: str) -> ssl.SSLContext:
+    certificates = "\n".join(match.group() for match in _PEM.finditer(text))
+    if not certificates:
+        raise ValueError("the CA contains no certificate: use the cluster's ca.crt")
+    return ssl.create_default_context(cadata=certificates)

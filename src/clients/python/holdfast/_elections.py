@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import time
-from typing import Awaitable, Callable, TypeVar
+from typing import Any, Awaitable, Callable, TypeVar
 
 from ._errors import HoldfastError, LockLost
 from ._events import logger
@@ -14,6 +15,11 @@ from ._lock import Lock
 T = TypeVar("T")
 
 _RETRY_SECONDS = 0.5
+
+# Inside `lead`: the task that holds the lock on its behalf.
+campaign_task: contextvars.ContextVar[asyncio.Task[Any] | None] = contextvars.ContextVar(
+    "holdfast_campaign", default=None
+)
 
 
 def elect(lock: Lock, lead: Callable[[Hold], T]) -> T:
@@ -41,7 +47,11 @@ async def elect_async(lock: Lock, lead: Callable[[Hold], Awaitable[T]]) -> T:
 
 
 async def _lead_until_lost(term: Hold, lead: Callable[[Hold], Awaitable[T]]) -> T:
-    leading = asyncio.ensure_future(lead(term))
+    token = campaign_task.set(asyncio.current_task())
+    try:
+        leading = asyncio.ensure_future(lead(term))
+    finally:
+        campaign_task.reset(token)
     lost = asyncio.ensure_future(term.lost.wait_async())
     try:
         await asyncio.wait([leading, lost], return_when=asyncio.FIRST_COMPLETED)

@@ -12,47 +12,54 @@ from ._errors import HoldfastError
 from ._http import Disconnected, NotHttp
 
 _DEV_ENDPOINTS = [f"http://127.0.0.1:{port}" for port in (7400, 7401, 7402)]
+_EXPIRED_CODE = 10
 _NAME_MISMATCH_CODES = (62, 64)  # OpenSSL's verification errors for a host name and an IP address.
 
 
-def parse_endpoints(endpoints: str | Iterable[str] | None) -> list[str]:
+def list_endpoints(endpoints: str | Iterable[str] | None) -> list[str]:
     given = endpoints or os.environ.get("HOLDFAST_ENDPOINTS") or _DEV_ENDPOINTS
     listed = (
         given.split(",") if isinstance(given, str) else list(given) if isinstance(given, Iterable) else None
     )
     if listed is None or not all(isinstance(each, str) for each in listed):
         raise TypeError(f"endpoints must be a string or a list of strings, not {endpoints!r}")
-    origins = [parse_address(each.strip()) for each in listed if each.strip()]
-    if not origins:
+    addresses = [each.strip() for each in listed if each.strip()]
+    if not addresses:
         raise HoldfastError("setup", "name at least one node, as http://10.0.3.7:7400")
-    return origins
+    return addresses
 
 
-def parse_address(text: str) -> str:
-    """Returns a node's URL. `10.0.3.7:7400` means `http://10.0.3.7:7400`."""
+def parse_address(text: str, scheme: str = "http") -> str:
+    """Returns a node's URL. `scheme` applies to an address without one, such as `10.0.3.7:7400`."""
     try:
-        parts = urllib.parse.urlsplit(text if "://" in text else "http://" + text)
+        parts = urllib.parse.urlsplit(text if "://" in text else f"{scheme}://{text}")
         # A number alone would be read as an IPv4 address: the port 7400 would become 0.0.28.232.
         is_host = parts.hostname and not parts.hostname.isdigit()
         if parts.scheme in ("http", "https") and is_host and parts.port != 0:
-            return parts.geturl().rstrip("/")
+            path = parts.path.rstrip("/")
+            return parts._replace(path=path[:-3] if path.endswith("/v1") else path).geturl()
     except ValueError:  # The port is not a number.
         pass
     raise HoldfastError("setup", f"{text} is no address of a node; one is http://10.0.3.7:7400")
 
 
+def lacks_tls(error: Exception) -> bool:
+    reasons = ("WRONG_VERSION_NUMBER", "record layer failure")
+    return isinstance(error, ssl.SSLError) and any(reason in str(error) for reason in reasons)
+
+
 def explain_failure(origin: str, error: Exception) -> tuple[str, bool]:
     """Returns a description, and whether a retry would fail in the same way."""
     if isinstance(error, ssl.SSLCertVerificationError):
+        if error.verify_code == _EXPIRED_CODE:
+            return f"the certificate of {origin} has expired: renew it with `holdfast cert`", True
         if error.verify_code in _NAME_MISMATCH_CODES:
             return (
                 f"the certificate of {origin} is for other names: use the address in the cluster file",
                 True,
             )
         return f"the certificate of {origin} is not trusted: set HOLDFAST_CA to the cluster's ca.crt", True
-    if isinstance(error, ssl.SSLError) and any(
-        reason in str(error) for reason in ("WRONG_VERSION_NUMBER", "record layer failure")
-    ):
+    if lacks_tls(error):
         return f"{origin} speaks no TLS: write http:// instead of https://", True
     if isinstance(error, Disconnected):
         return f"{origin} closed the connection without a response, as a node's `peer` port does", False

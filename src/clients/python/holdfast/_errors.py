@@ -37,6 +37,12 @@ class LockLost(HoldfastError):
     __module__ = "holdfast"
 
 
+class NotRecorded(HoldfastError):
+    """A run-once job succeeded, but that was not recorded. The next caller may run it again."""
+
+    __module__ = "holdfast"
+
+
 def lost_error(name: str, reason: str) -> LockLost:
     return LockLost("lock-lost", f"{name} is lost: {reason}")
 

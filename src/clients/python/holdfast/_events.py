@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import logging
-from typing import Callable, Literal
+from typing import Callable, Literal, NamedTuple
 
 from ._errors import Json
 
@@ -25,7 +25,29 @@ class LockEvent:
     blocked_by: tuple[Json, ...] = ()  # The claims that a waiter is queued behind.
 
 
+@dataclasses.dataclass(frozen=True)
+class FailedWait:
+    """A call that reported "waiting" has ended without a grant."""
+
+    name: str
+    waited: float  # Seconds since the call began.
+    error: BaseException  # What the call raises.
+
+
 Hook = Callable[[LockEvent], object]
+
+
+class Hooks(NamedTuple):
+    on_lock: Hook | None = None
+    on_wait_failed: Callable[[FailedWait], object] | None = None
+
+
+def emit_failed_wait(hooks: Hooks, failure: FailedWait) -> None:
+    if hooks.on_wait_failed is not None:
+        try:
+            hooks.on_wait_failed(failure)
+        except Exception:  # A broken hook must not keep the claim from being withdrawn.
+            logger.exception("The on_wait_failed hook failed")
 
 
 def emit(hook: Hook | None, event: LockEvent) -> None:

@@ -43,6 +43,7 @@ class FailoverWatch:
     def __init__(self, get: Get, origins: Callable[[], list[str]]) -> None:
         self.term = 0
         self.members: list[Json] = []
+        self.ids: dict[str, str] = {}  # The ID that the node at each origin has reported.
         self._get, self._origins = get, origins
         self._mutex = threading.RLock()
         self._slow: dict[Attempt, None] = {}
@@ -80,20 +81,25 @@ class FailoverWatch:
                 delay, backoff = backoff, min(2 * backoff, _RETRY_SECONDS_MAX)
             next_poll_at = time.monotonic() + delay
 
+    def _node_at(self, origin: str) -> str:
+        """Returns the node's ID or else the origin. The client may know it by another name than its peers."""
+        advertised = (str(each["id"]) for each in self.members if _origin_of(each) == origin)
+        return next(advertised, self.ids.get(origin, origin))
+
     def _suspects(self) -> set[tuple[str, int]]:
         return {(each.origin, each.term) for each in list(self._slow)}
 
     def _poll(self, turn: int) -> float:
         """Polls one node, and returns the delay before the next poll."""
         suspects = self._suspects()
-        used = {origin for origin, _ in suspects}
-        others = [origin for origin in self._origins() if origin not in used]
+        used = {self._node_at(origin) for origin, _ in suspects}
+        others = [origin for origin in self._origins() if self._node_at(origin) not in used]
         if not suspects or not others:
             return _RETRY_SECONDS
         origin, term = others[turn % len(others)], min(term for _, term in suspects)
         path, timeout = "/v1/cluster", 2
         if term > 0 and self.members:  # Otherwise, they must be fetched first.
-            ids = [each["id"] for each in self.members if _origin_of(each) in used]
+            ids = [each["id"] for each in self.members if each["id"] in used]
             query = {"afterTerm": term, "pollMs": _POLL_SECONDS * 1000, **({"member": ids[0]} if ids else {})}
             path, timeout = f"{path}?{urllib.parse.urlencode(query)}", timeout + _POLL_SECONDS
 
@@ -118,11 +124,11 @@ class FailoverWatch:
         has_news = bool(members) and not self.members
         self.term, self.members = term, members
         leader = next((_origin_of(each) for each in members if each["id"] == view["leader"]), None)
-        silent = [_origin_of(each) for each in members if _is_silent_follower(each)]
+        silent = [each["id"] for each in members if _is_silent_follower(each)]
         for attempt in list(self._slow):
-            if 0 < attempt.term < term and attempt.origin != leader:
+            if 0 < attempt.term < term and self._node_at(attempt.origin) != view["leader"]:
                 attempt.resend_to = leader if leader in self._origins() else polled
-            elif attempt.origin in silent:
+            elif self._node_at(attempt.origin) in silent:
                 # The client may use a follower because it cannot reach the leader, but it reaches `polled`.
                 attempt.resend_to = polled
             has_news = has_news or attempt.term < term

@@ -2,34 +2,45 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import contextvars
 import functools
 import sys
 import time
-from typing import TYPE_CHECKING, Literal
+import warnings
+from types import FrameType
+from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol
 
 from ._acquire import Grant
-from ._arguments import name_of, normalize, trim
+from ._arguments import Target, name_of, normalize, trim
+from ._clock import now
 from ._concurrency import AwaitableEvent
 from ._errors import Json, expect_success, lost_error
-from ._events import LockEvent, emit
-from ._fork import detect_fork
-from ._owners import Caller, Owner, registry
+from ._events import Hooks, LockEvent, emit
+from ._fork import PerProcess, detect_fork
+from ._owners import Caller, Owner, Registry, current_caller, identify
 from ._pairing import Pair, PairedExit, pair_for
-
-if TYPE_CHECKING:
-    from ._lock import Lock
-    from ._session import Session
+from ._runtime import Runtime
+from ._session import Session
 
 _RELEASED = "it was released"
+
+registry: Registry[Hold] = Registry()
+
+
+class Revocation(NamedTuple):
+    """An operator's pending revoke."""
+
+    reason: str
+    remaining: float  # Seconds until the hold is lost.
 
 
 class Hold:
     """What one `with` block or `acquire` call holds. Any thread or task may use it."""
 
-    def __init__(self, lock: Lock) -> None:
-        self.name = lock.name
+    def __init__(self, state: LockState) -> None:
+        self.name = state.target.name
         self.fence = 0
         """The fencing token, which increases with every grant."""
         self.sequencer = ""
@@ -39,7 +50,7 @@ class Hold:
         self.notes: dict[str, str] = {}
         self.lost = AwaitableEvent()
         """Set when the hold is lost, before another client can be granted the lock."""
-        self._lock = lock
+        self._state = state
         self._grant: Grant | None = None
         self._why: str | None = "it was not acquired"  # None exactly while the hold is valid.
         self._caller: Caller | None = None
@@ -51,6 +62,7 @@ class Hold:
         self._waited = self._granted_at = 0.0
         self._is_left = False
         self._blocks = 0  # The `with` blocks that use the hold.
+        self._frame: object = None  # Identifies the frame of the outermost `with` statement.
         # The caller's context, until the release or the loss has been reported. `pop` decides who does so.
         self._unreported: list[contextvars.Context] = []
 
@@ -69,12 +81,18 @@ class Hold:
             return
         self._why = why
         self.lost.set()
-        self._lock._lost.set()
+        self._state.lost.set()
         if self._dependent is not None:
             self._dependent.lose(why)
         if self._unreported:
             with contextlib.suppress(RuntimeError):  # Without a thread, the release reports the loss.
-                self._lock._runtime.get().notifier.submit(functools.partial(self._report_end, why))
+                self._state.runtime.get().notifier.submit(functools.partial(self._report_end, why))
+
+    @property
+    def revocation(self) -> Revocation | None:
+        """The pending revoke, if any. The client learns of it with its next renewal."""
+        revoke = None if self._loss() else self._session.revokes.get(self._claim)
+        return None if revoke is None else Revocation(revoke[1], max(0, revoke[0] - now()))
 
     @property
     def note(self) -> str:
@@ -88,33 +106,39 @@ class Hold:
         expect_success(self._write_note(text, name, {}))
 
     async def write_async(self, text: str, name: str | None = None) -> None:
-        await self._lock._runtime.get().workers.submit(lambda: self.write(text, name)).result()
+        await self._state.runtime.get().workers.submit(lambda: self.write(text, name)).result()
 
     def signed_sequencer(self, name: str | None = None) -> str:
         """Returns the sequencer signed by a secured cluster. `name` selects one of several resources."""
         view = expect_success(self._post("sign", {}))
         signed = {name_of(each): str(each["sequencer"]) for each in view["resources"]}
-        return signed[trim(self._lock._target.names[0] if name is None else normalize("name", name))]
+        return signed[trim(self._state.target.names[0] if name is None else normalize("name", name))]
 
     def release(self) -> None:
         """Releases the hold. Idempotent. Raises LockLost if the hold was lost first."""
-        self._lock._exit(self, None)
+        self._state.release(self, None)
 
     async def release_async(self) -> None:
-        await self._lock._exit_async(self, None)
+        await self._state.release_async(self, None)
 
     def __enter__(self) -> Hold:
         """Returns this hold, which the outermost `with` block releases. A released hold is acquired again."""
         frame = sys._getframe(1)
         pair = pair_for(frame)
-        return self._lock._enter(pair, frame) if self._is_left else self._enter(pair)
+        return self._state.acquirer._enter(pair, frame) if self._is_left else self._enter(pair, frame)
 
     async def __aenter__(self) -> Hold:
         frame = sys._getframe(1)
         pair = pair_for(frame)
-        return await self._lock._enter_async(pair, frame) if self._is_left else self._enter(pair)
+        return (
+            await self._state.acquirer._enter_async(pair, frame)
+            if self._is_left
+            else self._enter(pair, frame)
+        )
 
-    def _enter(self, pair: Pair | None) -> Hold:
+    def _enter(self, pair: Pair | None, frame: FrameType) -> Hold:
+        if pair is not None:
+            self._begin_block(pair, frame)
         if self._loss() is not None:
             # No exit follows a failed entry, so release the hold here, unless a block still uses it.
             if self._blocks == 0:
@@ -126,6 +150,12 @@ class Hold:
             pair.hold = self
         return self
 
+    def _begin_block(self, pair: Pair, frame: FrameType | None) -> None:
+        """Must precede the check for a loss, so that a concurrent `close` either waits or is noticed."""
+        self._state.runtime.get().blocks.setdefault(self, current_caller())
+        if self._frame is None and pair.is_statement and frame is not None:
+            self._frame = identify(frame)
+
     def _leave(self) -> bool:
         """Ends one `with` block. Returns true if no other one uses the hold."""
         with registry.mutex:
@@ -133,10 +163,10 @@ class Hold:
             return self._blocks == 0
 
     def _exit(self, hold: Hold | None, error_type: object) -> None:
-        self._lock._exit_block(hold or (None if self._is_left else self), error_type)
+        self._state.leave_block(hold or (None if self._is_left else self), error_type)
 
     async def _exit_async(self, hold: Hold | None, error_type: object) -> None:
-        await self._lock._exit_block_async(hold or (None if self._is_left else self), error_type)
+        await self._state.leave_block_async(hold or (None if self._is_left else self), error_type)
 
     if TYPE_CHECKING:
 
@@ -194,12 +224,12 @@ class Hold:
                 return status, view
 
     def _note_key(self, name: str | None) -> str:
-        names = self._lock._target.names if name is None else [normalize("name", name)]
+        names = self._state.target.names if name is None else [normalize("name", name)]
         return next((key for each in names for key in (each, trim(each)) if key in self.notes), names[0])
 
     def _begin(self, grant: Grant, waited: float) -> None:
         """Takes over a grant, on the caller's thread or task. Raises LockLost if it has already ended."""
-        view, names = grant.view, {trim(name) for name in self._lock._target.names}
+        view, names = grant.view, {trim(name) for name in self._state.target.names}
         resources = view["resources"]
         self.sequencers = {name_of(each): each.get("sequencer") for each in resources}
         self.sequencer, self.notes, self._revision = (
@@ -217,7 +247,7 @@ class Hold:
         if loss is not None:
             raise lost_error(self.name, loss)
         self.fence = view["fence"]
-        emit(self._lock._hook, LockEvent("granted", self.name, self.fence, waited))
+        emit(self._state.hooks.on_lock, LockEvent("granted", self.name, self.fence, waited))
         self._unreported.append(contextvars.copy_context())
         if self._why is not None:  # Lost while the hook ran.
             self._report_end(self._why)
@@ -226,7 +256,8 @@ class Hold:
         caller, self._caller = self._caller, None
         if caller is not None:
             registry.remove(caller, self)
-        self._lock._holds.pop(self, None)
+        self._state.holds.pop(self, None)
+        self._state.runtime.get().blocks.pop(self, None)
         if self._owner is not None:
             self._owner.suspend(self)
 
@@ -237,7 +268,7 @@ class Hold:
             if self._is_left or self._grant is None:
                 return None
             self._is_left, loss, self._why = True, self._why, self._why or _RELEASED
-        self._lock._last = self
+        self._state.last = self
         self._unregister()
         return Release(self, loss, self._session.give_up(self._grant.claim))
 
@@ -250,7 +281,76 @@ class Hold:
         event = LockEvent(
             kind, self.name, self.fence, self._waited, time.monotonic() - self._granted_at, loss
         )
-        context.run(emit, self._lock._hook, event)
+        context.run(emit, self._state.hooks.on_lock, event)
+
+
+class Acquirer(Protocol):
+    """Acquires the lock again, for a released hold that is used in another `with` block."""
+
+    def _enter(self, pair: Pair | None, frame: FrameType | None) -> Hold: ...
+
+    async def _enter_async(self, pair: Pair | None, frame: FrameType | None) -> Hold: ...
+
+
+class LockState:
+    """The holds of one Lock object, and the rules for which of them an exit or a `release` ends."""
+
+    def __init__(
+        self, acquirer: Acquirer, runtime: PerProcess[Runtime], hooks: Hooks, target: Target
+    ) -> None:
+        self.acquirer, self.runtime, self.hooks, self.target = acquirer, runtime, hooks, target
+        self.holds: dict[Hold, None] = {}  # Held or waiting, oldest first.
+        self.lost = AwaitableEvent()  # For callers that read `lost` before the grant. Any loss sets it.
+        self.last = Hold(self)
+        self.unpaired: list[Hold] = []  # Holds that no `with` statement or ExitStack will release.
+        self.unpaired_exits = 0
+
+    def leave_block(self, hold: Hold | None, error_type: object) -> None:
+        if hold is None or hold._leave():
+            self.release(hold, error_type)
+
+    async def leave_block_async(self, hold: Hold | None, error_type: object) -> None:
+        if hold is None or hold._leave():
+            await self.release_async(hold, error_type)
+
+    def release(self, hold: Hold | None, error_type: object) -> None:
+        releases = self._stop(hold)
+        try:
+            _send_all(releases)
+        except BaseException as error:
+            _report_all(releases, type(error))
+            raise
+        _report_all(releases, error_type)
+
+    async def release_async(self, hold: Hold | None, error_type: object) -> None:
+        releases = self._stop(hold)
+        job = self.runtime.get().workers.submit(lambda: _send_all(releases))
+        try:
+            # A coroutine that is being finalized has no running task, and cannot await.
+            if error_type is not GeneratorExit or _is_in_task():
+                await job.finish()
+        except BaseException as error:
+            _report_all(releases, type(error))
+            raise
+        _report_all(releases, error_type)
+
+    def _stop(self, hold: Hold | None) -> list[Release]:
+        """Ends the holds that an exit releases. Without `hold`, it ends none that may still be in use."""
+        detect_fork()
+        with registry.mutex:
+            ending = [] if hold is None else [hold]
+            if hold is None:
+                self.unpaired_exits += 1
+            elif hold in self.unpaired:
+                self.unpaired.remove(hold)
+            if self.unpaired_exits >= len(self.unpaired):
+                ending, self.unpaired, self.unpaired_exits = ending + self.unpaired, [], 0
+            is_ambiguous = hold is None and bool(self.unpaired)
+        if is_ambiguous:
+            text = f"{self.target.name} stays held until all its holds are released."
+            text += " Use `with`, or release each Hold."
+            warnings.warn(text, RuntimeWarning, stacklevel=_outside_stacklevel())
+        return [release for each in ending if (release := each._stop()) is not None]
 
 
 class Release:
@@ -264,6 +364,7 @@ class Release:
         hold = self._hold
         response = hold._session.release(hold._claim, timeout) if self._is_needed else None
         if response is None:
+            hold._state.runtime.get().finish_closing()
             return not self._is_needed
         status, body = response
         if status >= 400:
@@ -278,3 +379,30 @@ class Release:
         # An exception from the `with` block is more useful than the loss.
         if self._loss is not None and error_type is None:
             raise lost_error(self._hold.name, self._loss)
+
+
+def _outside_stacklevel() -> int:
+    """Returns the `stacklevel` with which the caller's warning points at the application."""
+    level, frame = 1, sys._getframe(1)
+    while frame.f_back is not None and frame.f_globals.get("__package__") == __package__:
+        level, frame = level + 1, frame.f_back
+    return level
+
+
+def _send_all(releases: list[Release]) -> None:
+    for release in releases:
+        release.send()
+
+
+def _report_all(releases: list[Release], error_type: object) -> None:
+    """Reports every release, even if one of them raises LockLost."""
+    with contextlib.ExitStack() as stack:
+        for release in releases:
+            stack.callback(release.report, error_type)
+
+
+def _is_in_task() -> bool:
+    try:
+        return asyncio.current_task() is not None
+    except RuntimeError:
+        return False

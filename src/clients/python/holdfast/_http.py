@@ -20,6 +20,7 @@ import weakref
 from typing import Callable, NamedTuple, TypeVar
 
 from ._fork import in_child
+from ._lookup import lookup
 from ._version import __version__
 
 T = TypeVar("T")
@@ -139,12 +140,13 @@ class _Connection:
                 response = self._read_response()
         except ValueError as error:
             raise NotHttp(str(error)) from None
+        self.is_reusable &= not self._buffer  # Surplus bytes must not become the next response.
         self.used_at, self._tick = time.monotonic(), _never
         return response
 
     def _open(self) -> socket.socket:
-        host, port = self._url.hostname, self._url.port or (443 if self.tls else 80)
-        *others, last = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+        host, port = self._url.hostname or "", self._url.port or (443 if self.tls else 80)
+        *others, last = lookup(host, port)
         for family, *_, address in others:
             try:
                 stream = self._connect(family, address, time.monotonic() + _ADDRESS_SECONDS)
@@ -157,7 +159,7 @@ class _Connection:
         stream.settimeout(_SLICE_SECONDS)
         if self.tls is None:
             return stream
-        secure = self.tls.wrap_socket(stream, server_hostname=host, do_handshake_on_connect=False)
+        secure = self.tls.wrap_socket(stream, server_hostname=host.rstrip("."), do_handshake_on_connect=False)
         self._socket = secure
         self._patiently(secure.do_handshake)
         return secure
@@ -198,7 +200,7 @@ class _Connection:
         elif "chunked" in headers.get("transfer-encoding", "").lower():
             body = self._read_chunks()
         elif "content-length" in headers:
-            body = self._read(int(headers["content-length"]))
+            body = self._read(_parse_length(headers["content-length"]))
         else:
             self.is_reusable = False
             while self._receive():
@@ -214,11 +216,17 @@ class _Connection:
         else:
             lines = self._read(end + 4).decode("latin-1").split("\r\n")[:-2]
         fields = [line.partition(":") for line in lines]
-        return {name.lower(): value.strip() for name, _, value in fields}
+        headers = {name.lower(): value.strip() for name, _, value in fields}
+        if len(headers) < len(fields) and "content-length" in headers:
+            lengths = (value for name, _, value in fields if name.lower() == "content-length")
+            headers["content-length"] = ",".join(lengths)
+        return headers
 
     def _read_chunks(self) -> bytes:
         body = bytearray()
         while size := int(self._read_line().partition(";")[0], 16):
+            if size < 0 or len(body) + size > _BODY_BYTES_MAX:
+                raise ValueError("invalid chunk size")
             body += self._read(size)
             self._read_line()
         self._read_headers()
@@ -251,6 +259,14 @@ class _Connection:
         data = self._patiently(lambda: stream.recv(65_536))
         self._buffer += data
         return bool(data)
+
+
+def _parse_length(value: str) -> int:
+    """Repeated lengths must agree (RFC 9112 §6.3)."""
+    first, *others = {each.strip() for each in value.split(",")}
+    if others or not (first.isascii() and first.isdigit()):
+        raise ValueError("invalid content length")
+    return int(first)
 
 
 def _never() -> None:

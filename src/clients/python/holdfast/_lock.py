@@ -2,16 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
-import atexit
-import contextlib
 import functools
 import inspect
 import sys
-import threading
 import time
 import uuid
-import warnings
 from types import FrameType
 from typing import TYPE_CHECKING, Any, Callable, TypeVar, cast
 
@@ -19,10 +14,10 @@ from ._acquire import Acquisition, Pause
 from ._arguments import Target
 from ._concurrency import AwaitableEvent
 from ._errors import HoldfastError, NotAcquired
-from ._events import Hook, LockEvent, emit
-from ._fork import PerProcess, detect_fork, in_child, inherited_reason
-from ._hold import Hold, Release
-from ._owners import choose_owner, current_caller, named_owner, registry
+from ._events import FailedWait, Hooks, LockEvent, emit, emit_failed_wait
+from ._fork import PerProcess, detect_fork
+from ._hold import Hold, LockState, registry
+from ._owners import Caller, choose_owner, current_caller, named_owner, stack_of
 from ._pairing import Pair, PairedExit, pair_for
 from ._runtime import Runtime
 
@@ -35,36 +30,30 @@ class Lock:
     """A lock or permits, for `with`, `async with`, `acquire` or as a decorator. Each use gets its own Hold.
 
     Threads and tasks may share this object. `fence`, `note`, `lost` and the methods refer to the caller's
-    own hold, or else to the oldest one; code that moves between threads must use the Hold instead. As with
-    threading.Lock, a holder that acquires an exclusive lock again waits for itself.
+    own hold, or else to the oldest one; code that moves between threads must use the Hold instead. Locks are
+    not reentrant: acquiring one inside its own `with` statement raises NotAcquired.
     """
 
     def __init__(
         self,
         runtime: PerProcess[Runtime],
         holder: str | None,
-        hook: Hook | None,
+        hooks: Hooks,
         target: Target,
         wait: float | None,
     ) -> None:
         self.name = target.name
-        self._runtime, self._holder, self._hook, self._target, self._wait = (
-            runtime,
-            holder,
-            hook,
-            target,
-            wait,
-        )
-        self._holds: dict[Hold, None] = {}  # Held or waiting, oldest first.
-        self._lost = AwaitableEvent()  # For callers that read `lost` before the grant. Any loss sets it.
-        self._last = Hold(self)
-        self._unpaired: list[Hold] = []  # Holds that no `with` statement or ExitStack will release.
-        self._unpaired_exits = 0
+        self._holder, self._wait = holder, wait
+        self._state = LockState(self, runtime, hooks, target)
 
     @property
     def _hold(self) -> Hold:
-        own = [hold for hold in registry.of(current_caller()) if hold._lock is self and hold.fence]
-        return own[-1] if own else next((hold for hold in list(self._holds) if hold.fence), self._last)
+        own = [hold for hold in registry.of(current_caller()) if hold._state is self._state and hold.fence]
+        return (
+            own[-1]
+            if own
+            else next((hold for hold in list(self._state.holds) if hold.fence), self._state.last)
+        )
 
     @property
     def fence(self) -> int | None:
@@ -77,7 +66,7 @@ class Lock:
     @property
     def lost(self) -> AwaitableEvent:
         hold = self._hold
-        return self._lost if hold is self._last else hold.lost
+        return self._state.lost if hold is self._state.last else hold.lost
 
     @property
     def note(self) -> str:
@@ -105,11 +94,11 @@ class Lock:
     def release(self) -> None:
         """Releases the hold from `acquire`. If there may be several, use `Hold.release` instead."""
         self._check_acquired()
-        self._exit(None, None)
+        self._state.release(None, None)
 
     async def release_async(self) -> None:
         self._check_acquired()
-        await self._exit_async(None, None)
+        await self._state.release_async(None, None)
 
     def __call__(self, function: F) -> F:
         """Decorates a function or coroutine function, so that each call runs under its own hold."""
@@ -146,7 +135,7 @@ class Lock:
         detect_fork()
         caller = current_caller()
         # Waiting blocks the event loop. If another of its tasks has the lock, the wait would never end.
-        if self._wait == 0 or caller.task is None or not registry.has_other_task(caller):
+        if self._wait == 0 or caller.task is None or not _has_other_task(caller):
             return self._take(pair, frame, self._wait)
         try:
             return self._take(pair, frame, 0)
@@ -163,12 +152,12 @@ class Lock:
             return call.complete()
         except BaseException as error:  # Including KeyboardInterrupt and gevent's Timeout.
             is_outage = isinstance(error, HoldfastError) and error.code == "unavailable"
-            if call.cancel() and not is_outage:
+            if call.cancel(error) and not is_outage:
                 call.acquisition.release()
             raise
 
     async def _enter_async(self, pair: Pair | None, frame: FrameType | None) -> Hold:
-        workers = self._runtime.get().workers
+        workers = self._state.runtime.get().workers
         call = _Call(self, pair, frame, self._wait)
         try:
             while (pause := await workers.submit(call.acquisition.step).result()) is not None:
@@ -176,40 +165,17 @@ class Lock:
                 await pause.event.wait_async(pause.seconds)
             return call.complete()
         except BaseException as error:
-            if call.cancel():
+            if call.cancel(error):
                 job = workers.submit(call.acquisition.release)
                 if not isinstance(error, GeneratorExit):  # A coroutine that is being closed cannot await.
                     await job.done.wait_async(_CANCEL_SECONDS)
             raise
 
     def _exit_block(self, hold: Hold | None, error_type: object) -> None:
-        if hold is None or hold._leave():
-            self._exit(hold, error_type)
+        self._state.leave_block(hold, error_type)
 
     async def _exit_block_async(self, hold: Hold | None, error_type: object) -> None:
-        if hold is None or hold._leave():
-            await self._exit_async(hold, error_type)
-
-    def _exit(self, hold: Hold | None, error_type: object) -> None:
-        releases = self._stop(hold)
-        try:
-            _send_all(releases)
-        except BaseException as error:
-            _report_all(releases, type(error))
-            raise
-        _report_all(releases, error_type)
-
-    async def _exit_async(self, hold: Hold | None, error_type: object) -> None:
-        releases = self._stop(hold)
-        job = self._runtime.get().workers.submit(lambda: _send_all(releases))
-        try:
-            # A coroutine that is being finalized has no running task, and cannot await.
-            if error_type is not GeneratorExit or _is_in_task():
-                await job.finish()
-        except BaseException as error:
-            _report_all(releases, type(error))
-            raise
-        _report_all(releases, error_type)
+        await self._state.leave_block_async(hold, error_type)
 
     if TYPE_CHECKING:
 
@@ -221,37 +187,21 @@ class Lock:
         __exit__, __aexit__ = PairedExit(_exit_block), PairedExit(_exit_block_async)
 
     def _check_acquired(self) -> None:
-        if not self._unpaired:
+        if not self._state.unpaired:
             raise RuntimeError(f"{self.name} was not acquired with acquire(), or is already released")
-
-    def _stop(self, hold: Hold | None) -> list[Release]:
-        """Ends the holds that an exit releases. Without `hold`, it ends none that may still be in use."""
-        detect_fork()
-        with registry.mutex:
-            ending = [] if hold is None else [hold]
-            if hold is None:
-                self._unpaired_exits += 1
-            elif hold in self._unpaired:
-                self._unpaired.remove(hold)
-            if self._unpaired_exits >= len(self._unpaired):
-                ending, self._unpaired, self._unpaired_exits = ending + self._unpaired, [], 0
-            is_ambiguous = hold is None and bool(self._unpaired)
-        if is_ambiguous:
-            text = (
-                f"{self.name} stays held until all its holds are released. Use `with`, or release each Hold."
-            )
-            warnings.warn(text, RuntimeWarning, stacklevel=_outside_stacklevel())
-        return [release for each in ending if (release := each._stop()) is not None]
 
 
 class _Call:
     """The parts of an acquire that never block, and so are the same on a thread and in a task."""
 
     def __init__(self, lock: Lock, pair: Pair | None, frame: FrameType | None, wait: float | None) -> None:
-        self._lock, self._pair, self._hold = lock, pair, Hold(lock)
+        self._lock, self._pair, self._hold = lock, pair, Hold(lock._state)
         self._started, self._has_waited = time.monotonic(), False
-        hold, caller, target = self._hold, current_caller(), lock._target
+        hold, caller, target = self._hold, current_caller(), lock._state.target
         enclosing, owner = registry.of(caller), None
+        if lock._holder is None and wait != 0:
+            _check_not_nested(lock._state, enclosing)
+        self._frame = frame
         if lock._holder is not None:
             # A wait inside a block that has its own permits uses their owner, because it keeps them.
             owner = next((each._permits_owner for each in enclosing if each._permits_owner), None)
@@ -263,28 +213,33 @@ class _Call:
             hold._owner.add(hold, frame, target)
             owner = hold._owner.id
         is_own = lock._holder is None or not target.lock_names
-        self.acquisition = Acquisition(lock._runtime.get(), target, wait, owner, is_own)
-        if not lock._holds:
-            lock._lost.clear()
-        hold._caller, lock._holds[hold] = caller, None
+        self.acquisition = Acquisition(lock._state.runtime.get(), target, wait, owner, is_own)
+        if not lock._state.holds:
+            lock._state.lost.clear()
+        hold._caller, lock._state.holds[hold] = caller, None
         registry.add(caller, hold)
 
     def report(self, pause: Pause) -> None:
         if not self._has_waited:
             self._has_waited = True
-            emit(self._lock._hook, LockEvent("waiting", self._lock.name, blocked_by=pause.blocked_by))
+            emit(
+                self._lock._state.hooks.on_lock,
+                LockEvent("waiting", self._lock.name, blocked_by=pause.blocked_by),
+            )
 
     def complete(self) -> Hold:
         assert self.acquisition.grant is not None
+        if self._pair is not None:
+            self._hold._begin_block(self._pair, self._frame)
         self._hold._begin(self.acquisition.grant, time.monotonic() - self._started)
         if self._pair is not None:
             self._pair.hold, self._hold._blocks = self._hold, 1
         else:
             with registry.mutex:
-                self._lock._unpaired.append(self._hold)
+                self._lock._state.unpaired.append(self._hold)
         return self._hold
 
-    def cancel(self) -> bool:
+    def cancel(self, error: BaseException) -> bool:
         """Returns true if the claim may still exist, and needs a release."""
         needs_release = self.acquisition.cancel()
         hold = self._hold
@@ -292,67 +247,26 @@ class _Call:
         hold._unregister()
         if hold._owner is not None and not needs_release:
             hold._owner.remove(hold)
+        if self._has_waited and not hold.fence:
+            failure = FailedWait(hold.name, time.monotonic() - self._started, error)
+            emit_failed_wait(self._lock._state.hooks, failure)
         return needs_release
 
 
-def _outside_stacklevel() -> int:
-    """Returns the `stacklevel` with which the caller's warning points at the application."""
-    level, frame = 1, sys._getframe(1)
-    while frame.f_back is not None and frame.f_globals.get("__package__") == __package__:
-        level, frame = level + 1, frame.f_back
-    return level
+def _has_other_task(caller: Caller) -> bool:
+    """Returns true if another task on the caller's thread holds a lock or waits for one."""
+    return any(
+        other.thread == caller.thread and other != caller and not all(each.lost.is_set() for each in holds)
+        for other, holds in list(registry.holds.items())
+    )
 
 
-def _send_all(releases: list[Release]) -> None:
-    for release in releases:
-        release.send()
-
-
-def _report_all(releases: list[Release], error_type: object) -> None:
-    """Reports every release, even if one of them raises LockLost."""
-    with contextlib.ExitStack() as stack:
-        for release in releases:
-            stack.callback(release.report, error_type)
-
-
-def _is_in_task() -> bool:
-    try:
-        return asyncio.current_task() is not None
-    except RuntimeError:
-        return False
-
-
-@atexit.register
-def _release_holds() -> None:
-    """Leaves the holds to expire if a daemon thread of the application may still be working under one."""
-    detect_fork()
-    current = threading.current_thread()
-    if any(each is not current and not each.name.startswith("holdfast-") for each in threading.enumerate()):
-        return
-    for hold in [hold for holds in list(registry.holds.values()) for hold in holds]:
-        release = hold._stop()
-        if release is not None:
-            is_reachable = release.send(_CANCEL_SECONDS)
-            release.report(SystemExit)
-            if not is_reachable:
-                return
-
-
-@in_child
-def _disown_holds() -> None:
-    """Marks every inherited hold as lost, including those of other threads, whose generators may run here."""
-    inherited, thread = registry.holds, threading.get_ident()
-    registry.reset()
-    for caller, holds in list(inherited.items()):
-        for hold in holds:
-            lock = hold._lock
-            hold._why, hold._owner, hold._permits_owner = hold._why or inherited_reason(), None, None
-            hold._unreported.clear()
-            # A thread that exists only in the parent may hold the mutex of an old event.
-            hold.lost, lock._lost, lock._unpaired_exits = AwaitableEvent(), AwaitableEvent(), 0
-            hold.lost.set()
-            if caller.thread == thread:
-                registry.add(caller, hold)
-            else:
-                hold._unregister()
-                lock._unpaired = [each for each in lock._unpaired if each is not hold]
+def _check_not_nested(state: LockState, enclosing: list[Hold]) -> None:
+    """A `with` statement on the caller's own stack cannot end while the caller waits."""
+    for hold in enclosing:
+        is_in_the_way = hold._state.runtime is state.runtime and hold._state.target.conflicts_with(
+            state.target
+        )
+        if is_in_the_way and hold._frame in stack_of(sys._getframe()) and hold._loss() is None:
+            text = f"{state.target.name} was not acquired: an enclosing `with` block holds it"
+            raise NotAcquired("deadlock", text)

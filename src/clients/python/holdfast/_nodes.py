@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import json
+import math
 import os
 import queue
 import socket
@@ -17,7 +18,7 @@ from typing import Callable, Iterable
 
 from ._concurrency import start_thread, submitted_at
 from ._credentials import Credentials
-from ._endpoints import explain_failure, parse_address, parse_endpoints
+from ._endpoints import explain_failure, lacks_tls, list_endpoints, parse_address
 from ._errors import HoldfastError, Json
 from ._fork import PerProcess
 from ._http import Pool, Request, Response
@@ -37,11 +38,20 @@ class Nodes:
     def __init__(
         self,
         endpoints: str | Iterable[str] | None,
-        token: str | None,
+        token: str | Callable[[], str] | None,
         ca: str | os.PathLike[str] | None,
         timeout: float | None,
     ) -> None:
-        self._given = self.origins = parse_endpoints(endpoints)
+        token = token or os.environ.get("HOLDFAST_TOKEN")
+        token_file = None if token else os.environ.get("HOLDFAST_TOKEN_FILE")
+        ca = ca or os.environ.get("HOLDFAST_CA")
+        listed = list_endpoints(endpoints)
+        scheme = "https" if token or token_file or ca else "http"
+        self._given = self.origins = [parse_address(each, scheme) for each in listed]
+        plain = [parse_address(each) for each in listed]
+        may_fall_back = plain != self._given and not any(each.startswith("https:") for each in plain)
+        self._plain = plain if may_fall_back else None  # What replaces `_given` if the cluster has no TLS.
+        self._configuration_index: int | None = None  # Of the last discovery.
         self._current = self._given[0]  # Where requests start: usually the leader.
         self._timeout = 10.0 if timeout is None else timeout
         self._uses_full_timeout = (
@@ -52,9 +62,7 @@ class Nodes:
         self._clusters: dict[str, str] = {}  # A description of one endpoint for each cluster ID.
         self._discover_at = self._pass_on_until = 0.0
         self._outage: tuple[float, str] | None = None  # The last timeout, unless a node has responded since.
-        token = token or os.environ.get("HOLDFAST_TOKEN")
-        token_file = None if token else os.environ.get("HOLDFAST_TOKEN_FILE")
-        credentials = Credentials(token, ca or os.environ.get("HOLDFAST_CA"), token_file)
+        credentials = self._credentials = Credentials(token, ca, token_file)
         credentials.load()
         self._transport = PerProcess(lambda: Transport(credentials.renewed(), lambda: self.origins))
 
@@ -67,21 +75,27 @@ class Nodes:
         held: float = 0,
         timeout: float | None = None,
         stop: Callable[[], bool] | None = None,
+        hedge: int = 0,
     ) -> tuple[int, Json]:
         """Retries the request until a response is final, and returns its status and body.
 
         A node may keep the request open for `held` seconds. Raises Abandoned once `stop` returns true.
+        The nth `hedge` of a request starts at the nth next node, and asks a follower to proxy it.
         """
         transport, outage = self._transport.get(), self._outage
         if outage is not None and submitted_at.get() < outage[0]:
             # This job has queued behind one that timed out. Without this, the timeouts would add up.
             raise HoldfastError("unavailable", outage[1])
         headers = {"holdfast-session": session} if session else {}
+        if hedge:
+            headers["holdfast-pass-on"] = "yes"
         if body is not None:
             headers["content-type"] = "application/json"
         request = Request(method, path, headers, b"" if body is None else encode_json(body))
         seconds = (self._timeout if timeout is None else timeout) + held
-        send = functools.partial(self._retry, transport, request, held, time.monotonic() + seconds, stop)
+        send = functools.partial(
+            self._retry, transport, request, held, time.monotonic() + seconds, stop, hedge
+        )
         try:
             if held:
                 return send(transport.polls)
@@ -107,10 +121,15 @@ class Nodes:
         held: float,
         deadline: float,
         stop: Callable[[], bool] | None,
+        hedge: int,
         pool: Pool,
     ) -> tuple[int, Json]:
         started, pause, redirects = time.monotonic(), 0.05, 0
         origin = turn = self._current
+        if hedge:
+            known = self.origins
+            origin = turn = known[((known.index(origin) if origin in known else 0) + hedge) % len(known)]
+        attempt_seconds = math.inf if request.path.endswith(":keepalive") else _ATTEMPT_SECONDS + held
         permanently_failed: set[str] = set()
         is_all_refused = True
         while True:
@@ -119,7 +138,7 @@ class Nodes:
             can_pass_on = request.method == "DELETE" or request.path.endswith(":keepalive")
             if can_pass_on and time.monotonic() < self._pass_on_until:
                 request.headers["holdfast-pass-on"] = "yes"
-            timeout = max(0.1, min(_ATTEMPT_SECONDS + held, deadline - time.monotonic()))
+            timeout = max(0.1, min(attempt_seconds, deadline - time.monotonic()))
             try:
                 response = transport.attempt(pool, origin, request, timeout, stop)
                 is_all_refused = False
@@ -129,6 +148,8 @@ class Nodes:
                 body = _parse_body(origin, response)
                 if response.status not in _TRANSIENT:
                     self._has_responded, self._outage = True, None
+                    if origin.startswith("https:"):
+                        self._plain = None
                     if not request.path.startswith(_SERVED_BY_ANY_NODE):
                         self._current = origin
                     self._maybe_discover()
@@ -141,6 +162,9 @@ class Nodes:
                 if time.monotonic() < deadline:
                     continue
             except (OSError, ValueError) as error:
+                if lacks_tls(error) and time.monotonic() < deadline and self._fall_back(transport):
+                    origin = turn = self._current
+                    continue
                 reason, is_permanent = explain_failure(origin, error)
                 is_all_refused &= isinstance(error, (ConnectionRefusedError, socket.gaierror))
                 self._pass_on_until = time.monotonic() + _PASS_ON_SECONDS
@@ -159,6 +183,24 @@ class Nodes:
                 raise HoldfastError("unavailable", f"no node completed the request: {reason}")
             time.sleep(pause)
             pause = min(0.4, 2 * pause)
+
+    def _fall_back(self, transport: Transport) -> bool:
+        """Switches the endpoints without a scheme to HTTP, if that is allowed.
+
+        They get no token: a cluster without TLS ignores it, and an impostor must not receive it.
+        """
+        plain = self._plain
+        if plain is not None and self._given is not plain:
+            self._credentials.is_anonymous = transport.credentials.is_anonymous = True
+            self._given = self.origins = plain
+            self._current, self._is_checked = plain[0], len(plain) < 2
+        return plain is not None
+
+    def follow_configuration(self, index: int | None) -> None:
+        """Triggers discovery unless the known members are those of this configuration."""
+        if index is not None and index != self._configuration_index:
+            self._discover_at = 0
+            self._maybe_discover()
 
     def _rotate(self, turn: str, failed: str) -> str:
         """Returns the node after `turn`, skipping the one that failed unless it is the only one."""
@@ -201,7 +243,8 @@ class Nodes:
 
     def _learn(self) -> None:
         try:
-            members = self.request("GET", "/v1/cluster", timeout=2)[1]["members"]
+            view = self.request("GET", "/v1/cluster", timeout=2)[1]
+            members = view["members"]
             learned = [parse_address(each["http"]) for each in members if "http" in each]
         except Exception:  # The known nodes stay in use.
             return
@@ -209,6 +252,7 @@ class Nodes:
         usable = [each for each in learned if allows_plain or each.startswith("https:")]
         self.origins = list(dict.fromkeys(self._given + usable))
         self._transport.get().watch.members = members
+        self._configuration_index = view.get("configuration", {}).get("index")
 
     def close(self) -> None:
         self._transport.get().close()

@@ -7,15 +7,18 @@ runs it again. The caller needs exclusive use of the hold from the check until t
 from __future__ import annotations
 
 import dataclasses
+import math
 from typing import Generic, TypeVar
 
 from ._arguments import lock_path
-from ._errors import HoldfastError, expect_success
+from ._concurrency import submitted_at
+from ._errors import HoldfastError, NotRecorded, expect_success
 from ._hold import Hold
 
 T = TypeVar("T")
 
 _NUMBER_MAX = 2**53 - 1
+_RETRY_SECONDS = 0.2
 
 
 @dataclasses.dataclass(frozen=True)
@@ -47,10 +50,26 @@ class Job:
         return True
 
     def record(self, hold: Hold) -> None:
+        """Retries while the hold is valid, because the next holder would otherwise repeat the job."""
+        hold.check()
+        while True:
+            submitted_at.set(math.inf)  # An earlier timeout must not fail the retry.
+            try:
+                return self._record(hold)
+            except HoldfastError as error:
+                if error.code != "unavailable":
+                    text = (
+                        f"the job under {hold.name} succeeded, but may run again because it was not recorded"
+                    )
+                    raise NotRecorded("not-recorded", f"{text}: {error}", error.problem) from error
+            hold.lost.wait(_RETRY_SECONDS)
+
+    def _record(self, hold: Hold) -> None:
         if self._number is None:
             expect_success(hold._write_note(self._note, None, {"once": True}))
             return
         while True:
+            hold.check()
             # The work may have recorded a higher number. Rewriting it still verifies that the lock is held.
             current = _current_note(hold)
             is_higher = (_parse_number(current) or 0) > self._number

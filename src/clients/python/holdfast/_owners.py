@@ -12,13 +12,11 @@ import asyncio
 import itertools
 import threading
 from types import FrameType
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, Generic, NamedTuple, TypeVar
 
-from ._arguments import Target
-from ._session import named_session_id
+from ._arguments import Target, named_session_id
 
-if TYPE_CHECKING:
-    from ._hold import Hold
+H = TypeVar("H")
 
 _OWNER_LENGTH_MAX = 128
 _owner_numbers = itertools.count(1)
@@ -36,7 +34,7 @@ def current_caller() -> Caller:
         return Caller(threading.get_ident(), None)
 
 
-class Registry:
+class Registry(Generic[H]):
     """All holds of this process that are held or waiting, by caller, oldest first."""
 
     def __init__(self) -> None:
@@ -45,32 +43,20 @@ class Registry:
     def reset(self) -> None:
         # Never held across a wait, so it is harmless if it predates gevent's patch.
         self.mutex = threading.RLock()
-        self.holds: dict[Caller, list[Hold]] = {}
+        self.holds: dict[Caller, list[H]] = {}
 
-    def add(self, caller: Caller, hold: Hold) -> None:
+    def add(self, caller: Caller, hold: H) -> None:
         with self.mutex:
             self.holds[caller] = [*self.of(caller), hold]
 
-    def remove(self, caller: Caller, hold: Hold) -> None:
+    def remove(self, caller: Caller, hold: H) -> None:
         with self.mutex:
             self.holds[caller] = [each for each in self.of(caller) if each is not hold]
             if not self.holds[caller]:
                 del self.holds[caller]
 
-    def of(self, caller: Caller) -> list[Hold]:
+    def of(self, caller: Caller) -> list[H]:
         return self.holds.get(caller, [])
-
-    def has_other_task(self, caller: Caller) -> bool:
-        """Returns true if another task on the caller's thread holds a lock or waits for one."""
-        return any(
-            other.thread == caller.thread
-            and other != caller
-            and not all(each.lost.is_set() for each in holds)
-            for other, holds in list(self.holds.items())
-        )
-
-
-registry = Registry()
 
 
 class Owner:
@@ -81,7 +67,7 @@ class Owner:
         self._claims: dict[object, tuple[object, frozenset[str]]] = {}
 
     def add(self, key: object, frame: FrameType, target: Target) -> None:
-        self._claims[key] = _identify(frame), target.lock_names
+        self._claims[key] = identify(frame), target.lock_names
 
     def suspend(self, key: object) -> None:
         """The claim's `with` block has ended. Until `remove`, the owner gets no further claims."""
@@ -98,11 +84,7 @@ class Owner:
 
 def choose_owner(enclosing: list[Owner], frame: FrameType, target: Target) -> Owner:
     """Returns the owner for a `with` statement in `frame`, given the owners of the caller's holds."""
-    stack: set[object] = set()
-    current: FrameType | None = frame
-    while enclosing and current is not None:
-        stack.add(_identify(current))
-        current = current.f_back
+    stack = stack_of(frame) if enclosing else set()
     return next((owner for owner in reversed(enclosing) if owner.encloses(stack, target)), None) or Owner()
 
 
@@ -110,5 +92,13 @@ def named_owner(name: str) -> str:
     return name if len(name) <= _OWNER_LENGTH_MAX else named_session_id(name)
 
 
-def _identify(frame: FrameType) -> object:
+def stack_of(frame: FrameType | None) -> set[object]:
+    stack: set[object] = set()
+    while frame is not None:
+        stack.add(identify(frame))
+        frame = frame.f_back
+    return stack
+
+
+def identify(frame: FrameType) -> object:
     return id(frame), id(frame.f_code)

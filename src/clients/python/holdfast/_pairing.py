@@ -11,10 +11,7 @@ from __future__ import annotations
 import sys
 import threading
 import types
-from typing import TYPE_CHECKING, Any, Callable
-
-if TYPE_CHECKING:
-    from ._hold import Hold
+from typing import Any, Callable
 
 _lookup = threading.local()  # `last` is this thread's latest lookup of `__exit__` or `__aexit__`.
 
@@ -22,7 +19,7 @@ _lookup = threading.local()  # `last` is this thread's latest lookup of `__exit_
 class Pair:
     def __init__(self, is_statement: bool) -> None:
         self.is_statement = is_statement  # True for a `with` statement, false for an ExitStack.
-        self.hold: Hold | None = None
+        self.hold: object = None  # What `__enter__` returned.
 
 
 class PairedExit:

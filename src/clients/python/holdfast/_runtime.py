@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import copy
 import threading
-import time
 
-from ._concurrency import Workers
+from ._concurrency import Job, Workers, run_in_thread, submitted_at
 from ._errors import HoldfastError, Json
 from ._nodes import Nodes
+from ._owners import Caller
 from ._session import Session
 from ._transport import REQUESTS_MAX
 
@@ -18,34 +18,78 @@ class Runtime:
         self.session: Session | None = None
         self.workers = Workers(REQUESTS_MAX)
         self.notifier = Workers(1)  # Reports losses, which happen just when the workers are stuck.
+        self.blocks: dict[object, Caller] = {}  # The holds that a `with` block is using.
         self._nodes, self._fields, self._name, self._closed = nodes, fields, name, closed
-        self._opening = threading.RLock()  # A signal handler may call `close`.
-        self._failure: tuple[float, HoldfastError] | None = None
+        self._mutex = threading.RLock()  # A signal handler may call `close`.
+        self._closing = threading.RLock()
+        self._opening: Job[Session] | None = None
+
+    def __del__(self) -> None:
+        """No client, lock or hold is left. A named holder's locks are renewed until the process exits."""
+        if self.session is not None and self._name is None:
+            self.session.is_orphaned = True
 
     def live_session(self) -> Session:
-        """Returns the current session, or opens one. Concurrent callers share one attempt."""
-        started = time.monotonic()
-        with self._opening:
+        """Returns the current session, or opens one on a thread that an interrupted caller leaves running."""
+        with self._mutex:
             if self._closed.is_set():
                 raise closed_error()
-            self._nodes.check_one_cluster()
-            if self.session is None or self.session.is_over:
-                if self.session is not None:  # A renewal that is still in flight must not revive it.
-                    self.session.end("its lease has expired")
-                if self._failure is not None and self._failure[0] > started:
-                    raise copy.copy(self._failure[1])
-                try:
-                    self.session = Session(self._nodes, self._fields, self._name)
-                except HoldfastError as error:
-                    self._failure = time.monotonic(), copy.copy(error)
-                    raise
-            return self.session
+            if self.session is not None and not self.session.is_over:
+                self._nodes.check_one_cluster()
+                return self.session
+            if self.session is not None:  # A renewal that is still in flight must not revive it.
+                self.session.end("its lease has expired")
+            queued_at = submitted_at.get()
+            opening = self._opening = self._opening or run_in_thread(lambda: self._open(queued_at))
+        try:
+            return opening.wait()
+        except HoldfastError as error:  # Each caller gets its own traceback.
+            raise copy.copy(error) from error.__cause__
 
-    def close_session(self, is_release: bool = False) -> None:
-        with self._opening:
+    def _open(self, queued_at: float) -> Session:
+        submitted_at.set(queued_at)
+        session = None
+        try:
+            self._nodes.check_one_cluster()
+            session = Session(self._nodes, self._fields, self._name)
+        finally:
+            with self._mutex:
+                self._opening = None
+                is_closed = self._closed.is_set()
+                if not is_closed:
+                    self.session = session
+        if is_closed:
+            session.close()
+            raise closed_error()
+        return session
+
+    def stop_session(self) -> None:
+        """Notifies the holders of a client that is closing. The cluster keeps the locks."""
+        with self._mutex:
+            session = self.session
+        if session is not None:
+            session.stop()
+            if self.blocks:  # The session may be left to expire, so its waiting claims must be withdrawn.
+                session.release_pending()
+
+    def finish_closing(self) -> None:
+        """Closes the session if the client is closed and its last `with` block has ended."""
+        if not self._closed.is_set():
+            return
+        with self._closing:  # A concurrent `close` must not return before the session is closed.
+            with self._mutex:
+                session = self.session
+            if session is not None:
+                session.stop()
+                if not self.blocks:
+                    self.session = None
+                    session.close()
+
+    def release_session(self) -> None:
+        with self._mutex:
             session, self.session = self.session, None
         if session is not None:
-            session.was_released |= is_release
+            session.was_released = True
             session.close()
 
 

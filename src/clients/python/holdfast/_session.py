@@ -7,20 +7,22 @@ application code, so that nothing can delay the report of a loss. Neither depend
 from __future__ import annotations
 
 import contextlib
-import hashlib
 import itertools
 import math
 import os
 import threading
+import time
 import uuid
 import weakref
 from typing import Callable
 
+from ._arguments import named_session_id
 from ._claims import Claim, ClaimPoller
 from ._clock import now
 from ._concurrency import start_thread
 from ._errors import HoldfastError, Json, expect_success
 from ._fork import in_child, inherited_reason
+from ._hedge import hedged_keepalive
 from ._nodes import Nodes
 
 # After one of these responses to a release, the claim holds nothing.
@@ -34,6 +36,7 @@ class Session:
         self.id = named_session_id(name) if name else str(uuid.uuid4())
         self.end_reason: str | None = None
         self.was_released = False  # Whether a process of this named holder has released everything.
+        self.is_orphaned = False  # Set by a finalizer, which can neither block nor start a thread.
         self.claim_polls = threading.Semaphore(_CLAIM_POLLS_MAX)  # Limits a named holder's long polls.
         self._pid = os.getpid()
         self._mutex = threading.Condition()  # Never held during a request.
@@ -41,8 +44,8 @@ class Session:
         self._claims: set[Claim] = set()
         self._unreleased: dict[str, None] = {}  # Claims whose release the cluster has not confirmed.
         self._is_retrying = self._is_closed = False
-        self._ended: dict[str, str] = {}  # Like `_revokes`, from the last renewal, by claim ID.
-        self._revokes: dict[str, tuple[float, str]] = {}
+        self._ended: dict[str, str] = {}  # Like `revokes`, from the last renewal, by claim ID.
+        self.revokes: dict[str, tuple[float, str]] = {}
         self._seen = 0
         self._failure = "no node responded"
         self._numbers = itertools.count(1)
@@ -130,16 +133,33 @@ class Session:
                 "DELETE", f"/v1/claims/{claim_id}", session=self.id, timeout=timeout
             )
         except HoldfastError:
+            self._start_retrying()
             return None
         if response[0] in _RELEASED:
             self._unreleased.pop(claim_id, None)
         return response
 
+    def release_pending(self, timeout: float | None = 2) -> None:
+        """Tries once to release each claim whose release is unconfirmed."""
+        for claim_id in list(self._unreleased):
+            if os.getpid() != self._pid or (
+                claim_id in self._unreleased and not self.release(claim_id, timeout)
+            ):
+                break
+
+    def _start_retrying(self) -> None:
+        if self._unreleased and not self._is_retrying and not self.is_over:
+            self._is_retrying = True
+            try:
+                start_thread(self._retry_releases, "release")  # Renewals must not wait for releases.
+            except RuntimeError:
+                self._is_retrying = False
+
     def _retry_releases(self) -> None:
         try:
-            for claim_id in list(self._unreleased):
-                if os.getpid() != self._pid or (claim_id in self._unreleased and not self.release(claim_id)):
-                    break
+            while self._unreleased and not self.is_over:
+                self.release_pending(None)
+                time.sleep(0.2)
         finally:
             self._is_retrying = False
 
@@ -147,6 +167,9 @@ class Session:
         with self._mutex:
             while self.end_reason is None:
                 current = now()
+                if self.is_orphaned:
+                    self.end("its client is no longer referenced")
+                    return
                 if current >= self.until:
                     self.end(f"its session was not renewed in time: {self._failure}")
                     return
@@ -166,36 +189,32 @@ class Session:
             except Exception as error:  # No failure ends the lease. Only the clock does.
                 self._failure, self._renew_at = str(error), now() + 0.05
                 continue
-            if self._unreleased and not self._is_retrying:
-                self._is_retrying = True
-                try:
-                    start_thread(self._retry_releases, "release")  # Renewals must not wait for releases.
-                except RuntimeError:
-                    self._is_retrying = False
+            self._start_retrying()
         if os.getpid() == self._pid:
             self.end(f"its session was not renewed in time: {self._failure}")
-            if not self._is_closed or self.name is not None:
-                self._retry_releases()
+            if self.is_orphaned:
+                self.close()
+            elif not self._is_closed or self.name is not None:
+                self.release_pending(None)
 
     def _renew(self) -> None:
         sent = now()
-        timeout = max(0.5, (self.until - sent) / 2)  # Leaves time to try another route.
-        status, view = self.nodes.request("POST", self._keepalive_path, {"seen": self._seen}, timeout=timeout)
+        status, view = hedged_keepalive(
+            self.nodes, self._keepalive_path, {"seen": self._seen}, self.until - sent, self._stop.is_set
+        )
         if status in (404, 410):
             self.was_released |= view.get("ended", {}).get("reason") == "closed"
             self.end(view.get("detail", "its session has ended"))
             return
         expect_success((status, view))
+        self.nodes.follow_configuration(view.get("configurationIndex"))
         with self._mutex:
             self._ended = {each["claimId"]: _describe_end(each) for each in view.get("ended", [])}
-            self._revokes = {
-                each["claimId"]: (
-                    sent + each["leftMs"] / 1000,
-                    f"an operator revoked it ({each['reason']})",
-                )
+            self.revokes = {
+                each["claimId"]: (sent + each["leftMs"] / 1000, each["reason"])
                 for each in view.get("revokes", [])
             }
-            claims = list(self._claims) if self._ended or self._revokes else []
+            claims = list(self._claims) if self._ended or self.revokes else []
             for claim in claims:
                 self._apply_renewal(claim)
             # Only now, so that the new lease never covers a hold that this response has ended.
@@ -207,8 +226,9 @@ class Session:
             self._mutex.notify_all()
 
     def _apply_renewal(self, claim: Claim) -> None:
-        if claim.id in self._revokes:
-            claim.limit(*self._revokes[claim.id])
+        if claim.id in self.revokes:
+            until, reason = self.revokes[claim.id]
+            claim.limit(until, f"an operator revoked it ({reason})")
         if claim.id in self._ended:
             claim.lose(self._ended[claim.id])
 
@@ -237,11 +257,14 @@ class Session:
         self._stop.set()
         self.poller.stop()
 
-    def close(self) -> None:
+    def stop(self) -> None:
         self._is_closed = True
         self.end("its client was closed")
+
+    def close(self) -> None:
+        self.stop()
         if self.name is not None:
-            self._retry_releases()  # The process may exit next, and the session lives on.
+            self.release_pending(None)  # The process may exit next, and the session lives on.
             return
         with contextlib.suppress(HoldfastError):  # The session then expires.
             self.nodes.request("DELETE", f"/v1/sessions/{self.id}", timeout=2)
@@ -251,10 +274,6 @@ def _describe_end(ended: Json) -> str:
     if ended["reason"] == "revoked":
         return f"an operator revoked it ({ended.get('note', '')})"
     return f"the cluster ended it: {ended['reason']}"
-
-
-def named_session_id(name: str) -> str:
-    return "as." + hashlib.sha256(name.encode()).hexdigest()[:40]
 
 
 _sessions: weakref.WeakSet[Session] = weakref.WeakSet()

@@ -34,7 +34,7 @@ class Rerouted(Exception):
 class Transport:
     def __init__(self, credentials: Credentials, origins: Callable[[], list[str]]) -> None:
         self._pid = os.getpid()
-        self._credentials = credentials
+        self.credentials = credentials
         # Separate pools, so that renewals always have a connection, even without spare file descriptors.
         self.requests, self.renewals, self.polls, self._probes = Pool(), Pool(), Pool(), Pool()
         self.watch = FailoverWatch(self.probe, origins)
@@ -79,24 +79,32 @@ class Transport:
                 raise Abandoned
 
         response = self._send(self._probes, origin, Request("GET", path, {}), tick)
+        if "holdfast-node" in response.headers:
+            self.watch.ids[origin] = response.headers["holdfast-node"]
         return response.status, json.loads(response.body)
 
     def close(self) -> None:
         for pool in (self.requests, self.renewals, self.polls, self._probes):
             pool.close()
 
-    def _send(self, pool: Pool, origin: str, request: Request, tick: Callable[[], None]) -> Response:
+    def _send(
+        self, pool: Pool, origin: str, request: Request, tick: Callable[[], None], may_retry: bool = True
+    ) -> Response:
         if os.getpid() != self._pid:  # Unlike threads, greenlets survive a fork.
             raise HoldfastError("closed", "the request belongs to the parent process")
-        tls, token = self._credentials.current(origin)
+        tls, token = self.credentials.current(origin)
         headers = {"accept": "application/json", **request.headers}
-        if token:
+        if token and not self.credentials.is_anonymous:
             headers["holdfast-token"] = token
         try:
             response = pool.send(origin, tls, request._replace(headers=headers), tick)
         except ssl.SSLError:
-            self._credentials.expire()
+            self.credentials.expire()
             raise
-        if response.status in (401, 403) and self._credentials.load()[2] != token:
-            return self._send(pool, origin, request, tick)
+        if (
+            may_retry
+            and response.status in (401, 403)
+            and self.credentials.has_new_token(token, response.status)
+        ):
+            return self._send(pool, origin, request, tick, may_retry=False)
         return response

@@ -12,9 +12,11 @@ import tempfile
 import threading
 from typing import Iterator, Sequence
 
-from ._errors import HoldfastError
+from ._arguments import lock_path, normalize
+from ._errors import HoldfastError, expect_success
+from ._nodes import Nodes
 
-__all__ = ["dev_cluster"]
+__all__ = ["dev_cluster", "revoke"]
 
 _PEER_PORT_OFFSET = 10
 
@@ -55,6 +57,17 @@ def dev_cluster(
             finally:
                 process.terminate()
                 process.communicate()
+
+
+def revoke(endpoints: Sequence[str], name: str) -> None:
+    """Force-unlocks the lock. Its holders notice that with their next renewal, within a third of a TTL."""
+    with contextlib.closing(Nodes(endpoints, None, None, None)) as nodes:
+        holders = expect_success(nodes.request("GET", lock_path(normalize("name", name))))["holders"]
+        if not holders:
+            raise HoldfastError("not-found", f"{name} is not held")
+        for holder in holders:
+            path = f"/v1/claims/{holder['claimId']}:revoke"
+            expect_success(nodes.request("POST", path, {"reason": "revoked by a test"}))
 
 
 def _wait_until_ready(process: subprocess.Popen[str], timeout: float) -> list[str] | None:
