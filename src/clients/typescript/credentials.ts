@@ -48,13 +48,11 @@ function contentOf(file: string, source: string, validate: (text: string) => str
   }
 }
 
-/** Tokens and PEM are ASCII, so this also decodes UTF-16, and drops a byte order mark. */
+/** Decodes UTF-8, or UTF-16 with a byte order mark, and normalizes the line ends. */
 function decode(bytes: Buffer): string {
-  return bytes
-    .toString("latin1")
-    .replace(/^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)/, "")
-    .replaceAll("\0", "")
-    .replace(/\r\n?/g, "\n");
+  const mark = bytes.toString("hex", 0, 2);
+  const encoding = mark === "fffe" ? "utf-16le" : mark === "feff" ? "utf-16be" : "utf-8";
+  return new TextDecoder(encoding).decode(bytes).replace(/\r\n?/g, "\n");
 }
 
 /**

@@ -74,8 +74,8 @@ describe.skipIf(goSkipReason !== undefined)("the Go client", () => {
     expect(await go("vet", "./...")).toMatchObject({ code: 0 });
   });
 
-  it.concurrent("checks sequencers with the fencing package, on a cluster started by holdfasttest", async () => {
-    expect(await go("test", "-vet=off", "./fencing")).toMatchObject({ code: 0 });
+  it.concurrent("checks sequencers and simulates a loss, on a cluster started by holdfasttest", async () => {
+    expect(await go("test", "-vet=off", "./fencing", "./holdfasttest")).toMatchObject({ code: 0 });
   });
 
   it.concurrent("installs from a clone, as the manual describes", async () => {

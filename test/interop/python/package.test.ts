@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Cluster } from "../../support/cluster.ts";
+import { readManual } from "../../support/manual.ts";
 import { root } from "../../support/root.ts";
 import { find } from "../programs.ts";
 
@@ -34,6 +35,13 @@ async function run(
     },
   );
   return stdout;
+}
+
+/** Saves the manual's recipe under this heading as a module. */
+function saveRecipe(heading: string, module: string): void {
+  const [, code = ""] =
+    /```python\n([^]*?)```/.exec(readManual("reference/python.md").split(`### ${heading}\n`)[1] ?? "") ?? [];
+  writeFileSync(join(cluster.directory, `${module}.py`), code);
 }
 
 describe.skipIf(!hasTools).concurrent("the Python package", () => {
@@ -107,6 +115,42 @@ if os.fork() == 0:
 os.wait()`;
 
     expect(await run("python", ["-W", "ignore", "-c", program])).toBe("30\n");
+  });
+
+  it("runs a task that is delivered twice only once, in the Celery recipe", async () => {
+    saveRecipe("Celery", "tasks");
+    const program = `
+import tasks
+from celery.contrib.testing.worker import start_worker
+tasks.app.conf.update(broker_url="memory://", result_backend="cache+memory://", worker_redirect_stdouts=False)
+with start_worker(tasks.app, pool="threads", concurrency=4, perform_ping_check=False):
+    results = [tasks.send_invoices.delay(day) for day in ("monday", "monday", "tuesday", "monday")]
+    for result in results: result.get(timeout=60, interval=0.05)`;
+
+    const output = await run("python", ["-c", program]);
+
+    expect(output.match(/invoices for \w+/g)?.sort()).toEqual([
+      "invoices for monday",
+      "invoices for tuesday",
+    ]);
+  });
+
+  it("responds with 409 while another request has the lock, in the Django recipe", async () => {
+    saveRecipe("Django", "views");
+    const program = `
+import django
+from django.conf import settings
+settings.configure(ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}})
+django.setup()
+import views
+from django.test import Client
+from django.urls import path
+from holdfast import Holdfast
+urlpatterns = [path("orders/<int:order_id>/ship", views.ship)]
+with Holdfast().lock("orders/7"): print(Client().post("/orders/7/ship").status_code)
+print(Client().post("/orders/7/ship").status_code)`;
+
+    expect(await run("python", ["-c", program])).toBe("409\n200\n");
   });
 
   it("adds events to the caller's span in the OpenTelemetry example", async () => {

@@ -16,13 +16,14 @@ import pickle
 import random
 import resource
 import signal
+import socket
 import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
-from holdfast import Holdfast, HoldfastError, Leader, LockLost, NotAcquired, _clock, _http
+from holdfast import Holdfast, HoldfastError, Leader, LockLost, NotAcquired, _clock, _http, testing
 from holdfast.fencing import FenceError, FenceGuard
 
 PREFIX = f"scenario-{os.getpid()}/"
@@ -567,6 +568,87 @@ async def test_entering_a_hold():
     with raises(LockLost, "a test"), lost:
         raise AssertionError("the block ran under a lost hold")
     assert view(A)["state"] == "free"
+
+
+async def test_nesting_one_lock():
+    """rejects a lock inside its own with statement, in every form, unless both are shared"""
+    lock = h.lock(A)
+    with lock, raises(NotAcquired, "enclosing"), lock:
+        pass
+    with lock.acquire(), raises(NotAcquired, "enclosing"):
+        h.lock([B, A], shared=True).acquire()
+    with raises(NotAcquired, "enclosing"):
+        lock(lambda: lock(lambda: None)())()
+    async with h.lock(A, shared=True), h.lock(A, shared=True):
+        with raises(NotAcquired, "enclosing"):
+            await lock.acquire_async()
+    assert view(A)["state"] == "free"
+
+
+def test_unusual_waits():
+    """accepts a wait of several days, and rejects wait=True"""
+    with h.lock(A, wait=timedelta(days=2)) as hold:
+        assert [each.fence for each in other.holders(A)] == [hold.fence]
+    with raises(TypeError, "not True"):
+        h.lock(A, wait=True)
+
+
+def test_dropped_clients():
+    """ends the threads of a client that is no longer referenced, but not while one of its holds is"""
+    kept = Holdfast().lock(A).acquire()
+    names = ("holdfast-renewal", "holdfast-deadlines", "holdfast-poll")
+    for _ in range(5):
+        with Holdfast().lock(B):
+            pass
+    until(lambda: gc.collect() >= 0 and sum(each.name in names for each in threading.enumerate()) == 3)
+    kept.release()
+
+
+def test_interrupted_opening():
+    """opens its session although a signal handler interrupts every call"""
+
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    signal.signal(signal.SIGALRM, interrupt)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        client = Holdfast(f"{os.environ['HOLDFAST_ENDPOINTS']},127.0.0.1:{silent.getsockname()[1]}")
+        signal.setitimer(signal.ITIMER_REAL, 0.2)
+        with raises(KeyboardInterrupt, ""):
+            client.lock(A).acquire()
+            time.sleep(60)
+        until(lambda: client._session is not None)
+
+
+async def test_closing_inside_lead():
+    """can be closed by its own leader function, and then releases the lock"""
+
+    async def lead(_):
+        with contextlib.suppress(asyncio.CancelledError):
+            await h.close_async()
+        assert view(A)["state"] == "held"
+
+    with raises(HoldfastError, "closed"):
+        await h.elect_async(A, lead)
+    assert view(A)["state"] == "free"
+
+
+def test_invalid_lengths():
+    """rejects a response whose length is negative or ambiguous"""
+    for header in (b"content-length: -1", b"content-length: 2\r\ncontent-length: 1"):
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            origin = f"http://127.0.0.1:{server.getsockname()[1]}"
+            sent = spawn(_http.Pool().send, origin, None, _http.Request("GET", "/", {}), lambda: None)
+            with server.accept()[0] as peer, raises(_http.NotHttp, "length"):
+                peer.sendall(b"HTTP/1.1 200 OK\r\n" + header + b"\r\n\r\n{}")
+                sent.result()
+
+
+def test_simulated_loss():
+    """loses a hold that a test revokes"""
+    with raises(LockLost, "revoked by a test"), h.lock(A) as hold:
+        testing.revoke(os.environ["HOLDFAST_ENDPOINTS"].split(","), A)
+        hold.lost.wait()
 
 
 if __name__ == "__main__":
