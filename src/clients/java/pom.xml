@@ -18,9 +18,9 @@
   <properties>
     <maven.compiler.release>11</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
+    <surefire.version>2.22.2</surefire.version>
   </properties>
 
-  <!-- The plugin versions are those of Debian 12, so that the build also works offline. -->
   <build>
     <plugins>
       <plugin>
@@ -33,7 +33,7 @@
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>2.22.3</version>
+        <version>${surefire.version}</version>
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
@@ -48,4 +48,14 @@
       </plugin>
     </plugins>
   </build>
+
+  <profiles>
+    <!-- Builds offline with the plugins of Debian 12, whose Surefire version is not on Maven Central. -->
+    <profile>
+      <id>debian</id>
+      <properties>
+        <surefire.version>2.22.3</surefire.version>
+      </properties>
+    </profile>
+  </profiles>
 </project>

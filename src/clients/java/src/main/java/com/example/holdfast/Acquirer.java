@@ -10,77 +10,117 @@ final class Acquirer {
 
   private final Threads threads;
   private final Supplier<Consumer<LockEvent>> listeners;
-  private final ThreadLocal<Owner> owners = ThreadLocal.withInitial(Owner::new);
+  private final Consumer<FailedWait> waitFailedListener;
+  private final PerThread<Owner> owners = new PerThread<>(Owner::new);
 
-  Acquirer(Sessions sessions, Supplier<Consumer<LockEvent>> listeners) {
+  Acquirer(Sessions sessions, Supplier<Consumer<LockEvent>> listeners, Consumer<FailedWait> waitFailedListener) {
     this.sessions = sessions;
     this.listeners = listeners;
+    this.waitFailedListener = waitFailedListener;
     threads = sessions.cluster.threads;
   }
 
-  /** {@code isOwned} means that only the calling thread can release the hold, which enables deadlock detection. */
-  Hold acquire(LockRequest request, boolean isOwned) throws InterruptedException {
+  Hold acquire(LockRequest request, Ownership ownership) throws InterruptedException {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
-    Events events = new Events(listeners.get(), request);
-    Acquisition call = start(request, isOwned);
+    Events events = createEvents(request);
+    try {
+      Acquisition call = start(request, ownership);
+      awaitOrCancel(call, events);
+      return holdOf(call, request, events);
+    } catch (Error e) {
+      throw abandon(e);
+    }
+  }
+
+  Hold acquireUninterruptibly(LockRequest request, Ownership ownership) {
+    Events events = createEvents(request);
+    try {
+      Acquisition call = start(request, ownership);
+      events.waiting(Threads.awaitUninterruptibly(call.queued));
+      return holdOf(call, request, events);
+    } catch (Error e) {
+      throw abandon(e);
+    }
+  }
+
+  CompletableFuture<Hold> acquireAsync(LockRequest request) {
+    Events events = createEvents(request);
+    AcquireFuture<Hold> future = new AcquireFuture<>();
+    // The failure may be that of the callback that would have completed the future.
+    Recovery.Participant caller = why -> threads.callBack(() -> {
+      events.failed(why);
+      future.fail(why);
+    });
+    try {
+      threads.recovery.add(caller);
+      Acquisition call = start(request, Ownership.NONE);
+      threads.when(future, hold -> {
+        threads.recovery.remove(caller);
+        if (!call.result.isDone()) {
+          threads.execute(call::cancel);
+        }
+      });
+      threads.when(call.queued, holder -> threads.callBack(() -> {
+        events.waiting(holder);
+        threads.when(call.result, claim -> threads.callBack(() -> deliver(call, request, events, future)));
+      }));
+      return future;
+    } catch (Error e) {
+      throw abandon(e);
+    }
+  }
+
+  private Events createEvents(LockRequest request) {
+    return new Events(listeners.get(), waitFailedListener, request);
+  }
+
+  private Acquisition start(LockRequest request, Ownership ownership) {
+    Acquisition call = new Acquisition(sessions, request, ownership, ownership == Ownership.NONE ? null : owners.get());
+    threads.recovery.add(call);
+    threads.execute(call::start);
+    return call;
+  }
+
+  private void awaitOrCancel(Acquisition call, Events events) throws InterruptedException {
     try {
       events.waiting(Threads.await(call.queued));
       Threads.await(call.result);
     } catch (InterruptedException e) {
       threads.execute(call::cancel);
       if (Threads.awaitUninterruptibly(call.result) == null) {
+        events.failed(e);
         throw e;
       }
       Thread.currentThread().interrupt(); // The grant came first.
     }
-    return holdOf(call, request, events);
   }
 
-  Hold acquireUninterruptibly(LockRequest request, boolean isOwned) {
-    Events events = new Events(listeners.get(), request);
-    Acquisition call = start(request, isOwned);
-    events.waiting(Threads.awaitUninterruptibly(call.queued));
-    return holdOf(call, request, events);
-  }
-
-  CompletableFuture<Hold> acquireAsync(LockRequest request) {
-    Events events = new Events(listeners.get(), request);
-    Acquisition call = start(request, false);
-    CompletableFuture<Hold> future = new CompletableFuture<>();
-    future.whenComplete((hold, error) -> threads.execute(call::cancel));
-    CompletableFuture<Void> reported = call.queued.thenAcceptAsync(events::waiting, threads::callBack);
-    reported.runAfterBothAsync(call.result, () -> {
-      try {
-        Hold hold = holdOf(call, request, events);
-        if (!future.complete(hold)) {
-          hold.close();
-        }
-      } catch (HoldfastException e) {
-        future.completeExceptionally(e);
+  private static void deliver(Acquisition call, LockRequest request, Events events, AcquireFuture<Hold> future) {
+    try {
+      Hold hold = holdOf(call, request, events);
+      if (!future.deliver(hold)) {
+        hold.close();
       }
-    }, threads::callBack);
-    return future;
-  }
-
-  void close() {
-    CompletableFuture<Void> closed = new CompletableFuture<>();
-    threads.execute(() -> sessions.close(() -> closed.complete(null)));
-    Threads.awaitUninterruptibly(closed);
-  }
-
-  private Acquisition start(LockRequest request, boolean isOwned) {
-    Acquisition call = new Acquisition(sessions, request, isOwned ? owners.get() : null);
-    threads.execute(call::start);
-    return call;
+    } catch (HoldfastException e) {
+      future.fail(e);
+    }
   }
 
   private static Hold holdOf(Acquisition call, LockRequest request, Events events) {
     Claim claim = Threads.awaitUninterruptibly(call.result);
     if (claim == null) {
-      throw call.failure.copy();
+      HoldfastException failure = call.failure.copy();
+      events.failed(failure);
+      throw failure;
     }
     return Hold.create(claim, request, events);
+  }
+
+  /** The caller will never close a grant, so the session must not keep renewing it. */
+  private Error abandon(Error cause) {
+    threads.fail(cause);
+    return cause;
   }
 }

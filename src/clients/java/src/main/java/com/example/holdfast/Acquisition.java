@@ -5,18 +5,19 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 
 /**
  * One call that acquires resources, which may send several claims. If it fails, its claim has ended or is being
  * withdrawn, so it cannot become a ghost grant. Confined to the loop, except for the two futures.
  */
-final class Acquisition {
+final class Acquisition implements Recovery.Participant {
   /** How long even the shortest wait allows for the first response, so that it can acquire a free lock. */
   private static final long FIRST_RESPONSE_MS = 2_000;
-  /** How long a caller that gives up waits for the withdrawal, so that its next call does not queue behind it. */
-  private static final long WITHDRAWAL_MS = 250;
+  /** How long a caller that gives up waits for the withdrawal, so that it leaves no ghost grant if it then exits. */
+  private static final long WITHDRAWAL_MS = 1_000;
+  /** The same for a claim that no node has responded to, which makes a confirmation unlikely. */
+  private static final long BLIND_WITHDRAWAL_MS = 100;
   private static final String MAX_HOLD = "its maximum hold time elapsed";
 
   /** Completes with the blocker's label when the call starts to wait, or with null if it ends without waiting. */
@@ -30,7 +31,10 @@ final class Acquisition {
   private final LockRequest request;
   private final Map<String, Object> fields;
   private final long begun = Clock.now();
+  private final Ownership ownership;
   private Owner owner;
+  /** The current claim only tries, so that a grant has an owner although the wait that may follow has none. */
+  private boolean isProbing;
   /** The wait of one claim, at most what the API allows. A call that waits longer sends another claim. */
   private long claimWaitMs;
   private Json blocked;
@@ -40,8 +44,9 @@ final class Acquisition {
   private Scope attempt;
   private long sent;
 
-  /** The owner may be null. */
-  Acquisition(Sessions client, LockRequest request, Owner owner) {
+  /** The owner is null for {@link Ownership#NONE}. */
+  Acquisition(Sessions client, LockRequest request, Ownership ownership, Owner owner) {
+    this.ownership = ownership;
     this.client = client;
     this.request = request;
     this.owner = owner;
@@ -51,6 +56,9 @@ final class Acquisition {
   }
 
   void start() {
+    if (result.isDone()) {
+      return;
+    }
     scope = client.scope.child(() -> {
       if (!client.scope.isOpen()) {
         failure = HoldfastException.closed();
@@ -65,7 +73,17 @@ final class Acquisition {
 
   /** Gives up, unless the call has already ended. */
   void cancel() {
-    fail(new HoldfastException("cancelled", "", "The wait for " + request + " was canceled.", null));
+    if (!result.isDone()) {
+      fail(new HoldfastException("cancelled", "", "The wait for " + request + " was canceled.", null));
+    }
+  }
+
+  @Override
+  public void abort(HoldfastException why) {
+    if (!result.isDone()) {
+      failure = why;
+    }
+    complete(null);
   }
 
   private void handleTimeout() {
@@ -75,7 +93,7 @@ final class Acquisition {
     } else if (graceMs > 0) {
       scope.after(Math.min(graceMs, 10), this::handleTimeout);
     } else {
-      fail(NotAcquiredException.of(request.toString(), "wait-timeout", "no-response"));
+      fail(new UnavailableException("No node responded while waiting for lock \"" + request + "\".", null));
     }
   }
 
@@ -94,13 +112,15 @@ final class Acquisition {
 
   private void submit(Session session) {
     Owner joined = named == null && owner != null && owner.releasing == 0 ? owner : null;
+    // An owner without other claims cannot be part of a cycle, so its timed wait needs no probe.
+    isProbing = ownership == Ownership.HOLD && joined != null && joined.claims > 0 && claimWaitMs > 0;
     Claim submitted = new Claim(session, request.toString(), joined);
     Scope requests = scope.child();
     claim = submitted;
     attempt = requests;
     session.claims.add(claim);
     session.waiters.add(claim);
-    claim.ended.thenAccept(loss -> {
+    scope.threads.when(claim.ended, loss -> {
       if (loss != null) {
         scope.threads.execute(() -> requests.finish(() -> handleFailure(Response.failed(loss), true)));
       }
@@ -110,7 +130,7 @@ final class Acquisition {
       return;
     }
     Map<String, Object> body = new HashMap<>(fields);
-    body.putAll(Map.of("claimId", claim.id, "waitMs", claimWaitMs, "pollMs", 0));
+    body.putAll(Map.of("claimId", claim.id, "waitMs", isProbing ? 0 : claimWaitMs, "pollMs", 0));
     Request post = Request.post("/v1/claims", body).session(session.id);
     if (named != null) {
       named.addOwner(request, body);
@@ -235,6 +255,10 @@ final class Acquisition {
       retryWithShorterWait(error);
     } else if (named != null) {
       retryNamedOrFail(session, response, error);
+    } else if (isProbing && error instanceof NotAcquiredException) {
+      blocked = response.body;
+      owner = null;
+      next();
     } else if (owner != null && isRejectedForOwner(response)) {
       owner = null;
       next();
@@ -288,10 +312,11 @@ final class Acquisition {
         return;
       }
       // A named holder's claim stays, but the cluster cancels it if it is waiting and no longer polled.
-      Future<?> timer = scope.threads.schedule(WITHDRAWAL_MS, () -> complete(null));
+      long waitMs = blocked != null ? WITHDRAWAL_MS : BLIND_WITHDRAWAL_MS;
+      Loop.Task timer = scope.threads.schedule(waitMs, () -> complete(null));
       claim.ended.complete(null);
-      claim.release().thenRun(() -> {
-        timer.cancel(false);
+      scope.threads.when(claim.release(), unconfirmed -> {
+        timer.cancel();
         complete(null);
       });
     });
@@ -300,5 +325,6 @@ final class Acquisition {
   private void complete(Claim granted) {
     result.complete(granted);
     queued.complete(null);
+    client.cluster.threads.recovery.remove(this);
   }
 }

@@ -72,7 +72,13 @@ final class Call {
   void avoidPendingNode() {
     if (pendingAt != null) {
       nodes.recordFailure(pendingAt, true);
+      cluster.transport.closeIdle(pendingAt);
     }
+  }
+
+  /** Returns why the last attempt failed, or null if none has. */
+  HoldfastException failure() {
+    return failure;
   }
 
   static boolean isFinal(Response response) {
@@ -81,6 +87,7 @@ final class Call {
 
   void handle(String origin, Response response) {
     pendingAt = null;
+    isRetried |= response.isRetried;
     if (response.reason().equals("version") && Clock.now() - begun < Math.min(timeoutMs - RETRY_MS, 5_000)) {
       scope.after(RETRY_MS, this::enqueue); // A new cluster rejects newer fields until all members have reported.
     } else if (isFinal(response)) {
@@ -126,6 +133,7 @@ final class Call {
     redirects = 0;
     boolean isPermanent;
     if (response.status == 0) {
+      cluster.transport.closeIdle(origin);
       failure = response.error();
       isPermanent = Transport.isPermanent(failure);
     } else if (response.code().isEmpty()) {
@@ -173,7 +181,7 @@ final class Call {
     String why = pendingAt != null ? Transport.silent(pendingAt) : "no node responded in time";
     if (failure != null) {
       String advice = "; start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS";
-      why = failure.getMessage() + (hasListener ? "" : advice);
+      why = failure.getMessage() + (hasListener || Transport.isUnresolved(failure) ? "" : advice);
     }
     Throwable cause = failure == null ? null : failure.getCause();
     finish(Response.unavailable("The Holdfast cluster is unavailable: " + why, cause));

@@ -5,12 +5,11 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
-import java.util.concurrent.Future;
 import java.util.stream.Collectors;
 
 /**
  * Limits the short requests in flight, and so their threads and connections. Acquires and releases that queue up are
- * sent as one batch, because java.net.http spends more CPU time on a request than the cluster does on an operation.
+ * sent as one batch, because a request costs both sides more CPU time than an operation does.
  * Retries are never batched. Confined to the loop.
  */
 final class CallQueue {
@@ -26,6 +25,8 @@ final class CallQueue {
 
   /** When a queued request last completed. */
   long servedAt = Long.MIN_VALUE / 2;
+  /** The lifetime of the batches in flight. */
+  final Scope scope;
 
   private final Cluster cluster;
   private final Queue<Call> singles = new ArrayDeque<>();
@@ -36,10 +37,11 @@ final class CallQueue {
   /** The number of recent concurrent callers, which is the size worth lingering for. */
   private int callers;
   /** Sends the batchable calls when they have waited long enough. Null if none is waiting. */
-  private Future<?> flushTimer;
+  private Loop.Task flushTimer;
 
   CallQueue(Cluster cluster) {
     this.cluster = cluster;
+    scope = new Scope(cluster.threads);
   }
 
   void add(Call call) {
@@ -93,7 +95,7 @@ final class CallQueue {
 
   private void cancelFlushTimer() {
     if (flushTimer != null) {
-      flushTimer.cancel(false);
+      flushTimer.cancel();
       flushTimer = null;
     }
   }
@@ -128,7 +130,7 @@ final class CallQueue {
     String origin = cluster.nodes.leader;
     List<Object> operations = calls.stream().map(call -> call.request.operation).collect(Collectors.toList());
     Request request = Request.post("/v1/batch", Map.of("operations", operations));
-    cluster.failover.send(origin, request, new Scope(cluster.threads), response -> {
+    cluster.failover.send(origin, request, scope, response -> {
       done.run();
       distribute(origin, response, calls);
     });
@@ -141,6 +143,7 @@ final class CallQueue {
       Json result = i < results.size() ? results.get(i) : Json.EMPTY;
       Response response = new Response((int) result.number("status"), result.get("body"));
       response.term = batch.term;
+      response.isRetried = batch.isRetried;
       if (!call.scope.isOpen()) {
         continue;
       }

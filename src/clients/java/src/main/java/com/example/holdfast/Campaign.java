@@ -1,7 +1,7 @@
 package com.example.holdfast;
 
 import java.util.Objects;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 
@@ -11,15 +11,17 @@ import java.util.concurrent.FutureTask;
  */
 final class Campaign {
   private final Acquirer acquirer;
+  private final Closer closer;
   private final Threads threads;
   private final LockRequest request;
   private final Job<?> lead;
 
-  Campaign(Acquirer acquirer, LockRequest request, Job<?> lead) {
+  Campaign(Acquirer acquirer, Closer closer, LockRequest request, Job<?> lead) {
     if (acquirer.sessions.named != null) {
       throw new IllegalStateException("All clients of a named holder would lead at once. Use a client without as().");
     }
     this.acquirer = acquirer;
+    this.closer = closer;
     this.request = request;
     this.lead = Objects.requireNonNull(lead);
     threads = acquirer.sessions.cluster.threads;
@@ -27,39 +29,48 @@ final class Campaign {
 
   void run() throws InterruptedException, ExecutionException {
     while (true) {
+      Closer.Running running = closer.begin(Thread.currentThread());
       try {
-        serve(acquirer.acquire(request, false));
+        serve(acquirer.acquire(request, Ownership.NONE), running);
         return;
       } catch (HoldfastException e) {
         if (!(e instanceof LockLostException) && !Watch.isTransient(e)) {
           throw e;
         }
+        closer.pause(0);
         threads.warn("Campaigning again", e);
+      } finally {
+        running.end();
       }
-      Thread.sleep(Watch.PAUSE_MS);
+      closer.pause(Watch.PAUSE_MS);
     }
   }
 
   /** Throws LockLostException if the term was lost. */
-  private void serve(Hold hold) throws InterruptedException, ExecutionException {
+  private void serve(Hold hold, Closer.Running running) throws InterruptedException, ExecutionException {
     FutureTask<Void> term = new FutureTask<>(() -> {
       lead.run(hold.interruptOnLoss());
       return null;
     });
-    CompletableFuture<Void> stopped = new CompletableFuture<>();
-    Thread thread = new Thread(() -> {
-      term.run();
-      stopped.complete(null);
-    }, "holdfast-leader");
-    thread.setDaemon(true);
     try (hold) {
+      CountDownLatch stopped = new CountDownLatch(1); // Thread.join would pin a virtual thread's carrier.
+      Thread thread = threads.create("holdfast-leader", () -> {
+        try {
+          term.run();
+        } finally {
+          stopped.countDown();
+        }
+      });
+      running.thread = thread;
       thread.start();
       try {
-        Threads.await(stopped);
+        stopped.await();
       } catch (InterruptedException e) {
         term.cancel(true);
-        Threads.awaitUninterruptibly(stopped); // The lock must outlast the work.
+        Threads.waitUninterruptibly(0, unlimited -> stopped.await()); // The lock must outlast the work.
         throw e;
+      } finally {
+        running.thread = Thread.currentThread();
       }
     }
     term.get();

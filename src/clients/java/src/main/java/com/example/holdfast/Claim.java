@@ -19,6 +19,8 @@ final class Claim {
   String id;
   /** The grant. It is not modified once the application has the hold. */
   Json grant;
+  /** Null unless an operator has revoked the hold with a grace period. */
+  volatile Revocation revocation;
 
   private final Owner owner;
   private volatile long deadline = Long.MAX_VALUE;
@@ -30,6 +32,9 @@ final class Claim {
     this.name = name;
     this.owner = owner;
     id = session.nextClaimId();
+    if (owner != null) {
+      owner.claims++;
+    }
   }
 
   /** Returns null unless the claim is lost. Reads the clock, so it is correct right after a pause. */
@@ -64,6 +69,13 @@ final class Claim {
     }
   }
 
+  void revoke(Revocation next) {
+    if (revocation == null || next.deadline < revocation.deadline) {
+      revocation = next;
+    }
+    limit(next.deadline, "an operator revoked it (" + next.reason() + ")");
+  }
+
   /** Reads the claim, long-polling for up to {@code pollMs} while it is waiting. */
   void fetch(long pollMs, Scope scope, Consumer<Response> then) {
     Request request = Request.get("/v1/claims/" + id + "?pollMs=" + pollMs).session(session.id).held(pollMs);
@@ -74,7 +86,9 @@ final class Claim {
 
   /** Records that no work runs under the claim, so that its end may be acknowledged. */
   void forget() {
-    session.claims.remove(this);
+    if (session.claims.remove(this) && owner != null) {
+      owner.claims--;
+    }
     session.waiters.remove(id);
   }
 
@@ -92,8 +106,7 @@ final class Claim {
       result.complete(null);
       return result;
     }
-    Request request = Request.delete("/v1/claims/" + id, null).session(session.id);
-    request.batchable("release", Map.of("claimId", id));
+    Request request = releaseRequest();
     Scope scope = session.scope.child(() -> {
       if (!result.isDone()) {
         HoldfastException why = session.lapse();
@@ -109,6 +122,10 @@ final class Claim {
     }
     sendRelease(request, scope, result);
     return result;
+  }
+
+  Request releaseRequest() {
+    return Request.delete("/v1/claims/" + id, null).session(session.id).batchable("release", Map.of("claimId", id));
   }
 
   private void sendRelease(Request request, Scope scope, CompletableFuture<HoldfastException> result) {

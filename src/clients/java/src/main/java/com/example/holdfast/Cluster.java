@@ -1,6 +1,6 @@
 package com.example.holdfast;
 
-import java.util.List;
+import java.lang.System.Logger.Level;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 
@@ -8,22 +8,31 @@ import java.util.function.Consumer;
 final class Cluster {
   final Threads threads;
   final Nodes nodes;
-  final FailoverWatch failover;
+  final Transport transport;
   final ClusterIdCheck idCheck;
-  final CallQueue queue;
   final long timeoutMs;
   /** The application set the timeout, perhaps because the nodes start together with it. */
   final boolean hasOwnTimeout;
+  FailoverWatch failover;
+  CallQueue queue;
 
   /** A timeout of 0 means the default. */
-  Cluster(Threads threads, Transport transport, List<String> endpoints, long timeoutMs) {
+  Cluster(Threads threads, Nodes nodes, Transport transport, long timeoutMs) {
     this.threads = threads;
     hasOwnTimeout = timeoutMs > 0;
     this.timeoutMs = hasOwnTimeout ? timeoutMs : 10_000;
-    nodes = new Nodes(endpoints);
+    this.nodes = nodes;
+    this.transport = transport;
     failover = new FailoverWatch(nodes, transport);
     idCheck = new ClusterIdCheck(nodes, transport);
     queue = new CallQueue(this);
+    threads.recovery.add(this::reset);
+  }
+
+  /** Closes the connections that outlive calls. */
+  void close() {
+    queue.scope.close();
+    transport.close();
   }
 
   /** Calls back with the final response or a failure, unless the scope closes first. */
@@ -48,20 +57,29 @@ final class Cluster {
   }
 
   private CompletableFuture<Response> submit(Request request, Scope parent) {
-    CompletableFuture<Response> response = new CompletableFuture<>();
-    threads.execute(() -> {
+    return threads.call(Response::failed, response -> {
       Scope scope = parent.child(() -> response.complete(Response.failed(HoldfastException.closed())));
       response.whenComplete((result, canceled) -> threads.execute(scope::close));
       send(request, scope, response::complete);
     });
-    return response;
   }
 
   /** Refreshes the members' addresses until the scope closes. After a failure, the known ones stay in use. */
   void discover(Scope scope) {
-    send(Request.cluster("").timeout(2_000), scope, response -> {
+    fetchMembers(scope, response -> scope.after(response.isOk() ? 60_000 : 5_000, () -> discover(scope)));
+  }
+
+  Call fetchMembers(Scope scope, Consumer<Response> then) {
+    return send(Request.cluster("").timeout(2_000), scope, response -> {
       nodes.adoptMembers(response.body);
-      scope.after(response.isOk() ? 60_000 : 5_000, () -> discover(scope));
+      then.accept(response);
     });
+  }
+
+  private void reset(HoldfastException why) {
+    transport.reset();
+    failover = new FailoverWatch(nodes, transport);
+    queue = new CallQueue(this);
+    threads.callBack(() -> Threads.log(Level.ERROR, "The Holdfast client ends its session after an error", why));
   }
 }

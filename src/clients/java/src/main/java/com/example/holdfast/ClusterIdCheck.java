@@ -30,7 +30,15 @@ final class ClusterIdCheck {
   }
 
   /** Queries the unchecked endpoints. A response that arrives after the callback can still set {@link #mismatch}. */
-  void run(Scope scope, Runnable then) {
+  void run(Scope scope, Runnable done) {
+    List<String> given = nodes.given;
+    Runnable then = () -> {
+      if (nodes.given == given) {
+        done.run();
+      } else { // The endpoints have fallen back to plain HTTP.
+        run(scope, done);
+      }
+    };
     Set<String> pending = new HashSet<>(nodes.given);
     pending.removeAll(clusterIds.keySet());
     if (nodes.given.size() == 1 || pending.isEmpty()) {

@@ -8,12 +8,15 @@ import java.util.function.Consumer;
 /** Reports the events of one acquiring call to the log and to its listener. Never runs on the loop. */
 final class Events {
   private final Consumer<LockEvent> listener;
+  private final Consumer<FailedWait> waitFailedListener;
   private final LockRequest request;
+  private final AtomicBoolean isWaiting = new AtomicBoolean();
   private final AtomicBoolean hasEnded = new AtomicBoolean();
   private long sinceNanos = System.nanoTime();
   private long fence;
 
-  Events(Consumer<LockEvent> listener, LockRequest request) {
+  Events(Consumer<LockEvent> listener, Consumer<FailedWait> waitFailedListener, LockRequest request) {
+    this.waitFailedListener = waitFailedListener;
     this.listener = listener;
     this.request = request;
   }
@@ -22,10 +25,20 @@ final class Events {
   void waiting(String holder) {
     if (holder != null) {
       emit(LockEvent.Kind.WAITING, holder, null);
+      isWaiting.set(true);
+    }
+  }
+
+  /** Reports the end of a wait, if its start was reported. */
+  void failed(Throwable cause) {
+    if (isWaiting.getAndSet(false)) {
+      Duration waited = Duration.ofNanos(System.nanoTime() - sinceNanos);
+      report(Level.DEBUG, waitFailedListener, new FailedWait(request.toString(), waited, cause));
     }
   }
 
   void granted(long grantedFence) {
+    isWaiting.set(false);
     fence = grantedFence;
     emit(LockEvent.Kind.GRANTED, "", null);
     sinceNanos = System.nanoTime();
@@ -41,11 +54,17 @@ final class Events {
   private void emit(LockEvent.Kind kind, String holder, HoldfastException error) {
     Duration elapsed = Duration.ofNanos(System.nanoTime() - sinceNanos);
     LockEvent event = new LockEvent(kind, request.toString(), holder, fence, elapsed, error);
-    Threads.LOG.log(error == null ? Level.DEBUG : Level.WARNING, event::toString);
+    report(error == null ? Level.DEBUG : Level.WARNING, listener, event);
+  }
+
+  private static <T> void report(Level level, Consumer<T> listener, T event) {
+    if (Threads.LOG.isLoggable(level)) {
+      Threads.log(level, event.toString(), null);
+    }
     try {
       listener.accept(event);
     } catch (RuntimeException | Error e) { // It would leave a granted lock without a caller to release it.
-      Threads.LOG.log(Level.ERROR, "The lock event listener failed", e);
+      Threads.log(Level.ERROR, "The lock event listener failed", e);
     }
   }
 }

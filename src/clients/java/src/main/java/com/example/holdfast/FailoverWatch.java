@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
@@ -48,13 +49,14 @@ final class FailoverWatch {
     // The leader batches keepalives for up to 250 ms, and idle holders must not all start to poll.
     long slowMs = request.isRenewal ? Math.min(1_000, request.timeoutMs / 4) : SLOW_MS;
     scope.after(slowMs, () -> add(attempt, scope.threads));
-    transport.send(origin, request, request.canPassOn && nodes.needsProxy(origin), scope, finish);
+    boolean passOn = request.mustPassOn || request.canPassOn && nodes.needsProxy(origin);
+    transport.send(origin, request, passOn, scope, finish);
   }
 
   private void add(Attempt attempt, Threads threads) {
     slow.add(attempt);
     if (slow.size() == 1) {
-      watching = new Scope(threads);
+      watching = new Scope(threads).child(); // A recovery does not close a root scope.
       turn = 0;
       poll(watching, SLOW_MS);
     }
@@ -91,7 +93,7 @@ final class FailoverWatch {
       return Request.cluster("");
     }
     String member = nodes.members.stream()
-        .filter(each -> slowOrigins.contains(Nodes.originOf(each.string("http"))))
+        .filter(each -> slowOrigins.stream().map(nodes::idAt).anyMatch(each.string("id")::equals))
         .map(each -> "&member=" + Request.escape(each.string("id")))
         .findFirst()
         .orElse("");
@@ -106,23 +108,23 @@ final class FailoverWatch {
     long term = view.number("term");
     boolean hasNews = nodes.members.isEmpty() && !view.list("members").isEmpty() || term > nodes.term;
     nodes.adoptMembers(view);
-    String leader = null;
+    String leader = view.string("leader");
     Set<String> silent = new HashSet<>();
     for (Json member : view.list("members")) {
-      if (member.string("id").equals(view.string("leader"))) {
-        leader = Nodes.originOf(member.string("http"));
-      } else if (member.string("state").equals("down") || member.number("lastContactMs") >= SILENT_FOLLOWER_MS) {
-        silent.add(Nodes.originOf(member.string("http")));
+      if (member.string("state").equals("down") || member.number("lastContactMs") >= SILENT_FOLLOWER_MS) {
+        silent.add(member.string("id"));
       }
     }
+    silent.remove(leader);
     // The polled node redirects if the leader's address is not one that the client may use.
-    String next = leader != null && nodes.known.contains(leader) ? leader : polled;
+    String next = Objects.requireNonNullElse(nodes.originOfNode(leader), polled);
     if (term > nodes.term) {
       nodes.recordLeader(next, term);
     }
     for (Attempt attempt : new ArrayList<>(slow)) {
-      boolean isDeposed = attempt.term > 0 && term > attempt.term && !attempt.origin.equals(leader);
-      if (isDeposed || silent.contains(attempt.origin)) {
+      String id = nodes.idAt(attempt.origin);
+      boolean isDeposed = attempt.term > 0 && term > attempt.term && !id.equals(leader);
+      if (isDeposed || silent.contains(id)) {
         if (nodes.leader == null || nodes.leader.equals(attempt.origin)) {
           nodes.leader = next;
         }

@@ -1,11 +1,9 @@
 package com.example.holdfast;
 
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Future;
 import java.util.stream.Collectors;
 
 /**
@@ -23,9 +21,19 @@ public final class Hold implements AutoCloseable {
   private final Events events;
   private final Cluster cluster;
   private final CompletableFuture<LockLostException> lost = new CompletableFuture<>();
-  /** The threads to interrupt. Also the monitor for {@link #isClosed}. */
-  private final Set<Thread> interruptible = new HashSet<>();
-  private boolean isClosed;
+  private final Interrupter interrupter = new Interrupter();
+  /** Registered until the holder has been notified, or has closed the hold. */
+  private final Recovery.Participant participant = new Recovery.Participant() {
+    @Override
+    public void alarm() {
+      interrupter.interruptAll();
+    }
+
+    @Override
+    public void abort(HoldfastException why) {
+      handleEnd(loss());
+    }
+  };
   /** While set, losing that hold loses this one. See {@link Once}. */
   private volatile Hold guard;
 
@@ -40,7 +48,8 @@ public final class Hold implements AutoCloseable {
   static Hold create(Claim claim, LockRequest request, Events events) {
     Hold hold = new Hold(claim, request, events);
     events.granted(hold.fence());
-    claim.ended.thenAccept(hold::handleEnd);
+    hold.cluster.threads.recovery.add(hold.participant);
+    hold.cluster.threads.when(claim.ended, hold::handleEnd);
     return hold;
   }
 
@@ -166,19 +175,25 @@ public final class Hold implements AutoCloseable {
   }
 
   /**
+   * Reports a revoke with a grace period, during which the hold stays valid. The client learns of it with its next
+   * renewal.
+   *
+   * @return the revocation, or an empty value if there is none
+   */
+  public Optional<Revocation> revocation() {
+    return Optional.ofNullable(claim.revocation);
+  }
+
+  /**
    * Interrupts the calling thread when the hold is lost, or now if it already is. No interrupt is sent once
-   * {@link #close} has been called, so a pooled thread's next task is safe.
+   * {@link #close} has been called, and closing on this thread clears one that was sent, so its next task is safe.
    *
    * @return this hold
    */
   public Hold interruptOnLoss() {
-    synchronized (interruptible) {
-      if (!isClosed) {
-        interruptible.add(Thread.currentThread());
-      }
-    }
+    interrupter.addCurrentThread();
     if (loss() != null) {
-      interruptThreads();
+      interrupter.interruptAll();
     }
     return this;
   }
@@ -191,20 +206,24 @@ public final class Hold implements AutoCloseable {
    */
   @Override
   public void close() {
-    synchronized (interruptible) {
-      if (isClosed) {
-        return;
-      }
-      isClosed = true;
-      interruptible.clear();
+    if (!interrupter.close()) {
+      return;
     }
-    loss();
-    claim.ended.complete(null);
-    HoldfastException unconfirmed = release();
+    HoldfastException unconfirmed;
+    try {
+      loss();
+      claim.ended.complete(null);
+      unconfirmed = release();
+    } catch (Error e) { // The release may not have started, so the session must not keep renewing the lock.
+      cluster.threads.fail(e);
+      throw e;
+    }
     HoldfastException error = loss() != null ? loss() : unconfirmed;
     events.ended(error);
     if (error instanceof LockLostException) {
-      cluster.threads.callBack(() -> lost.complete((LockLostException) error));
+      if (!lost.isDone()) {
+        cluster.threads.callBack(() -> lost.complete((LockLostException) error));
+      }
       throw error.copy();
     }
     lost.cancel(false);
@@ -256,32 +275,28 @@ public final class Hold implements AutoCloseable {
   }
 
   private void handleEnd(LockLostException loss) {
-    if (loss != null) {
-      // Interrupting a thread closes the channel that it is blocked on, which can itself block.
-      cluster.threads.callBack(this::interruptThreads);
-      cluster.threads.callBack(() -> lost.complete(loss));
-      cluster.threads.callBack(() -> events.ended(loss));
+    if (loss == null) {
+      cluster.threads.recovery.remove(participant);
+      return;
     }
-  }
-
-  private void interruptThreads() {
-    synchronized (interruptible) {
-      interruptible.forEach(Thread::interrupt);
-      interruptible.clear();
-    }
+    // Interrupting a thread closes the channel that it is blocked on, which can itself block.
+    cluster.threads.callBack(interrupter::interruptAll);
+    cluster.threads.callBack(() -> events.ended(loss));
+    cluster.threads.callBack(() -> {
+      lost.complete(loss);
+      cluster.threads.recovery.remove(participant);
+    });
   }
 
   /** Returns null if a node has confirmed the release. */
   private HoldfastException release() {
-    CompletableFuture<HoldfastException> result = new CompletableFuture<>();
-    cluster.threads.execute(() -> claim.release().thenAccept(result::complete));
-    Future<?> timer = cluster.threads.schedule(cluster.timeoutMs, () -> result.complete(
-        new UnavailableException("No node has confirmed the release yet.", null)));
-    try {
-      return Threads.awaitUninterruptibly(result);
-    } finally {
-      timer.cancel(false);
-    }
+    Threads threads = cluster.threads;
+    return Threads.awaitUninterruptibly(threads.<HoldfastException>call(why -> why, result -> {
+      Loop.Task timer = threads.schedule(cluster.timeoutMs, () -> result.complete(
+          new UnavailableException("No node has confirmed the release yet.", null)));
+      threads.when(result, unconfirmed -> timer.cancel());
+      threads.when(claim.release(), result::complete);
+    }));
   }
 
   private Map<String, String> sequencersIn(Json view) {

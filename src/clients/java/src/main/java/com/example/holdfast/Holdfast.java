@@ -1,11 +1,15 @@
 package com.example.holdfast;
 
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.stream.Collectors;
 
 /**
  * A client of a Holdfast cluster. It is thread-safe, and an application usually needs only one. All its holds share one
@@ -25,11 +29,14 @@ public final class Holdfast implements AutoCloseable {
   private final Acquirer acquirer;
   /** Holds the guard locks of a named holder's run-once jobs. Null for other clients. */
   private final Acquirer unnamed;
-  private final ThreadLocal<Map<String, HoldfastLock.Entry>> lockEntries = ThreadLocal.withInitial(HashMap::new);
+  private final Closer closer;
+  private final PerThread<Map<String, HoldfastLock.Entry>> lockEntries = new PerThread<>(HashMap::new);
 
   Holdfast(Acquirer acquirer, Acquirer unnamed) {
     this.acquirer = acquirer;
     this.unnamed = unnamed;
+    Sessions own = acquirer.sessions;
+    closer = new Closer(own.cluster, unnamed == null ? List.of(own) : List.of(own, unnamed.sessions));
   }
 
   /**
@@ -71,12 +78,13 @@ public final class Holdfast implements AutoCloseable {
    * @throws NotAcquiredException if the request's wait elapses
    */
   public Hold acquire(LockRequest request) throws InterruptedException {
-    return acquirer.acquire(request, false);
+    return acquirer.acquire(request, Ownership.NONE);
   }
 
   /**
-   * Acquires without blocking a thread. Canceling the returned future, or completing it with
-   * {@link CompletableFuture#orTimeout}, leaves the queue and releases any late grant. Dependent actions may block.
+   * Acquires without blocking a thread. Canceling the returned future or a stage derived from it, or completing one
+   * with {@link CompletableFuture#orTimeout}, leaves the queue and releases any late grant. Dependent actions may
+   * block. A stage that ends just after the grant may still skip its function, so prefer {@link #withLockAsync}.
    *
    * @param request what to acquire
    * @return the future hold, which the caller must close
@@ -99,9 +107,39 @@ public final class Holdfast implements AutoCloseable {
    * @throws LockLostException if the hold was lost, even though the work succeeded
    */
   public <T, E extends Exception> T withLock(LockRequest request, Work<T, E> work) throws E, InterruptedException {
-    try (Hold hold = acquirer.acquire(request, true)) {
+    Closer.Running running = closer.begin(Thread.currentThread());
+    try (Hold hold = acquirer.acquire(request, Ownership.HOLD_AND_WAIT)) {
       return work.run(hold);
+    } finally {
+      running.end();
     }
+  }
+
+  /**
+   * Runs asynchronous work under a hold, which is released when the work's stage completes. Canceling the returned
+   * future, or timing it out, leaves the queue. Once the work has started, that neither stops it nor releases the hold.
+   *
+   * @param <T> the result's type
+   * @param request what to acquire
+   * @param work starts the work on a thread of the client, and must not close the hold
+   * @return the work's result after the release, or a {@link LockLostException} if the hold was lost
+   */
+  public <T> CompletableFuture<T> withLockAsync(
+      LockRequest request, Function<? super Hold, ? extends CompletionStage<T>> work) {
+    return new AsyncWork<T>(acquirer.sessions.cluster.threads, work).start(acquirer, closer, request);
+  }
+
+  /**
+   * Reads who holds a lock. The result may be outdated at once, so use it for display and never for exclusion.
+   *
+   * @param name the lock's name
+   * @return the holders: none, one, or several in shared mode
+   * @throws InterruptedException if the thread is interrupted
+   */
+  public List<Holder> holders(String name) throws InterruptedException {
+    return acquirer.sessions.readHolders(Names.normalize(name)).stream()
+        .map(Holder::new)
+        .collect(Collectors.toUnmodifiableList());
   }
 
   /**
@@ -134,6 +172,7 @@ public final class Holdfast implements AutoCloseable {
    * @param job the job
    * @return true if the job ran
    * @throws E if the job fails
+   * @throws NotRecordedException if the job succeeded, but that could not be recorded while the hold was valid
    * @throws InterruptedException if the thread is interrupted
    */
   public <E extends Exception> boolean once(LockRequest request, String key, Job<E> job)
@@ -150,6 +189,7 @@ public final class Holdfast implements AutoCloseable {
    * @param job the job
    * @return true if the job ran
    * @throws E if the job fails
+   * @throws NotRecordedException if the job succeeded, but that could not be recorded while the hold was valid
    * @throws InterruptedException if the thread is interrupted
    */
   public <E extends Exception> boolean onceNewer(LockRequest request, long number, Job<E> job)
@@ -169,7 +209,18 @@ public final class Holdfast implements AutoCloseable {
    * @throws ExecutionException if {@code lead} fails while still the leader
    */
   public void elect(String name, String value, Job<?> lead) throws InterruptedException, ExecutionException {
-    new Campaign(acquirer, LockRequest.of(name).metadata("value", value), lead).run();
+    new Campaign(acquirer, closer, LockRequest.of(name).metadata("value", value), lead).run();
+  }
+
+  /**
+   * Creates a candidate that campaigns in the background. It takes part in the same elections as {@link #elect}.
+   *
+   * @param name the lock that represents leadership
+   * @param value what observers see, typically the candidate's address
+   * @return the latch, which the caller must start and close
+   */
+  public LeaderLatch leaderLatch(String name, String value) {
+    return new LeaderLatch(acquirer, closer, name, value);
   }
 
   /**
@@ -229,15 +280,14 @@ public final class Holdfast implements AutoCloseable {
   }
 
   /**
-   * Ends all calls and releases all holds, which count as lost, so stop the work under them first. If no node responds
-   * within two seconds, the locks become available when the session expires. It may be called from a shutdown hook.
+   * Ends all calls, and reports every hold as lost. It then waits up to five seconds for the functions that
+   * {@link #withLock}, {@link #withLockAsync}, {@link #once} and {@link #elect} run on other threads. The locks are
+   * released only when no such function runs: by this call, by the last function when it returns, or else when the
+   * session expires. Stop any other work under a hold first. It may be called from a shutdown hook.
    */
   @Override
   public void close() {
-    acquirer.close();
-    if (unnamed != null) {
-      unnamed.close();
-    }
+    closer.close();
   }
 
   private <E extends Exception> boolean run(Once once, LockRequest request, Job<E> job) throws E, InterruptedException {

@@ -5,12 +5,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
-import java.util.LinkedHashSet;
-import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
@@ -18,25 +15,29 @@ import javax.net.ssl.SSLContext;
 /** Configures a {@link Holdfast} client. All settings are optional. */
 public final class HoldfastBuilder {
   /** The nodes that {@code holdfast dev} starts. */
-  private static final String DEV_ENDPOINTS = "127.0.0.1:7400,127.0.0.1:7401,127.0.0.1:7402";
+  private static final String DEV_ENDPOINTS = "http://127.0.0.1:7400,http://127.0.0.1:7401,http://127.0.0.1:7402";
 
   private final Map<String, String> metadata = new HashMap<>();
   private String endpoints = environment("HOLDFAST_ENDPOINTS").orElse(DEV_ENDPOINTS);
   private String token = environment("HOLDFAST_TOKEN").orElse(null);
   private Path tokenFile = environment("HOLDFAST_TOKEN_FILE").map(Path::of).orElse(null);
-  private Path ca = environment("HOLDFAST_CA").map(Path::of).orElse(null);
+  private Supplier<String> tokenSupplier;
+  private String caPem = environment("HOLDFAST_CA").filter(value -> value.contains("-----BEGIN ")).orElse(null);
+  private Path ca = caPem != null ? null : environment("HOLDFAST_CA").map(Path::of).orElse(null);
   private SSLContext sslContext;
   private String label;
   private NamedHolder named;
   private long ttlMs;
   private long timeoutMs;
   private Supplier<Consumer<LockEvent>> listeners = () -> event -> {};
+  private Consumer<FailedWait> waitFailedListener = wait -> {};
 
   HoldfastBuilder() {}
 
   /**
    * Sets the nodes' addresses. One is enough, because the client discovers the others. The default is
-   * {@code HOLDFAST_ENDPOINTS}, or else local ports 7400 to 7402.
+   * {@code HOLDFAST_ENDPOINTS}, or else local ports 7400 to 7402. With a token, a CA or an SSL context, an address
+   * without a scheme means HTTPS.
    *
    * @param addresses addresses such as {@code https://10.0.3.7:7400}, or comma-separated lists of them
    * @return this builder
@@ -54,6 +55,7 @@ public final class HoldfastBuilder {
    */
   public HoldfastBuilder token(String secret) {
     token = Objects.requireNonNull(secret);
+    tokenSupplier = null;
     return this;
   }
 
@@ -66,6 +68,19 @@ public final class HoldfastBuilder {
   public HoldfastBuilder tokenFile(Path file) {
     tokenFile = Objects.requireNonNull(file);
     token = null;
+    tokenSupplier = null;
+    return this;
+  }
+
+  /**
+   * Gets the token from a function, which is called for the first request and again after a 401. The rejected request
+   * is then retried once if the token has changed. If the function fails, the last token stays in use.
+   *
+   * @param supplier returns the current token; it runs on a thread of the client, and may block
+   * @return this builder
+   */
+  public HoldfastBuilder tokenSupplier(Supplier<String> supplier) {
+    tokenSupplier = Objects.requireNonNull(supplier);
     return this;
   }
 
@@ -78,6 +93,7 @@ public final class HoldfastBuilder {
    */
   public HoldfastBuilder ca(Path file) {
     ca = Objects.requireNonNull(file);
+    caPem = null;
     return this;
   }
 
@@ -178,17 +194,30 @@ public final class HoldfastBuilder {
   }
 
   /**
+   * Sets the listener for calls that reported {@link LockEvent.Kind#WAITING} and then end without a grant. It runs on
+   * the thread that acquires, or on any for an asynchronous call.
+   *
+   * @param listener the listener, which must be thread-safe
+   * @return this builder
+   */
+  public HoldfastBuilder waitFailedListener(Consumer<FailedWait> listener) {
+    waitFailedListener = Objects.requireNonNull(listener);
+    return this;
+  }
+
+  /**
    * Creates the client.
    *
    * @return the client, which has not yet contacted the cluster
    * @throws IllegalArgumentException if an endpoint, the token or the CA file is invalid
    */
   public Holdfast build() {
-    List<String> origins = parseEndpoints();
+    boolean hasToken = token != null || tokenFile != null || tokenSupplier != null;
+    Nodes nodes = new Nodes(new Endpoints(endpoints, hasToken || ca != null || caPem != null || sslContext != null));
     Threads threads = new Threads();
-    SSLContext tls = sslContext != null ? sslContext : TrustedCa.createContext(ca);
-    Transport transport = new Transport(threads, new Token(token, tokenFile), tls);
-    Cluster cluster = new Cluster(threads, transport, origins, timeoutMs);
+    SSLContext tls = sslContext != null ? sslContext : TrustedCa.createContext(ca, caPem);
+    Token secret = tokenSupplier != null ? new Token(tokenSupplier) : new Token(token, tokenFile);
+    Cluster cluster = new Cluster(threads, nodes, new Transport(threads, nodes, secret, tls), timeoutMs);
     return new Holdfast(createAcquirer(cluster, named, ttlMs), named == null ? null : createAcquirer(cluster, null, 0));
   }
 
@@ -201,23 +230,7 @@ public final class HoldfastBuilder {
     if (!metadata.isEmpty()) {
       fields.put("metadata", Map.copyOf(metadata));
     }
-    return new Acquirer(new Sessions(cluster, fields, holder), listeners);
-  }
-
-  private List<String> parseEndpoints() {
-    Set<String> origins = new LinkedHashSet<>();
-    for (String address : endpoints.split(",")) {
-      String origin = Nodes.originOf(address.strip());
-      if (origin != null) {
-        origins.add(origin);
-      } else if (!address.isBlank()) {
-        throw new IllegalArgumentException(address + " is not a node address; expected one like http://10.0.3.7:7400");
-      }
-    }
-    if (origins.isEmpty()) {
-      throw new IllegalArgumentException("At least one endpoint is required.");
-    }
-    return List.copyOf(origins);
+    return new Acquirer(new Sessions(cluster, fields, holder), listeners, waitFailedListener);
   }
 
   /** Avoids InetAddress.getLocalHost(), which can block on a name lookup for seconds. */

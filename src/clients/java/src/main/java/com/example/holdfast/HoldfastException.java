@@ -24,8 +24,8 @@ public class HoldfastException extends RuntimeException {
   }
 
   /**
-   * Identifies the failure. The client adds {@code closed}, {@code lost}, {@code two-clusters} and {@code unavailable}
-   * to the codes of the HTTP API.
+   * Identifies the failure. The client adds {@code closed}, {@code lost}, {@code not-recorded}, {@code two-clusters}
+   * and {@code unavailable} to the codes of the HTTP API.
    *
    * @return the error code
    */

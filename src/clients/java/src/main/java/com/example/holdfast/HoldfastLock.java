@@ -20,7 +20,7 @@ public final class HoldfastLock implements Lock {
   private static final AtomicInteger BARRIER = new AtomicInteger();
 
   private final Acquirer acquirer;
-  private final ThreadLocal<Map<String, Entry>> entries;
+  private final PerThread<Map<String, Entry>> entries;
   private final String name;
   private final boolean isShared;
   private final LockRequest request;
@@ -36,7 +36,7 @@ public final class HoldfastLock implements Lock {
     }
   }
 
-  HoldfastLock(Acquirer acquirer, ThreadLocal<Map<String, Entry>> entries, String name, boolean isShared) {
+  HoldfastLock(Acquirer acquirer, PerThread<Map<String, Entry>> entries, String name, boolean isShared) {
     if (acquirer.sessions.named != null) {
       throw new IllegalStateException("A named holder's threads share its locks. Use a client without as().");
     }
@@ -51,7 +51,7 @@ public final class HoldfastLock implements Lock {
   public void lock() {
     checkNoUpgrade();
     if (!reenter()) {
-      enter(acquirer.acquireUninterruptibly(request, true));
+      enter(acquirer.acquireUninterruptibly(request, Ownership.HOLD_AND_WAIT));
     }
   }
 
@@ -60,16 +60,16 @@ public final class HoldfastLock implements Lock {
     checkInterrupt();
     checkNoUpgrade();
     if (!reenter()) {
-      enter(acquirer.acquire(request, true));
+      enter(acquirer.acquire(request, Ownership.HOLD_AND_WAIT));
     }
   }
 
   /** Acquires the lock if it is available and has no waiters. This takes one round trip to the cluster. */
   @Override
   public boolean tryLock() {
+    LockRequest attempt = request.waitAtMost(Duration.ZERO);
     try {
-      return !isUpgrade()
-          && (reenter() || enter(acquirer.acquireUninterruptibly(request.waitAtMost(Duration.ZERO), true)));
+      return !isUpgrade() && (reenter() || enter(acquirer.acquireUninterruptibly(attempt, Ownership.HOLD)));
     } catch (NotAcquiredException e) {
       return false;
     }
@@ -85,8 +85,7 @@ public final class HoldfastLock implements Lock {
     }
     Duration wait = Duration.ofNanos(Math.max(0, unit.toNanos(time)));
     try {
-      // A timed wait has no owner: it ends by itself, so a cycle through it is not a deadlock.
-      return reenter() || enter(acquirer.acquire(request.waitAtMost(wait), wait.isZero()));
+      return reenter() || enter(acquirer.acquire(request.waitAtMost(wait), Ownership.HOLD));
     } catch (NotAcquiredException e) {
       return false;
     }

@@ -2,6 +2,7 @@ package com.example.holdfast;
 
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
@@ -50,6 +51,15 @@ final class Json {
 
   long number(String key) {
     return get(key).number();
+  }
+
+  /** Returns the fields of an object as strings. */
+  Map<String, String> strings() {
+    Map<String, String> fields = new HashMap<>();
+    if (value instanceof Map) {
+      ((Map<?, ?>) value).forEach((key, field) -> fields.put((String) key, new Json(field).string()));
+    }
+    return Map.copyOf(fields);
   }
 
   List<Json> list(String key) {

@@ -56,7 +56,7 @@ public final class LockRequest {
 
   /**
    * Limits the wait, after which the call throws {@link NotAcquiredException}. Even a shorter wait allows two seconds
-   * for the cluster's first response.
+   * for the cluster's first response. Without one, the call throws {@link UnavailableException}.
    *
    * @param wait the limit; zero makes a try-lock, which waits only for the cluster's response
    * @return the new request

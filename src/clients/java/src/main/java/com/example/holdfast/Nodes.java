@@ -1,7 +1,5 @@
 package com.example.holdfast;
 
-import java.net.URI;
-import java.net.URISyntaxException;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -15,35 +13,34 @@ final class Nodes {
   /** How long a node that did not respond is avoided, unless it responds again. */
   private static final long UNREACHABLE_MS = 30_000;
 
-  final List<String> given;
+  List<String> given;
   /** The given and the discovered addresses. */
   List<String> known;
   List<Json> members = List.of();
+  /** The log index of the configuration that {@link #members} came from. */
+  long configurationIndex;
   /** The node to try first, as of {@link #term}. Null after it has failed. */
   String leader;
   long term;
   boolean hasResponded;
 
   private final Map<String, Long> failedAt = new HashMap<>();
+  /** The ID of the node at each origin. One node can have several, such as a forwarded port and its own address. */
+  private final Map<String, String> ids = new HashMap<>();
+  /** The endpoints to use if the cluster has no TLS. Null once that is ruled out. */
+  private List<String> plainOrigins;
+  private boolean hasFallenBack;
 
-  Nodes(List<String> given) {
-    this.given = given;
+  Nodes(Endpoints endpoints) {
+    given = endpoints.origins;
     known = given;
+    plainOrigins = endpoints.plainOrigins;
   }
 
-  /** Returns the origin of a URL, or null if it is not a node's address. The default scheme is http. */
+  /** Returns the origin of a URL in a response, or null if it is not a node's address. */
   static String originOf(String address) {
-    try {
-      URI uri = new URI(address.contains("://") ? address : "http://" + address);
-      boolean isHttp = "http".equals(uri.getScheme()) || "https".equals(uri.getScheme());
-      // A bare number would be read as an IPv4 address: 7400 would be 0.0.28.232.
-      if (!isHttp || uri.getHost() == null || uri.getHost().matches("\\d+") || uri.getPort() > 65_535) {
-        return null;
-      }
-      return uri.getScheme() + "://" + uri.getHost() + (uri.getPort() < 0 ? "" : ":" + uri.getPort());
-    } catch (URISyntaxException e) {
-      return null;
-    }
+    Origin origin = Origin.parse(address, false);
+    return origin == null ? null : origin.toString();
   }
 
   static boolean isTls(String origin) {
@@ -61,17 +58,50 @@ final class Nodes {
     if (tried.containsAll(known)) {
       tried.clear();
     }
-    String origin = except(tried).get(0);
+    List<String> untried = new ArrayList<>(known);
+    untried.removeAll(tried);
+    String origin = sorted(untried).get(0);
     tried.add(origin);
     return origin;
   }
 
-  /** Returns the other nodes, starting with the reachable ones. */
+  /** Returns the addresses of the other nodes, starting with the reachable ones. */
   List<String> except(Set<String> excluded) {
     List<String> others = new ArrayList<>(known);
-    others.removeAll(excluded);
-    others.sort(Comparator.comparingLong(origin -> failedAt.getOrDefault(origin, -1L)));
-    return others;
+    others.removeIf(origin -> excluded.stream().anyMatch(each -> isSameNode(origin, each)));
+    return sorted(others);
+  }
+
+  /** Returns an empty string if the ID is not known. */
+  String idAt(String origin) {
+    return ids.getOrDefault(origin, "");
+  }
+
+  /** Returns the best address of a node, or null if the client may use none. */
+  String originOfNode(String id) {
+    return sorted(new ArrayList<>(known)).stream().filter(origin -> idAt(origin).equals(id)).findFirst().orElse(null);
+  }
+
+  /** A cluster without TLS ignores tokens, so an endpoint that only pretends to be one gains nothing. */
+  boolean allowsToken(String origin) {
+    return !hasFallenBack || isTls(origin);
+  }
+
+  /** Learns which node is at the origin, and whether the cluster uses TLS. */
+  void recordExchange(String origin, Response response) {
+    if (!response.node.isEmpty()) {
+      ids.put(origin, response.node);
+    }
+    if (response.status != 0 && isTls(origin)) {
+      plainOrigins = null;
+    } else if (response.status == 0 && plainOrigins != null && given.contains(origin)
+        && Transport.isPlaintext(response.error())) {
+      given = plainOrigins;
+      known = given;
+      leader = null;
+      plainOrigins = null;
+      hasFallenBack = true;
+    }
   }
 
   boolean hasReachableLeader() {
@@ -110,15 +140,28 @@ final class Nodes {
       return;
     }
     members = view.list("members");
+    configurationIndex = view.get("configuration").number("index");
     boolean allowsPlain = !given.stream().allMatch(Nodes::isTls);
     Set<String> all = new LinkedHashSet<>(given);
     for (Json member : members) {
       String origin = originOf(member.string("http"));
       if (origin != null && (allowsPlain || isTls(origin))) {
         all.add(origin);
+        ids.put(origin, member.string("id"));
       }
     }
     known = List.copyOf(all);
+  }
+
+  /** Among addresses that have not failed, those of a node that has failed at another address come last. */
+  private List<String> sorted(List<String> origins) {
+    origins.sort(Comparator.<String>comparingLong(origin -> failedAt.getOrDefault(origin, -1L))
+        .thenComparing(origin -> failedAt.keySet().stream().anyMatch(failed -> isSameNode(origin, failed))));
+    return origins;
+  }
+
+  private boolean isSameNode(String origin, String other) {
+    return origin.equals(other) || !idAt(origin).isEmpty() && idAt(origin).equals(idAt(other));
   }
 
   private boolean isUnreachable(String origin) {

@@ -3,12 +3,15 @@ package com.example.holdfast;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.locks.ReentrantLock;
 
 /** Reads and writes the notes of one hold. Writes are serialized. Runs on application threads. */
 final class Notes {
   private final Hold hold;
   /** The notes that are newer than the grant, or that it omitted. */
   private final Map<String, String> known = new ConcurrentHashMap<>();
+  /** Not a monitor, which would pin a virtual thread's carrier during the request before Java 24. */
+  private final ReentrantLock writing = new ReentrantLock();
   /** The claim's latest known revision. */
   private long revision;
 
@@ -30,8 +33,17 @@ final class Notes {
   }
 
   /** {@code more} has any further fields of the request. */
-  synchronized Response write(String lock, String note, Map<String, ?> more) {
+  Response write(String lock, String note, Map<String, ?> more) {
     grantOf(lock);
+    writing.lock();
+    try {
+      return writeInTurn(lock, note, more);
+    } finally {
+      writing.unlock();
+    }
+  }
+
+  private Response writeInTurn(String lock, String note, Map<String, ?> more) {
     while (true) {
       Map<String, Object> body = new HashMap<>(more);
       // `seen` prevents a delayed duplicate from overwriting a later note.

@@ -2,6 +2,7 @@ package com.example.holdfast;
 
 import java.time.Duration;
 import java.util.Map;
+import java.util.concurrent.TimeUnit;
 
 /** The rules of {@code holdfast run --once} and {@code --newer}. The lock's note records a success. */
 final class Once {
@@ -40,6 +41,7 @@ final class Once {
     }
     hold.check();
     job.run(hold);
+    hold.check();
     record(hold, lock);
     return true;
   }
@@ -47,7 +49,8 @@ final class Once {
   /** All clients of a named holder share the hold, so a guard lock in a private session serializes their jobs. */
   <E extends Exception> boolean runGuarded(Hold hold, Acquirer unnamed, Job<E> job) throws E, InterruptedException {
     LockRequest request = LockRequest.of(hold.request.firstLock() + "#once");
-    try (Hold guard = unnamed.acquire(request.waitAtMost(Duration.ofMillis(hold.request.waitMs)), true)) {
+    Duration wait = Duration.ofMillis(hold.request.waitMs);
+    try (Hold guard = unnamed.acquire(request.waitAtMost(wait), Ownership.HOLD_AND_WAIT)) {
       hold.guardWith(guard);
       return run(hold, job);
     } finally {
@@ -66,8 +69,25 @@ final class Once {
     return Long.parseLong(last) < Long.parseLong(note);
   }
 
-  /** Ignores interrupts, because a job that has succeeded must not run again. Never lowers a recorded number. */
+  /** Retries while the hold is valid, and ignores interrupts, because a job that has succeeded must not run again. */
   private void record(Hold hold, String lock) {
+    while (true) {
+      try {
+        write(hold, lock);
+        return;
+      } catch (HoldfastException e) {
+        if (!Watch.isTransient(e) && !e.code().equals("internal") && !e.code().equals("overloaded")) {
+          String message = "The job under lock \"" + lock + "\" succeeded, but was not recorded and may run again: ";
+          throw new NotRecordedException(message + e.getMessage(), e);
+        }
+      }
+      long resumeNanos = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(Call.RETRY_MS);
+      Threads.waitUninterruptibly(resumeNanos, TimeUnit.NANOSECONDS::sleep);
+    }
+  }
+
+  /** Never lowers a recorded number. */
+  private void write(Hold hold, String lock) {
     if (!isNumbered) {
       hold.notes.write(lock, note, Map.of("once", true)).orThrow();
       return;

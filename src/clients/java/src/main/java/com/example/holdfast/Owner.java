@@ -12,4 +12,6 @@ final class Owner {
   final String id = "thread-" + COUNT.incrementAndGet();
   /** Releases in flight. While there are any, a new claim must not join this owner, or it could be rejected falsely. */
   int releasing;
+  /** Claims that are held or requested. */
+  int claims;
 }

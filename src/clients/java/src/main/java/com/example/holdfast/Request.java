@@ -23,6 +23,8 @@ final class Request {
   boolean isRenewal;
   /** A follower can proxy it to the leader. */
   boolean canPassOn;
+  /** A follower must proxy it, because the leader has not responded. */
+  boolean mustPassOn;
   /** Its form in a batch, or null. */
   Map<String, Object> operation;
 
@@ -78,8 +80,9 @@ final class Request {
     return this;
   }
 
-  Request renewal() {
+  Request renewal(boolean isHedge) {
     isRenewal = true;
+    mustPassOn = isHedge;
     canPassOn = true;
     return this;
   }

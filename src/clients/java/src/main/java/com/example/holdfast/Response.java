@@ -8,6 +8,8 @@ final class Response {
   final int status;
   final Json body;
   String location = "";
+  /** The ID of the node that responded, or an empty string. */
+  String node = "";
   long term;
   /** An earlier attempt of the request may have taken effect. */
   boolean isRetried;

@@ -3,17 +3,18 @@ package com.example.holdfast;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.Set;
-import java.util.concurrent.Future;
 
 /**
  * The lifetime of asynchronous work. Closing a scope cancels its timers, its requests and its child scopes, whose
- * callbacks then never run. Confined to the loop.
+ * callbacks then never run. A {@link Recovery} closes every scope that has a parent, without running its cleanup.
+ * Confined to the loop.
  */
 final class Scope {
   final Threads threads;
 
   private final Scope parent;
   private final Set<Scope> children = new LinkedHashSet<>();
+  private final long epoch;
   private Runnable cleanup;
   private boolean isOpen;
 
@@ -24,12 +25,13 @@ final class Scope {
   private Scope(Threads threads, Scope parent) {
     this.threads = threads;
     this.parent = parent;
-    isOpen = parent == null || parent.isOpen;
+    epoch = parent == null ? 0 : threads.recovery.epoch;
+    isOpen = parent == null || parent.isOpen();
   }
 
   Scope child() {
     Scope child = new Scope(threads, this);
-    if (isOpen) {
+    if (isOpen()) {
       children.add(child);
     }
     return child;
@@ -38,7 +40,7 @@ final class Scope {
   /** Returns a child that runs the cleanup when it closes, which is immediately if this scope is closed. */
   Scope child(Runnable cleanup) {
     Scope child = child();
-    if (isOpen) {
+    if (isOpen()) {
       child.cleanup = cleanup;
     } else {
       cleanup.run();
@@ -49,27 +51,32 @@ final class Scope {
   /** Starts a timer. Closing the result cancels it. */
   Scope after(long delayMs, Runnable task) {
     Scope timer = child();
-    if (isOpen) {
-      Future<?> scheduled = threads.schedule(delayMs, () -> timer.finish(task));
-      timer.cleanup = () -> scheduled.cancel(false);
+    if (isOpen()) {
+      Loop.Task scheduled = threads.schedule(delayMs, () -> timer.finish(task));
+      timer.cleanup = scheduled::cancel;
     }
     return timer;
   }
 
   /** Closes this scope and then runs the task, unless it is closed already. */
   void finish(Runnable task) {
-    if (isOpen) {
+    if (isOpen()) {
       close();
       task.run();
     }
   }
 
   boolean isOpen() {
-    return isOpen;
+    return isOpen && (parent == null || epoch == threads.recovery.epoch);
+  }
+
+  /** Drops the children that a recovery has closed. */
+  void prune() {
+    children.removeIf(child -> !child.isOpen());
   }
 
   void close() {
-    if (!isOpen) {
+    if (!isOpen()) {
       return;
     }
     isOpen = false;

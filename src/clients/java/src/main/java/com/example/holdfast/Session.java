@@ -13,6 +13,8 @@ import java.util.function.Consumer;
  * lease; only the clock does. Confined to the loop, except for {@link #lapse}.
  */
 final class Session {
+  private static final long HEDGE_MIN_MS = 500;
+
   final Sessions client;
   final Cluster cluster;
   final String id;
@@ -36,6 +38,7 @@ final class Session {
   private Scope renewalTimer;
   private boolean isRenewalRequested;
   private Scope deadlineTimer;
+  private Call membersFetch;
 
   Session(Sessions client, String id, long sent, Json opened) {
     this.client = client;
@@ -87,6 +90,13 @@ final class Session {
     }
   }
 
+  /** Invalidates the holds without notifying them, and so without allocating. */
+  void markEnded(HoldfastException why) {
+    if (endedBy == null) {
+      endedBy = why;
+    }
+  }
+
   /** Ends whatever is due. Runs at least every second, because timers stop while the machine is suspended. */
   void checkDeadlines() {
     deadlineTimer.close();
@@ -113,18 +123,17 @@ final class Session {
   }
 
   private void scheduleRenewal(long due) {
-    renewalTimer = scope.after(isRenewalRequested ? 0 : due - Clock.now(), this::keepAlive);
+    renewalTimer = scope.after(isRenewalRequested ? 0 : due - Clock.now(), () -> keepAlive(scope.child(), false));
     isRenewalRequested = false;
   }
 
   /**
-   * After half of the remaining lease without a response, another keepalive goes to another node. The first stays in
-   * flight, because its node may only be slow.
+   * Until the first response ends the round, another keepalive goes to another node after each third of the remaining
+   * lease. The earlier ones stay in flight, because their nodes may only be slow.
    */
-  private void keepAlive() {
+  private void keepAlive(Scope round, boolean isHedge) {
     long sent = Clock.now();
-    Scope awaited = scope.child();
-    Call call = renew(acknowledged, scope, response -> awaited.finish(() -> {
+    Call call = renew(acknowledged, isHedge, scope, response -> round.finish(() -> {
       if (!response.isOk()) {
         scheduleRenewal(Clock.now() + Call.RETRY_MS / 2);
         return;
@@ -134,18 +143,23 @@ final class Session {
       acknowledged = Math.max(acknowledged, revision);
       scheduleRenewal(sent + response.body.number("renewAfterMs"));
     }));
-    awaited.after(Math.max((leaseEnd - sent) / 2, 2 * Call.RETRY_MS), () -> awaited.finish(() -> {
+    round.after(Math.max((leaseEnd - sent) / 3, HEDGE_MIN_MS), () -> {
+      recordFailure(call.failure());
       call.avoidPendingNode();
-      keepAlive();
-    }));
+      keepAlive(round, true);
+    });
   }
 
   /** Sends one keepalive and applies its result. */
-  Call renew(long seen, Scope caller, Consumer<Response> then) {
+  void renew(long seen, Scope caller, Consumer<Response> then) {
+    renew(seen, false, caller, then);
+  }
+
+  private Call renew(long seen, boolean isHedge, Scope caller, Consumer<Response> then) {
     long sent = Clock.now();
-    long timeoutMs = Math.min(Math.max(leaseEnd - sent, 2 * Call.RETRY_MS), Transport.ATTEMPT_MS);
+    long timeoutMs = Math.max(leaseEnd - sent, 2 * Call.RETRY_MS);
     Request request = Request.post("/v1/sessions/" + id + ":keepalive", Map.of("seen", seen));
-    return cluster.send(request.renewal().timeout(timeoutMs), caller, response -> {
+    return cluster.send(request.renewal(isHedge).timeout(timeoutMs), caller, response -> {
       // A late response neither revives the lease nor replaces a newer one.
       if (isLive() && (sent >= renewalSent || response.isSessionOver())) {
         handleRenewal(sent, response);
@@ -158,10 +172,7 @@ final class Session {
     if (response.isSessionOver()) {
       end(response.error());
     } else if (!response.isOk()) {
-      if (renewalFailure == null) {
-        cluster.threads.warn("Session renewal failed, retrying", response.error());
-      }
-      renewalFailure = response.error();
+      recordFailure(response.error());
     } else {
       renewal = response.body;
       renewalSent = sent;
@@ -171,6 +182,26 @@ final class Session {
       // The lease counts from when the request was sent, because the cluster may have received it immediately.
       leaseEnd = Math.max(leaseEnd, sent + renewal.number("leaseMs"));
       checkDeadlines();
+      maybeFetchMembers();
+    }
+  }
+
+  /** Does nothing for null. */
+  private void recordFailure(HoldfastException failure) {
+    if (failure != null) {
+      if (renewalFailure == null) {
+        cluster.threads.warn("Session renewal failed, retrying", failure);
+      }
+      renewalFailure = failure;
+    }
+  }
+
+  /** All members can be replaced between two regular refreshes. */
+  private void maybeFetchMembers() {
+    boolean hasChanged =
+        renewal.has("configurationIndex") && renewal.number("configurationIndex") != cluster.nodes.configurationIndex;
+    if (hasChanged && (membersFetch == null || !membersFetch.scope.isOpen())) {
+      membersFetch = cluster.fetchMembers(scope, response -> {});
     }
   }
 
@@ -181,7 +212,7 @@ final class Session {
     for (Claim claim : affected) {
       Json revoke = revokes.get(claim.id);
       if (revoke != null) {
-        claim.limit(renewalSent + revoke.number("leftMs"), "an operator revoked it (" + revoke.string("reason") + ")");
+        claim.revoke(new Revocation(revoke.string("reason"), renewalSent + revoke.number("leftMs")));
       }
       Json end = ends.get(claim.id);
       if (end != null && end.string("reason").equals("revoked")) {

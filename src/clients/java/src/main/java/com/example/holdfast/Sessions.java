@@ -5,10 +5,14 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 
 /** Provides a client's current session, and opens one when there is none. Confined to the loop. */
-final class Sessions {
+final class Sessions implements Recovery.Participant {
+  /** Limits each request of a closing client. */
+  private static final long CLOSE_MS = 2_000;
+
   final Cluster cluster;
   /** Closes with the client. */
   final Scope scope;
@@ -17,7 +21,13 @@ final class Sessions {
 
   private final Map<String, Object> fields;
   private final List<BiConsumer<Session, HoldfastException>> waiting = new ArrayList<>();
+  private final HoldfastException internalFailure = new UnavailableException("the client failed internally", null);
+  /** The requests of a closing client. */
+  private final Scope closing;
   private Session current;
+  private boolean isStopped;
+  private CompletableFuture<Void> withdrawals = CompletableFuture.completedFuture(null);
+  private CompletableFuture<Void> deletion;
 
   /** The fields are those of the request that opens a session. */
   Sessions(Cluster cluster, Map<String, Object> fields, NamedHolder named) {
@@ -25,6 +35,8 @@ final class Sessions {
     this.fields = fields;
     this.named = named;
     scope = new Scope(cluster.threads);
+    closing = new Scope(cluster.threads);
+    cluster.threads.recovery.add(this);
   }
 
   /** Calls back with either a live session or a failure, unless the client closes first. */
@@ -53,23 +65,76 @@ final class Sessions {
     }
   }
 
-  /** Ends all calls and holds, and then closes the session in the cluster. */
-  void close(Runnable done) {
-    Session last = current;
-    endCurrent(HoldfastException.closed()); // Holders must be notified before the cluster can reassign their locks.
-    current = null;
-    scope.close();
-    if (last == null || named != null) {
-      done.run();
-      return;
-    }
-    Request request = Request.delete("/v1/sessions/" + last.id, null).timeout(2_000);
-    cluster.send(request, new Scope(cluster.threads), response -> {
-      if (!response.isOk() && !response.isSessionOver()) {
-        cluster.threads.warn("Cannot close the session, so its locks stay held until it expires", response.error());
+  /** Reads a lock's holders. Runs on an application thread. */
+  List<Json> readHolders(String name) throws InterruptedException {
+    return cluster.await(Request.lock(name), scope).orThrow().list("holders");
+  }
+
+  /**
+   * Ends all calls and holds in this client, and stops renewing. {@code mustWithdraw} means that the session may stay
+   * in the cluster for a while, where its waiting claims could still be granted.
+   */
+  CompletableFuture<Void> stop(boolean mustWithdraw) {
+    if (!isStopped) {
+      isStopped = true;
+      if (mustWithdraw && current != null && named == null) {
+        withdrawals = CompletableFuture.allOf(current.claims.stream()
+            .filter(claim -> claim.grant == null)
+            .map(claim -> sendWhileClosing(claim.releaseRequest()))
+            .toArray(CompletableFuture<?>[]::new));
       }
-      done.run();
-    });
+      endCurrent(HoldfastException.closed());
+      scope.close();
+    }
+    return CompletableFuture.completedFuture(null);
+  }
+
+  /** Completes when the withdrawals of {@link #stop} have succeeded or timed out. */
+  CompletableFuture<Void> withdrawals() {
+    return withdrawals;
+  }
+
+  /** Closes the stopped session in the cluster, which hands its locks over. It is idempotent. */
+  CompletableFuture<Void> delete() {
+    if (current == null || named != null) {
+      return CompletableFuture.completedFuture(null);
+    } else if (deletion == null) {
+      deletion = sendWhileClosing(Request.delete("/v1/sessions/" + current.id, null)).thenAccept(response -> {
+        if (!response.isOk() && !response.isSessionOver()) {
+          cluster.threads.warn("Cannot close the session, so its locks stay held until it expires", response.error());
+        }
+        closing.close();
+      });
+    }
+    return deletion;
+  }
+
+  @Override
+  public void alarm() {
+    if (current != null) {
+      current.markEnded(internalFailure);
+    }
+  }
+
+  @Override
+  public void abort(HoldfastException why) {
+    if (current != null) {
+      List.copyOf(current.claims).forEach(claim -> claim.lose(why.getMessage(), why));
+    }
+    waiting.clear();
+    withdrawals = CompletableFuture.completedFuture(null);
+    deletion = null;
+    scope.prune();
+    if (isStopped) {
+      scope.close();
+    }
+  }
+
+  private CompletableFuture<Response> sendWhileClosing(Request request) {
+    CompletableFuture<Response> response = new CompletableFuture<>();
+    Scope call = closing.child(() -> response.complete(new Response(200, Json.EMPTY)));
+    cluster.send(request.timeout(CLOSE_MS), call, response::complete);
+    return response;
   }
 
   private void checkClusterId(Runnable then) {

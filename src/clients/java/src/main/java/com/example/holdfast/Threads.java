@@ -1,16 +1,18 @@
 package com.example.holdfast;
 
 import java.lang.System.Logger.Level;
-import java.util.ArrayDeque;
+import java.util.Collections;
+import java.util.LinkedList;
 import java.util.Queue;
+import java.util.Set;
+import java.util.WeakHashMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
-import java.util.concurrent.ScheduledThreadPoolExecutor;
-import java.util.concurrent.ThreadFactory;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.function.Function;
 
 /**
  * The threads of one client. All protocol state belongs to a single thread, the loop, which never blocks and never runs
@@ -19,33 +21,67 @@ import java.util.concurrent.TimeUnit;
 final class Threads {
   static final System.Logger LOG = System.getLogger("com.example.holdfast");
 
-  /** For blocking work. */
-  final ExecutorService workers = Executors.newCachedThreadPool(daemons("holdfast-worker"));
+  /** Limits how long {@link #close} waits for a thread that is blocked in a callback or a name lookup. */
+  private static final long EXIT_MS = 1_000;
 
-  private final ScheduledThreadPoolExecutor loop = new ScheduledThreadPoolExecutor(1, daemons("holdfast-loop"));
-  private final Queue<Runnable> callbacks = new ArrayDeque<>();
+  final Recovery recovery = new Recovery();
+  /** For blocking work. */
+  final ThreadPoolExecutor workers = new ThreadPoolExecutor(
+      0, Integer.MAX_VALUE, 60, TimeUnit.SECONDS, new SynchronousQueue<>(), task -> create("holdfast-worker", task));
+
+  private final Loop loop = new Loop(task -> create("holdfast-loop", task), recovery);
+  private final Set<Thread> created = Collections.newSetFromMap(new WeakHashMap<>());
+  /** Not an ArrayDeque, which loses its elements if it fails to grow. */
+  private final Queue<Runnable> callbacks = new LinkedList<>();
+  /** A worker is about to take the first callback. */
+  private boolean isDispatched;
+
+  interface TimedWait {
+    void await(long nanos) throws InterruptedException;
+  }
 
   Threads() {
-    loop.setMaximumPoolSize(1);
-    loop.setKeepAliveTime(10, TimeUnit.SECONDS);
-    loop.allowCoreThreadTimeOut(true);
-    loop.setRemoveOnCancelPolicy(true);
+    recovery.add(why -> {
+      synchronized (callbacks) {
+        isDispatched = false;
+        dispatch();
+      }
+    });
   }
 
   /** Runs the task on the loop. */
   void execute(Runnable task) {
-    schedule(0, task);
+    loop.schedule(0, task);
   }
 
-  Future<?> schedule(long delayMs, Runnable task) {
-    Runnable logged = () -> {
+  Loop.Task schedule(long delayMs, Runnable task) {
+    return loop.schedule(delayMs, task);
+  }
+
+  /** Runs a task on the loop that completes the result. After an internal failure, the fallback completes it. */
+  <T> CompletableFuture<T> call(Function<HoldfastException, T> fallback, Consumer<CompletableFuture<T>> task) {
+    CompletableFuture<T> result = new CompletableFuture<>();
+    Recovery.Participant caller = why -> result.complete(fallback.apply(why));
+    result.whenComplete((value, canceled) -> recovery.remove(caller));
+    recovery.add(caller);
+    execute(() -> task.accept(result));
+    return result;
+  }
+
+  /** Like {@code thenAccept}, which would hide a failure of the action in a future that is never read. */
+  <T> void when(CompletableFuture<T> future, Consumer<T> action) {
+    future.whenComplete((value, error) -> {
       try {
-        task.run();
-      } catch (RuntimeException | Error e) {
-        LOG.log(Level.ERROR, "Internal error in the Holdfast client", e);
+        action.accept(value);
+      } catch (Throwable e) {
+        fail(e);
       }
-    };
-    return loop.schedule(logged, delayMs, TimeUnit.MILLISECONDS);
+    });
+  }
+
+  /** Reports that a step failed halfway, and starts a {@link Recovery}. Safe on any thread, and allocates nothing. */
+  void fail(Throwable cause) {
+    loop.fail(cause);
   }
 
   /**
@@ -55,26 +91,84 @@ final class Threads {
   void callBack(Runnable callback) {
     synchronized (callbacks) {
       callbacks.add(callback);
-      if (callbacks.size() == 1) {
-        workers.execute(this::runNextCallback);
-      }
+      dispatch();
     }
   }
 
   /** Logs a warning. A log handler may block, so it does not run on the loop. */
-  void warn(String message, HoldfastException cause) {
-    callBack(() -> LOG.log(Level.WARNING, message + ": " + cause.getMessage()));
+  void warn(String message, Throwable cause) {
+    callBack(() -> log(Level.WARNING, message + ": " + cause.getMessage(), null));
+  }
+
+  /** Never throws. The cause may be null. */
+  static void log(Level level, String message, Throwable cause) {
+    try {
+      LOG.log(level, message, cause);
+    } catch (RuntimeException | Error e) {
+      // A broken log handler must not cost a lock, and there is nowhere to report it.
+    }
+  }
+
+  /** Returns a daemon thread, not yet started, for which {@link #close} waits. */
+  Thread create(String name, Runnable task) {
+    Thread thread = new Thread(null, task, name, 0, false);
+    thread.setDaemon(true);
+    synchronized (created) {
+      created.add(thread);
+    }
+    return thread;
+  }
+
+  /** Waits for the threads to exit. A later task, such as closing a lost hold, gets a thread that exits with it. */
+  void close() {
+    workers.setKeepAliveTime(1, TimeUnit.NANOSECONDS);
+    loop.stopLingering();
+    if (isOwn(Thread.currentThread())) { // The others may be waiting for this one.
+      return;
+    }
+    long deadlineNanos = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(EXIT_MS);
+    for (Thread thread = anyAlive(); thread != null && deadlineNanos - System.nanoTime() > 0; thread = anyAlive()) {
+      Thread alive = thread;
+      waitUninterruptibly(deadlineNanos, nanos -> TimeUnit.NANOSECONDS.timedJoin(alive, nanos));
+    }
+  }
+
+  private boolean isOwn(Thread thread) {
+    synchronized (created) {
+      return created.contains(thread);
+    }
+  }
+
+  private Thread anyAlive() {
+    synchronized (created) {
+      return created.stream().filter(Thread::isAlive).findAny().orElse(null);
+    }
+  }
+
+  private void dispatch() {
+    if (!isDispatched && !callbacks.isEmpty()) {
+      workers.execute(this::runNextCallback);
+      isDispatched = true;
+    }
   }
 
   private void runNextCallback() {
-    Runnable callback;
-    synchronized (callbacks) {
-      callback = callbacks.remove();
-      if (!callbacks.isEmpty()) {
-        workers.execute(this::runNextCallback);
+    Runnable callback = null;
+    try {
+      try {
+        synchronized (callbacks) {
+          callback = callbacks.poll();
+          isDispatched = false;
+          dispatch();
+        }
+      } finally {
+        if (callback != null) {
+          callback.run();
+        }
       }
+    } catch (Throwable e) {
+      fail(e);
     }
-    callback.run();
   }
 
   /**
@@ -108,11 +202,19 @@ final class Threads {
     }
   }
 
-  private static ThreadFactory daemons(String name) {
-    return task -> {
-      Thread thread = new Thread(null, task, name, 0, false);
-      thread.setDaemon(true);
-      return thread;
-    };
+  /** Waits until the deadline at most, and leaves an interrupt for the caller. */
+  static void waitUninterruptibly(long deadlineNanos, TimedWait wait) {
+    boolean isInterrupted = false;
+    while (true) {
+      try {
+        wait.await(deadlineNanos - System.nanoTime());
+        break;
+      } catch (InterruptedException e) {
+        isInterrupted = true;
+      }
+    }
+    if (isInterrupted) {
+      Thread.currentThread().interrupt();
+    }
   }
 }

@@ -2,127 +2,187 @@ package com.example.holdfast;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.io.EOFException;
 import java.io.IOException;
 import java.net.ConnectException;
+import java.net.NoRouteToHostException;
 import java.net.ProtocolException;
-import java.net.URI;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
-import java.net.http.HttpResponse;
-import java.net.http.HttpTimeoutException;
+import java.net.UnknownHostException;
 import java.security.cert.CertificateException;
-import java.time.Duration;
-import java.util.concurrent.Future;
+import java.security.cert.CertificateExpiredException;
+import java.security.cert.CertificateNotYetValidException;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Set;
 import java.util.function.Consumer;
 import javax.net.ssl.SSLContext;
-import javax.net.ssl.SSLException;
 
-/** Sends one request to one node. It neither retries nor follows redirects. */
+/**
+ * Sends one request to one node, and follows no redirects. It does not use java.net.http, which cannot be closed before
+ * Java 21, resolves the host name even for an open connection, and dies with its selector thread. Confined to the loop.
+ */
 final class Transport {
   /** Allows for a name lookup, which takes 5 s if a DNS server is down. */
   static final long ATTEMPT_MS = 6_000;
 
-  /** Before Java 16, only a request's own timeout closes its connection. */
-  private static final boolean CAN_CANCEL = Runtime.version().feature() >= 16;
-
   private final Threads threads;
+  private final Nodes nodes;
   private final Token token;
-  private final HttpClient http;
+  private final SSLContext tls;
+  private final Map<String, ConnectionPool> pools = new HashMap<>();
+  private final Set<Exchange> inFlight = new HashSet<>();
+  private boolean isClosed;
 
-  Transport(Threads threads, Token token, SSLContext tls) {
+  Transport(Threads threads, Nodes nodes, Token token, SSLContext tls) {
     this.threads = threads;
+    this.nodes = nodes;
     this.token = token;
-    http = HttpClient.newBuilder()
-        .version(HttpClient.Version.HTTP_1_1)
-        .proxy(HttpClient.Builder.NO_PROXY) // Redirects name the nodes themselves.
-        .connectTimeout(Duration.ofMillis(ATTEMPT_MS))
-        .sslContext(tls)
-        .executor(threads.workers)
-        .build();
+    this.tls = tls;
   }
 
-  /**
-   * Calls back on the loop. A worker blocks for the response, because {@code sendAsync} completes on the common pool,
-   * which the application can saturate, and which starts a thread per task on a machine with two cores.
-   */
+  /** Calls back on the loop. A worker blocks for the response. */
   void send(String origin, Request request, boolean passOn, Scope scope, Consumer<Response> then) {
     if (!scope.isOpen()) {
       return;
     }
-    long timeoutMs = ATTEMPT_MS + request.heldMs;
-    Scope attempt = scope.child();
-    Future<?> worker = threads.workers.submit(() -> {
-      Response response = exchange(origin, request, passOn, timeoutMs);
-      threads.execute(() -> attempt.finish(() -> then.accept(response)));
+    ConnectionPool pool = pools.computeIfAbsent(origin, this::createPool);
+    Exchange exchange = new Exchange(pool);
+    inFlight.add(exchange);
+    Scope attempt = scope.child(() -> {
+      inFlight.remove(exchange);
+      exchange.cancel();
     });
-    attempt.child(() -> worker.cancel(true));
-    attempt.after(timeoutMs, () -> attempt.finish(() -> then.accept(Response.unavailable(silent(origin), null))));
+    boolean sendsToken = nodes.allowsToken(origin);
+    threads.workers.execute(() -> {
+      Response response = exchange(exchange, pool.origin, request, passOn, sendsToken);
+      threads.execute(() -> attempt.finish(() -> {
+        nodes.recordExchange(origin, response);
+        then.accept(response);
+      }));
+    });
+    if (!request.isRenewal) { // However slow, a keepalive is useful until the lease ends, which is its call's timeout.
+      Runnable fail = () -> then.accept(Response.unavailable(silent(origin), null));
+      attempt.after(ATTEMPT_MS + request.heldMs, () -> attempt.finish(fail));
+    }
+  }
+
+  /** After one connection to a node has failed or hung, the others are likely to do the same. */
+  void closeIdle(String origin) {
+    ConnectionPool pool = pools.get(origin);
+    if (pool != null) {
+      pool.closeIdle();
+    }
+  }
+
+  /** Closes all connections. */
+  void reset() {
+    inFlight.forEach(Exchange::cancel);
+    inFlight.clear();
+    pools.values().forEach(ConnectionPool::closeIdle);
+  }
+
+  /** Closes the idle connections, and keeps no more. Requests can still be sent. */
+  void close() {
+    isClosed = true;
+    pools.values().forEach(ConnectionPool::close);
   }
 
   static String silent(String origin) {
     return origin + " did not respond in time";
   }
 
-  private Response exchange(String origin, Request request, boolean passOn, long timeoutMs) {
+  private ConnectionPool createPool(String origin) {
+    ConnectionPool pool = new ConnectionPool(Origin.parse(origin, false), tls, threads.workers);
+    if (isClosed) {
+      pool.close();
+    }
+    return pool;
+  }
+
+  /** Runs on a worker. If even reporting a failure fails, a timer on the loop ends the attempt. */
+  private Response exchange(Exchange exchange, Origin origin, Request request, boolean passOn, boolean sendsToken) {
     try {
-      HttpResponse<byte[]> received =
-          http.send(encode(origin, request, passOn, timeoutMs), HttpResponse.BodyHandlers.ofByteArray());
-      Response response = decode(received.statusCode(), new String(received.body(), UTF_8));
-      response.location = received.headers().firstValue("Location").orElse("");
-      response.term = received.headers().firstValueAsLong("Holdfast-Term").orElse(0);
+      String secret = sendsToken ? token.get() : null;
+      HttpReader.Message received = exchange.send(encode(origin, request, passOn, secret));
+      if (received.status == 401 && sendsToken) {
+        String fresh = token.refresh(secret);
+        if (fresh != null && !fresh.equals(secret)) {
+          received = exchange.send(encode(origin, request, passOn, fresh));
+        }
+      }
+      Response response = decode(received);
+      response.isRetried = exchange.isResent;
       return response;
-    } catch (IOException | InterruptedException | RuntimeException e) {
+    } catch (IOException | RuntimeException | Error e) {
       return Response.unavailable(explain(origin, e), e);
     }
   }
 
-  private HttpRequest encode(String origin, Request request, boolean passOn, long timeoutMs) {
-    HttpRequest.Builder builder = HttpRequest.newBuilder(URI.create(origin + request.path));
-    if (request.body == null) {
-      builder.method(request.method, HttpRequest.BodyPublishers.noBody());
-    } else {
-      builder.method(request.method, HttpRequest.BodyPublishers.ofString(Json.stringify(request.body)));
-      builder.header("Content-Type", "application/json");
-    }
-    String secret = token.get();
+  private static byte[] encode(Origin origin, Request request, boolean passOn, String secret) {
+    StringBuilder text = new StringBuilder(512).append(request.method).append(' ');
+    text.append(checkWord(request.path)).append(" HTTP/1.1\r\nHost: ").append(origin.authority);
     if (secret != null) {
-      builder.header("Holdfast-Token", secret);
+      text.append("\r\nHoldfast-Token: ").append(secret);
     }
     if (request.sessionId != null) {
-      builder.header("Holdfast-Session", request.sessionId);
+      text.append("\r\nHoldfast-Session: ").append(checkWord(request.sessionId));
     }
     if (passOn) {
-      builder.header("Holdfast-Pass-On", "yes");
+      text.append("\r\nHoldfast-Pass-On: yes");
     }
-    if (!CAN_CANCEL) {
-      builder.timeout(Duration.ofMillis(timeoutMs));
+    String body = request.body == null ? "" : Json.stringify(request.body);
+    if (request.body != null) {
+      text.append("\r\nContent-Type: application/json\r\nContent-Length: ").append(body.getBytes(UTF_8).length);
     }
-    return builder.build();
+    return text.append("\r\n\r\n").append(body).toString().getBytes(UTF_8);
   }
 
-  private static Response decode(int status, String text) throws ProtocolException {
+  /** Paths contain IDs from responses, which must not be able to add a header or a request. */
+  private static String checkWord(String text) {
+    for (int i = 0; i < text.length(); i++) {
+      if (text.charAt(i) <= ' ' || text.charAt(i) > '~') {
+        throw new IllegalArgumentException("The request contains an invalid character.");
+      }
+    }
+    return text;
+  }
+
+  private static Response decode(HttpReader.Message received) throws ProtocolException {
+    Json body;
     try {
-      return new Response(status, Json.parse(text));
+      body = Json.parse(new String(received.body, UTF_8));
     } catch (IllegalArgumentException e) {
-      if (status < 300) {
+      if (received.status < 300) {
         throw new ProtocolException("its response is not JSON");
       }
-      return new Response(status, Json.EMPTY); // A proxy's error page.
+      body = Json.EMPTY; // A proxy's error page.
     }
+    Response response = new Response(received.status, body);
+    response.location = received.headers.getOrDefault("location", "");
+    response.node = received.headers.getOrDefault("holdfast-node", body.string("node"));
+    response.term = Long.parseLong(received.headers.getOrDefault("holdfast-term", "0"));
+    return response;
   }
 
-  private static String explain(String origin, Exception e) {
-    if (hasCause(e, CertificateException.class)) {
+  private static String explain(Origin origin, Throwable e) {
+    if (hasCause(e, CertificateExpiredException.class)) {
+      return "the certificate of " + origin + " has expired; renew it with `holdfast cert`";
+    } else if (hasCause(e, CertificateNotYetValidException.class)) {
+      return "the certificate of " + origin + " is not valid yet; check this machine's clock";
+    } else if (hasCause(e, CertificateException.class)) {
       return "the certificate of " + origin + " is not trusted (" + e.getMessage()
           + "); set HOLDFAST_CA to the cluster's ca.crt, and use the node's address from the cluster file";
-    } else if (hasCause(e, ProtocolException.class)) {
+    } else if (e instanceof ProtocolException) {
       return origin + " is not a Holdfast node: " + e.getMessage();
     } else if (isPlaintext(e)) {
       return origin + " does not use TLS; use http:// instead of https://";
+    } else if (e instanceof UnknownHostException) {
+      return "cannot resolve " + origin.host + "; check the name and DNS";
     } else if (isRefused(e)) {
       return "cannot connect to " + origin;
     }
-    return origin + ": " + e;
+    return origin + ": " + (e instanceof EOFException ? e.getMessage() : e);
   }
 
   /** Returns true if a retry would fail in the same way. */
@@ -130,13 +190,17 @@ final class Transport {
     return hasCause(e, CertificateException.class) || hasCause(e, ProtocolException.class) || isPlaintext(e);
   }
 
+  /** Returns true if nothing listens at the address, or if there is no address. */
   static boolean isRefused(Throwable e) {
-    return hasCause(e, ConnectException.class) && !hasCause(e, HttpTimeoutException.class);
+    return hasCause(e, ConnectException.class) || hasCause(e, NoRouteToHostException.class) || isUnresolved(e);
   }
 
-  private static boolean isPlaintext(Throwable e) {
-    return e instanceof SSLException && String.valueOf(e.getMessage()).contains("plaintext")
-        || e != null && isPlaintext(e.getCause());
+  static boolean isUnresolved(Throwable e) {
+    return hasCause(e, UnknownHostException.class);
+  }
+
+  static boolean isPlaintext(Throwable e) {
+    return hasCause(e, Connection.NotTlsException.class);
   }
 
   private static boolean hasCause(Throwable e, Class<?> type) {

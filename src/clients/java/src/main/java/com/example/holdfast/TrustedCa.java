@@ -1,7 +1,9 @@
 package com.example.holdfast;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
-import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
@@ -10,25 +12,35 @@ import java.security.cert.Certificate;
 import java.security.cert.CertificateException;
 import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.List;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManager;
 import javax.net.ssl.TrustManagerFactory;
 import javax.net.ssl.X509TrustManager;
 
-/** Trusts the CAs in a PEM file, or else the system's. Every handshake reads the file, so it can be rotated. */
+/** Trusts the CAs in PEM text or a file, or else the system's. Every handshake reads the file, so it can be rotated. */
 final class TrustedCa implements X509TrustManager {
+  private static final Pattern PEM_BLOCK =
+      Pattern.compile("-----BEGIN CERTIFICATE-----([^-]*)-----END CERTIFICATE-----");
+
   private final Path file;
+  private final String pem;
   private X509TrustManager current;
 
-  private TrustedCa(Path file) {
+  private TrustedCa(Path file, String pem) {
+    this.pem = pem;
     this.file = file;
   }
 
-  /** The file may be null. The system's CAs are slow to load, so that waits for the first handshake. */
-  static SSLContext createContext(Path file) {
+  /** Both may be null. The system's CAs are slow to load, so that waits for the first handshake. */
+  static SSLContext createContext(Path file, String pem) {
     try {
-      TrustedCa trust = new TrustedCa(file);
-      if (file != null) {
+      TrustedCa trust = new TrustedCa(file, pem);
+      if (file != null || pem != null) {
         trust.reload();
       }
       SSLContext context = SSLContext.getInstance("TLS");
@@ -60,22 +72,24 @@ final class TrustedCa implements X509TrustManager {
     try {
       if (file != null || current == null) {
         TrustManagerFactory factory = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
-        factory.init(file == null ? null : readFile());
+        factory.init(file == null && pem == null ? null : readStore());
         current = (X509TrustManager) factory.getTrustManagers()[0];
       }
-    } catch (IOException | GeneralSecurityException e) {
+    } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
       if (current == null) {
-        throw new CertificateException("Cannot read the CA file " + file + "; use the cluster's ca.crt: " + e, e);
+        String source = file != null ? "the CA file " + file : "the CA in HOLDFAST_CA";
+        throw new CertificateException("Cannot read " + source + "; use the cluster's ca.crt: " + e, e);
       }
     }
     return current;
   }
 
-  private KeyStore readFile() throws IOException, GeneralSecurityException {
+  private KeyStore readStore() throws IOException, GeneralSecurityException {
     KeyStore store = KeyStore.getInstance(KeyStore.getDefaultType());
     store.load(null, null);
-    try (InputStream in = Files.newInputStream(file)) {
-      for (Certificate certificate : CertificateFactory.getInstance("X.509").generateCertificates(in)) {
+    CertificateFactory factory = CertificateFactory.getInstance("X.509");
+    for (byte[] block : blocksOf(file != null ? Files.readAllBytes(file) : pem.getBytes(UTF_8))) {
+      for (Certificate certificate : factory.generateCertificates(new ByteArrayInputStream(block))) {
         store.setCertificateEntry("ca" + store.size(), certificate);
       }
     }
@@ -83,5 +97,14 @@ final class TrustedCa implements X509TrustManager {
       throw new CertificateException("it contains no certificate");
     }
     return store;
+  }
+
+  /** Decodes the PEM blocks, and ignores the text around them. Content without any may be DER or PKCS #7. */
+  private static List<byte[]> blocksOf(byte[] content) {
+    List<byte[]> blocks = new ArrayList<>();
+    for (Matcher block = PEM_BLOCK.matcher(TextFile.decode(content)); block.find(); ) {
+      blocks.add(Base64.getMimeDecoder().decode(block.group(1)));
+    }
+    return blocks.isEmpty() ? List.of(content) : blocks;
   }
 }

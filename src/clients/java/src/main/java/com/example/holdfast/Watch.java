@@ -55,13 +55,12 @@ final class Watch {
 
   /** Passes on every response, including empty ones. */
   private void watch(String filter, long since, PageHandler handler) throws InterruptedException {
-    CompletableFuture<HoldfastException> checked = new CompletableFuture<>();
     CompletableFuture<Void> ended = new CompletableFuture<>();
-    cluster.threads.execute(() -> {
-      Scope scope = clientScope.child(() -> checked.complete(HoldfastException.closed()));
+    CompletableFuture<HoldfastException> checked = cluster.threads.call(why -> null, result -> {
+      Scope scope = clientScope.child(() -> result.complete(HoldfastException.closed()));
       ended.thenRun(() -> cluster.threads.execute(scope::close));
       cluster.idCheck.run(scope, () -> {
-        checked.complete(cluster.idCheck.mismatch);
+        result.complete(cluster.idCheck.mismatch);
         cluster.discover(scope);
       });
     });

@@ -42,7 +42,7 @@ public final class TestCluster implements AutoCloseable {
    * @throws InterruptedException if the thread is interrupted
    */
   public static TestCluster start() throws IOException, InterruptedException {
-    String program = System.getenv().getOrDefault("HOLDFAST_BIN", "holdfast");
+    String program = program();
     int port = freePort();
     Path directory = Files.createTempDirectory("holdfast-test-");
     String data = directory.resolve("data").toString();
@@ -86,6 +86,29 @@ public final class TestCluster implements AutoCloseable {
     return Holdfast.builder().endpoints(endpoint()).build();
   }
 
+  /**
+   * Simulates a loss with {@code holdfast revoke}. The holder is notified with its next renewal, so wait for
+   * {@link com.example.holdfast.Hold#lost}.
+   *
+   * @param name the lock's name
+   * @throws IOException if the command fails
+   * @throws InterruptedException if the thread is interrupted
+   */
+  public void revoke(String name) throws IOException, InterruptedException {
+    ProcessBuilder builder = new ProcessBuilder(program(), "revoke", name, "--reason", "test");
+    builder.environment().keySet().removeIf(key -> key.startsWith("HOLDFAST_"));
+    builder.environment().put("HOLDFAST_ENDPOINTS", endpoint());
+    Process command = builder.redirectErrorStream(true).start();
+    try {
+      String output = new String(command.getInputStream().readAllBytes(), UTF_8);
+      if (command.waitFor() != 0) {
+        throw new IOException("`holdfast revoke` failed: " + output.strip());
+      }
+    } finally {
+      command.destroy();
+    }
+  }
+
   /** Stops the node and deletes its data. */
   @Override
   public void close() {
@@ -95,6 +118,10 @@ public final class TestCluster implements AutoCloseable {
       // The JVM is shutting down, and stopping twice is harmless.
     }
     stop();
+  }
+
+  private static String program() {
+    return System.getenv().getOrDefault("HOLDFAST_BIN", "holdfast");
   }
 
   private void awaitReady() throws IOException, InterruptedException {

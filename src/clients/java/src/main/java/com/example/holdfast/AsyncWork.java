@@ -1,0 +1,80 @@
+package com.example.holdfast;
+
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.function.BiConsumer;
+import java.util.function.Function;
+
+/** One call of {@link Holdfast#withLockAsync}. Its steps run as callbacks, never on the application's threads. */
+final class AsyncWork<T> {
+  private final Threads threads;
+  private final Function<? super Hold, ? extends CompletionStage<T>> work;
+  private final AcquireFuture<T> result = new AcquireFuture<>();
+  private Closer.Running running;
+
+  AsyncWork(Threads threads, Function<? super Hold, ? extends CompletionStage<T>> work) {
+    this.threads = threads;
+    this.work = Objects.requireNonNull(work);
+  }
+
+  CompletableFuture<T> start(Acquirer acquirer, Closer closer, LockRequest request) {
+    CompletableFuture<Hold> acquired = acquirer.acquireAsync(request);
+    running = closer.begin(null);
+    result.whenComplete((value, error) -> acquired.cancel(false));
+    afterwards(acquired, (hold, error) -> {
+      if (error != null || result.isAbandoned()) {
+        finish(hold, null, error);
+      } else {
+        run(hold);
+      }
+    });
+    return result;
+  }
+
+  private void run(Hold hold) {
+    running.thread = Thread.currentThread();
+    try {
+      hold.check(); // The client may have been closed before it knew of this call.
+      afterwards(work.apply(hold), (value, error) -> finish(hold, value, error));
+    } catch (Throwable e) {
+      finish(hold, null, e);
+    } finally {
+      running.thread = null;
+    }
+  }
+
+  private <V> void afterwards(CompletionStage<V> stage, BiConsumer<V, Throwable> step) {
+    stage.whenComplete((value, error) -> {
+      try {
+        threads.callBack(() -> step.accept(value, error));
+      } catch (Error e) { // Nothing will release the hold, so the session must not keep renewing it.
+        threads.fail(e);
+        result.fail(e);
+      }
+    });
+  }
+
+  /** The hold and the error may be null. As in try-with-resources, the work's failure takes precedence over a loss. */
+  private void finish(Hold hold, T value, Throwable error) {
+    Throwable failure = error;
+    try {
+      if (hold != null) {
+        hold.close();
+      }
+    } catch (RuntimeException | Error e) {
+      if (failure == null) {
+        failure = e;
+      } else if (failure != e) {
+        failure.addSuppressed(e);
+      }
+    } finally {
+      running.end();
+    }
+    if (failure == null) {
+      result.deliver(value);
+    } else {
+      result.fail(failure);
+    }
+  }
+}

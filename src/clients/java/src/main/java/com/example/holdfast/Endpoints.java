@@ -1,0 +1,35 @@
+package com.example.holdfast;
+
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+
+/** The endpoint list that the application configured. */
+final class Endpoints {
+  final List<String> origins;
+  /** The origins to use if the cluster turns out not to use TLS. Null if the client must not fall back. */
+  final List<String> plainOrigins;
+
+  /** {@code isSecured} means that a token or a CA is configured, so that a missing scheme means HTTPS. */
+  Endpoints(String list, boolean isSecured) {
+    origins = parse(list, isSecured);
+    List<String> plain = parse(list, false);
+    plainOrigins = plain.equals(origins) || plain.stream().anyMatch(Nodes::isTls) ? null : plain;
+  }
+
+  private static List<String> parse(String list, boolean isTlsDefault) {
+    Set<String> origins = new LinkedHashSet<>();
+    for (String address : list.split(",")) {
+      Origin origin = Origin.parse(address.strip(), isTlsDefault);
+      if (origin != null) {
+        origins.add(origin.toString());
+      } else if (!address.isBlank()) {
+        throw new IllegalArgumentException(address + " is not a node address; expected one like http://10.0.3.7:7400");
+      }
+    }
+    if (origins.isEmpty()) {
+      throw new IllegalArgumentException("At least one endpoint is required.");
+    }
+    return List.copyOf(origins);
+  }
+}

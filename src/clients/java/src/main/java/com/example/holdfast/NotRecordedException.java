@@ -1,0 +1,15 @@
+package com.example.holdfast;
+
+/** A run-once job succeeded under a valid hold, but its success may not be recorded, so it may run again. */
+public final class NotRecordedException extends HoldfastException {
+  private static final long serialVersionUID = 1;
+
+  NotRecordedException(String message, Throwable cause) {
+    super("not-recorded", "", message, cause);
+  }
+
+  @Override
+  NotRecordedException copy() {
+    return new NotRecordedException(getMessage(), getCause());
+  }
+}
