@@ -2,7 +2,16 @@
  * Tests what is specific to the Java client: its jar, its threads, and the checks in `checks/`. Skipped if there
  * is no JDK.
  */
-import { appendFileSync, copyFileSync, mkdirSync, readFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import {
+  appendFileSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  writeFileSync,
+} from "node:fs";
 import { basename, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { nameOf } from "../../../src/clients/typescript/name-of.ts";
@@ -10,9 +19,13 @@ import { type RunningProcess, startFile } from "../../cli/process.ts";
 import { Cluster, holdfast } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
 import { buildJar, compileJava, javaProject, javaSkipReason, javaSourcesIn, quickStart } from "./java.ts";
+import { surfaceOf } from "./surface.ts";
 
 const skipReason = javaSkipReason();
 if (skipReason !== undefined) console.warn(`Skipping the Java client tests: ${skipReason}`);
+
+const released = join(root, "test/compat/released");
+const releases = readdirSync(released).filter((name) => existsSync(join(released, name, "java.txt")));
 
 let cluster: Cluster;
 let classPath: string;
@@ -33,9 +46,28 @@ it("the Java client's POM has the package's version", () => {
   expect(/<version>(.*?)</.exec(readFileSync(join(javaProject, "pom.xml"), "utf8"))?.[1]).toBe(version);
 });
 
+it("the Java client's POM pins only plugin versions that were published", () => {
+  const pom = readFileSync(join(javaProject, "pom.xml"), "utf8").replace(/<profiles>.*<\/profiles>/s, "");
+  const resolved = pom.replace(
+    /\$\{(.*?)\}/g,
+    (_, name) => new RegExp(`<${name}>(.*?)<`).exec(pom)?.[1] ?? "",
+  );
+
+  const plugins = [...resolved.matchAll(/maven-(\w+)-plugin<\/artifactId>\s*<version>(.*?)</g)];
+
+  // Check Maven Central before changing this list: Debian packages versions that are not there.
+  expect(plugins.map(([, name, version]) => `${name} ${version}`)).toEqual([
+    "resources 3.3.0",
+    "compiler 3.10.1",
+    "surefire 2.22.2",
+    "jar 3.3.0",
+  ]);
+});
+
 describe.skipIf(skipReason !== undefined)("the Java client", () => {
   beforeAll(async () => {
-    classPath = compileJava(javaSourcesIn(join(root, "test/interop/java")));
+    const folder = join(root, "test/interop/java");
+    classPath = compileJava(javaSourcesIn(folder).filter((path) => !path.startsWith(join(folder, "hosts"))));
     cluster = await Cluster.create({ size: 1 });
     await holdfast(["cert", "--config", cluster.configPath], []);
     appendFileSync(cluster.configPath, "security: { tls: tls, plain: true, anonymous: admin }\n");
@@ -63,6 +95,54 @@ describe.skipIf(skipReason !== undefined)("the Java client", () => {
     expect(code, stdout).toBe(0);
     expect(stdout).toContain("ok HoldfastLock is reentrant");
   }, 120_000);
+
+  it.for(["java-oldest", "java-newest"])(
+    "passes its platform checks on %s",
+    { timeout: 120_000 },
+    async (program, { skip }) => {
+      skip(spawnSync(program, ["-version"]).status !== 0, `${program} is not on the PATH; see .ci/install`);
+      const hosts = join(cluster.directory, `${program}.hosts`);
+      writeFileSync(hosts, "");
+      // The common pool has its usual behavior only with more than two processors.
+      const options = [...quickStart, "-XX:ActiveProcessorCount=4", `-Djdk.net.hosts.file=${hosts}`];
+      const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join() };
+
+      const { code, stdout } = await startFile(
+        program,
+        [...options, "-cp", classPath, "checks.PlatformChecks"],
+        { environment },
+      ).ended;
+
+      expect(code, stdout).toBe(0);
+      expect(stdout).toContain(
+        program === "java-newest" ? "ok a lock excludes virtual threads" : "ok a lock excludes",
+      );
+    },
+  );
+
+  it("interrupts a holder while the heap is full, and works again afterwards", async () => {
+    const { stdout, stderr } = await java(["-Xmx16m", "FullHeap"], {
+      HOLDFAST_ENDPOINTS: cluster.urls.join(),
+    }).ended;
+
+    expect(stdout, stderr).toBe("interrupted, valid: false\nlost\nvalid again: true\n");
+  }, 60_000);
+
+  it.each(releases)(
+    "keeps the public surface of %s, and runs its example",
+    async (name) => {
+      const recorded = readFileSync(join(released, name, "java.txt"), "utf8")
+        .trim()
+        .split("\n");
+      const current = new Set(surfaceOf(buildJar()));
+
+      const result = await java([join(released, name, "programs/Nightly.java")]).ended;
+
+      expect(recorded.filter((line) => !current.has(line))).toEqual([]);
+      expect(result).toMatchObject({ code: 0, stdout: expect.stringMatching(/^held, fence \d+/) });
+    },
+    60_000,
+  );
 
   it.concurrent("runs the manual's example outside the checkout, in a secured cluster, with only its jar", async () => {
     const cwd = join(cluster.directory, "project");
@@ -101,17 +181,20 @@ describe.skipIf(skipReason !== undefined)("the Java client", () => {
     expect(stderr).toMatch(/UnavailableException.*is not trusted.*HOLDFAST_CA/);
   });
 
-  it.concurrent("rejects a certificate for another host name", async () => {
-    const hosts = join(cluster.directory, "hosts");
-    appendFileSync(hosts, "127.0.0.1 other.test\n");
-    const endpoint = access["HOLDFAST_ENDPOINTS"]?.replace("127.0.0.1", "other.test") ?? "";
+  it.concurrent.each(["other.test", "other_n1.test"])(
+    "rejects a certificate that is not for %s",
+    async (host) => {
+      const hosts = join(cluster.directory, `${host}.hosts`);
+      writeFileSync(hosts, `127.0.0.1 ${host}\n`);
+      const endpoint = access["HOLDFAST_ENDPOINTS"]?.replace("127.0.0.1", host) ?? "";
 
-    const args = [`-Djdk.net.hosts.file=${hosts}`, "Programs", "unclosed"];
-    const { code, stderr } = await java(args, { ...access, HOLDFAST_ENDPOINTS: endpoint }).ended;
+      const args = [`-Djdk.net.hosts.file=${hosts}`, "Programs", "unclosed"];
+      const { code, stderr } = await java(args, { ...access, HOLDFAST_ENDPOINTS: endpoint }).ended;
 
-    expect(code).toBe(1);
-    expect(stderr).toMatch(/is not trusted \(No .*matching other\.test/);
-  });
+      expect(code).toBe(1);
+      expect(stderr).toMatch(/is not trusted \(No .*matching other(_n1)?\.test/);
+    },
+  );
 
   it.concurrent("admits only signed sequencers if its guard has the cluster's key", async ({ skip }) => {
     const { stdout, stderr } = await java([

@@ -35,14 +35,17 @@ export function buildJar(): string {
   return join(folder, readdirSync(folder).find((name) => /\d\.jar$/.test(name)) ?? "");
 }
 
-/** Compiles a program against the client's jar, without warnings. Returns its class path. */
-export function compileJava(sources: readonly string[]): string {
+/** Compiles a program against the client's jar and other libraries, without warnings. Returns its class path. */
+export function compileJava(sources: readonly string[], libraries: readonly string[] = []): string {
   const jar = buildJar();
+  const jars = [jar, ...libraries].join(delimiter);
+  // Debian's jars refer to optional jars and annotations that may not be installed, and change with its updates.
+  const lint = libraries.length === 0 ? "-Xlint:all" : "-Xlint:all,-path,-classfile,-deprecation";
   const options = [...quickStart.map((option) => `-J${option}`), "--release", "11", "-encoding", "UTF-8"];
   const classes = cached([jar, ...sources], (output) =>
-    execFileSync("javac", [...options, "-Xlint:all", "-Werror", "-cp", jar, "-d", output, ...sources]),
+    execFileSync("javac", [...options, lint, "-Werror", "-cp", jars, "-d", output, ...sources]),
   );
-  return [classes, jar].join(delimiter);
+  return [classes, jars].join(delimiter);
 }
 
 /** Like `compileJava`, for a driver that speaks JSON lines. */

@@ -40,7 +40,7 @@ final class Checks {
   }
 
   static String uniqueName() {
-    return "test/" + NAMES.incrementAndGet();
+    return "test/" + ProcessHandle.current().pid() + "/" + NAMES.incrementAndGet();
   }
 
   static void expect(Object expected, Object actual) {
@@ -59,6 +59,12 @@ final class Checks {
       throw e;
     }
     throw new AssertionError("expected " + type.getName());
+  }
+
+  static void until(Callable<Boolean> condition) throws Exception {
+    while (!condition.call()) {
+      Thread.sleep(5);
+    }
   }
 
   static <T> T elsewhere(Callable<T> call) throws Exception {

@@ -7,6 +7,7 @@ import static checks.Checks.uniqueName;
 
 import com.example.holdfast.DeadlockException;
 import com.example.holdfast.Hold;
+import com.example.holdfast.Holder;
 import com.example.holdfast.Holdfast;
 import com.example.holdfast.HoldfastBuilder;
 import com.example.holdfast.HoldfastException;
@@ -18,6 +19,7 @@ import com.example.holdfast.LockLostException;
 import com.example.holdfast.LockRequest;
 import com.example.holdfast.NotAcquiredException;
 import com.example.holdfast.Resource;
+import com.example.holdfast.Revocation;
 import com.example.holdfast.UnavailableException;
 import com.example.holdfast.fencing.FencingException;
 import com.example.holdfast.fencing.FencingGuard;
@@ -29,6 +31,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -121,6 +124,36 @@ final class ClientChecks {
         other.join();
       }
     });
+    test("a hold from a timed tryLock is part of a cycle, but a timed wait is not", () -> {
+      CountDownLatch waiting = new CountDownLatch(1);
+      try (Holdfast watched = builder().listener(countDownOnWait(waiting)).build()) {
+        Lock a = watched.getLock(uniqueName());
+        Lock b = watched.getLock(uniqueName());
+        expect(true, watched.getLock(uniqueName()).tryLock(30, TimeUnit.SECONDS));
+        expect(true, b.tryLock(30, TimeUnit.SECONDS));
+        Checks.Task other = new Checks.Task(() -> {
+          expect(true, a.tryLock(30, TimeUnit.SECONDS));
+          b.lock();
+        });
+        waiting.await();
+        expectThrows(DeadlockException.class, a::lock);
+        expect(false, a.tryLock(50, TimeUnit.MILLISECONDS));
+        b.unlock();
+        other.join();
+      }
+    });
+    test("holders lists the label, fencing token and metadata of each", () -> {
+      String name = uniqueName();
+      expect(List.of(), client.holders(name));
+      try (Holdfast own = builder().label("report").build()) {
+        Hold hold = own.acquire(LockRequest.of(Resource.shared(name)).metadata("build", "7"));
+        client.acquire(LockRequest.of(Resource.shared(name)));
+        List<Holder> holders = client.holders(name);
+        Holder first = holders.get(0);
+        expect(List.of(2, "report", hold.fence(), Map.of("build", "7")),
+            List.of(holders.size(), first.label(), first.fence(), first.metadata()));
+      }
+    });
     test("concurrent calls, which share batches, each get their own result", () -> {
       String busy = uniqueName();
       client.acquire(busy);
@@ -149,6 +182,17 @@ final class ClientChecks {
         }
       });
       expect(1, thrown.getSuppressed().length);
+    });
+    test("a hold reports a pending revoke, and stays valid", () -> {
+      String name = uniqueName();
+      try (Holdfast own = builder().ttl(Duration.ofSeconds(6)).build(); Hold hold = own.acquire(name)) {
+        expect(true, hold.revocation().isEmpty());
+        revokeInAnHour(name);
+        Checks.until(() -> hold.revocation().isPresent());
+        Revocation revocation = hold.revocation().orElseThrow();
+        expect(List.of("hotfix", true), List.of(revocation.reason(), hold.isValid()));
+        expect(5L, revocation.remaining().minusMillis(1).toMinutes() / 10);
+      }
     });
     test("a blocked loss handler delays no other", () -> {
       CompletableFuture<Void> blocker = new CompletableFuture<>();
@@ -194,7 +238,7 @@ final class ClientChecks {
       Checks.Task campaign =
           new Checks.Task(() -> expectThrows(InterruptedException.class, () -> own.elect(name, "a", lead)));
       expect("leading", steps.take());
-      revoke(name);
+      cluster.revoke(name);
       expect(List.of("stopped, valid: false", "leading"), List.of(steps.take(), steps.take()));
       campaign.thread.interrupt();
       campaign.join();
@@ -248,6 +292,12 @@ final class ClientChecks {
       }
       expect(List.of(true, false, false, true), ran);
     });
+    test("a job whose hold is lost before it returns is reported as lost, and is not recorded", () -> {
+      LockRequest request = LockRequest.of(uniqueName());
+      Holdfast own = cluster.client();
+      expectThrows(LockLostException.class, () -> own.once(request, "monday", hold -> own.close()));
+      expect(true, client.once(request, "monday", hold -> {}));
+    });
     test("a job that ends with a pending interrupt is still recorded", () -> {
       LockRequest request = LockRequest.of(uniqueName());
       expect(true, client.once(request, "monday", hold -> Thread.currentThread().interrupt()));
@@ -293,7 +343,7 @@ final class ClientChecks {
         try (Holdfast hasty = builder.timeout(Duration.ofMillis(200)).build();
             Holdfast patient = builder.timeout(Duration.ofHours(1)).build()) {
           expectThrows(UnavailableException.class, hasty.getLock("a")::lock);
-          expect(false, patient.getLock("a").tryLock(1, TimeUnit.MILLISECONDS));
+          expectThrows(UnavailableException.class, () -> patient.getLock("a").tryLock(1, TimeUnit.MILLISECONDS));
         }
       }
     });
@@ -344,8 +394,9 @@ final class ClientChecks {
     }
   }
 
-  private static void revoke(String name) throws IOException, InterruptedException {
-    ProcessBuilder command = new ProcessBuilder(System.getenv("HOLDFAST_BIN"), "revoke", name, "--reason", "test");
+  private static void revokeInAnHour(String name) throws IOException, InterruptedException {
+    ProcessBuilder command =
+        new ProcessBuilder(System.getenv("HOLDFAST_BIN"), "revoke", name, "--reason", "hotfix", "--in", "1h");
     command.environment().put("HOLDFAST_ENDPOINTS", cluster.endpoint());
     expect(0, command.inheritIO().start().waitFor());
   }

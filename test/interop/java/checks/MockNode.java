@@ -1,0 +1,92 @@
+package checks;
+
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.UnaryOperator;
+
+/** A server on loopback that responds with scripted bytes to requests without a body. */
+final class MockNode implements AutoCloseable {
+  static final String HOLDERS = "{\"holders\":[{\"label\":\"a\",\"fence\":7}]}";
+  /** Ends a response after which the connection is closed without notice. */
+  static final String THEN_CLOSE = "<close>";
+  /** Stands for the request when a client starts a TLS handshake. */
+  static final String HANDSHAKE = "<handshake>";
+
+  final List<String> requests = new CopyOnWriteArrayList<>();
+  final List<Socket> connections = new CopyOnWriteArrayList<>();
+
+  private final ServerSocket server;
+  private final UnaryOperator<String> script;
+
+  MockNode(UnaryOperator<String> script) throws IOException {
+    this("127.0.0.1", 0, script);
+  }
+
+  MockNode(String address, int port, UnaryOperator<String> script) throws IOException {
+    this.script = script;
+    server = new ServerSocket(port, 50, InetAddress.getByName(address));
+    Checks.THREADS.submit(() -> {
+      while (true) {
+        Socket connection = server.accept();
+        connections.add(connection);
+        Checks.THREADS.submit(() -> serve(connection));
+      }
+    });
+  }
+
+  static String response(int status, String body) {
+    return "HTTP/1.1 " + status + " X\r\nContent-Length: " + body.length() + "\r\n\r\n" + body;
+  }
+
+  int port() {
+    return server.getLocalPort();
+  }
+
+  String url() {
+    return "http://127.0.0.1:" + port();
+  }
+
+  @Override
+  public void close() throws IOException {
+    server.close();
+    for (Socket connection : connections) {
+      connection.close();
+    }
+  }
+
+  private Void serve(Socket connection) throws IOException {
+    try (connection) {
+      InputStream in = connection.getInputStream();
+      for (String request = read(in); request != null; request = read(in)) {
+        requests.add(request);
+        String response = script.apply(request);
+        connection.getOutputStream().write(response.replace(THEN_CLOSE, "").getBytes(ISO_8859_1));
+        if (response.endsWith(THEN_CLOSE)) {
+          break;
+        }
+      }
+    }
+    return null;
+  }
+
+  private static String read(InputStream in) throws IOException {
+    StringBuilder head = new StringBuilder();
+    for (int next = in.read(); next >= 0; next = in.read()) {
+      if (next == 0x16) {
+        byte[] header = in.readNBytes(4);
+        in.readNBytes((header[2] & 0xff) << 8 | header[3] & 0xff);
+        return HANDSHAKE;
+      } else if (head.append((char) next).indexOf("\r\n\r\n") >= 0) {
+        return head.toString();
+      }
+    }
+    return null;
+  }
+}

@@ -1,0 +1,71 @@
+/** Runs the Java client inside Spring and Tomcat, from Debian's packages. Skipped if they or the JDK are missing. */
+import { copyFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { type RunningProcess, startFile } from "../../cli/process.ts";
+import { Cluster } from "../../support/cluster.ts";
+import { root } from "../../support/root.ts";
+import { buildJar, compileJava, javaSkipReason, javaSourcesIn, quickStart } from "./java.ts";
+
+const debianJar = (name: string): string => `/usr/share/java/${name}.jar`;
+const spring = ["aop", "beans", "context", "core", "expression"].map((part) => debianJar(`spring3-${part}`));
+const libraries = [
+  ...spring,
+  ...["commons-logging", "tomcat10-embed-core", "tomcat10-annotations-api"].map(debianJar),
+];
+const recipe = join(root, "docs/examples/ScheduledReport.java");
+
+const missing = libraries.find((jar) => !existsSync(jar));
+const skipReason = javaSkipReason() ?? (missing === undefined ? undefined : `${missing} is missing`);
+if (skipReason !== undefined) console.warn(`Skipping the Spring and Tomcat tests: ${skipReason}`);
+
+let cluster: Cluster;
+let classPath: readonly string[];
+
+function java(paths: readonly string[], ...args: readonly string[]): RunningProcess {
+  const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join() };
+  return startFile("java", [...quickStart, "-cp", paths.join(delimiter), ...args], { environment });
+}
+
+it("the Java manual shows the Spring recipe that is tested", () => {
+  const source = readFileSync(recipe, "utf8");
+
+  expect(readFileSync(join(root, "docs/reference/java.md"), "utf8")).toContain(
+    source.slice(source.indexOf("@Component")),
+  );
+});
+
+describe.skipIf(skipReason !== undefined)("the Java client in a host", () => {
+  beforeAll(async () => {
+    const sources = [recipe, ...javaSourcesIn(join(root, "test/interop/java/hosts"))];
+    classPath = compileJava(sources, libraries).split(delimiter);
+    cluster = await Cluster.create({ size: 1 });
+    for (const node of cluster.nodes) node.start();
+    await cluster.leader();
+  }, 120_000);
+
+  afterAll(() => cluster.destroy());
+
+  it("keeps the lock of a scheduled job through Spring's shutdown, until the job has stopped", async () => {
+    const app = java(classPath, "SpringApp");
+    await app.waitForOutput("stdout", /running as \[billing/);
+
+    app.child.kill("SIGTERM");
+
+    expect((await app.ended).stdout).toContain("stopping as [billing");
+    const lock = await fetch(`${cluster.urls[0]}/v1/locks/nightly-report`);
+    expect(await lock.json()).toMatchObject({ state: "free" });
+  }, 60_000);
+
+  it("lets Tomcat collect the class loader of an undeployed application", async () => {
+    const [classes = ""] = classPath;
+    const app = join(cluster.directory, "webapp");
+    for (const folder of ["lib", "classes"]) mkdirSync(join(app, "WEB-INF", folder), { recursive: true });
+    copyFileSync(buildJar(), join(app, "WEB-INF/lib/holdfast.jar"));
+    copyFileSync(join(classes, "LockingFilter.class"), join(app, "WEB-INF/classes/LockingFilter.class"));
+
+    const { stdout, stderr } = await java([classes, ...libraries], "TomcatHost", app).ended;
+
+    expect(stdout, stderr).toBe("locked by ParallelWebappClassLoader\ncollected: true\n");
+  }, 60_000);
+});

@@ -1,0 +1,48 @@
+import com.example.holdfast.Hold;
+import com.example.holdfast.Holdfast;
+import com.example.holdfast.Job;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import org.springframework.context.annotation.AnnotationConfigApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.scheduling.annotation.ScheduledAnnotationBeanPostProcessor;
+
+/** Runs the manual's recipe every second. Its job lasts until shutdown, and then reports who holds its lock. */
+final class SpringApp {
+  private static final Holdfast OBSERVER = Holdfast.create();
+
+  @Bean
+  Holdfast holdfast() {
+    return Holdfast.builder().label("billing").build();
+  }
+
+  @Bean
+  Job<Exception> report() {
+    return SpringApp::runUntilLost;
+  }
+
+  public static void main(String[] args) throws InterruptedException {
+    System.setProperty("report.cron", "* * * * * *");
+    new AnnotationConfigApplicationContext(
+        SpringApp.class, ScheduledReport.class, ScheduledAnnotationBeanPostProcessor.class).registerShutdownHook();
+    new CountDownLatch(1).await();
+  }
+
+  private static void runUntilLost(Hold hold) {
+    System.out.println("running as " + holders());
+    hold.lost().join();
+    System.out.println("stopping as " + holders());
+  }
+
+  /** Reads on another thread, because both Spring and the loss interrupt the job's. */
+  private static String holders() {
+    return CompletableFuture.supplyAsync(() -> {
+      try {
+        Thread.sleep(200); // Lets a premature release arrive first.
+        return OBSERVER.holders("nightly-report").toString();
+      } catch (InterruptedException e) {
+        throw new IllegalStateException(e);
+      }
+    }).join();
+  }
+}
