@@ -18,6 +18,7 @@ import com.example.holdfast.LockEvent;
 import com.example.holdfast.LockLostException;
 import com.example.holdfast.LockRequest;
 import com.example.holdfast.NotAcquiredException;
+import com.example.holdfast.NotRecordedException;
 import com.example.holdfast.Resource;
 import com.example.holdfast.Revocation;
 import com.example.holdfast.UnavailableException;
@@ -297,6 +298,14 @@ final class ClientChecks {
       Holdfast own = cluster.client();
       expectThrows(LockLostException.class, () -> own.once(request, "monday", hold -> own.close()));
       expect(true, client.once(request, "monday", hold -> {}));
+    });
+    test("a job that succeeds under a valid hold, but cannot be recorded, has its own error", () -> {
+      String name = uniqueName();
+      try (Holdfast own = builder().ttl(Duration.ofMinutes(3)).build()) { // No renewal reports the revoke first.
+        Exception error = expectThrows(
+            NotRecordedException.class, () -> own.once(LockRequest.of(name), "monday", hold -> cluster.revoke(name)));
+        expect(LockLostException.class, error.getCause().getClass());
+      }
     });
     test("a job that ends with a pending interrupt is still recorded", () -> {
       LockRequest request = LockRequest.of(uniqueName());

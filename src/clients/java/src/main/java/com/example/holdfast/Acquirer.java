@@ -25,37 +25,43 @@ final class Acquirer {
       throw new InterruptedException();
     }
     Events events = createEvents(request);
+    Acquisition call = create(request, ownership);
     try {
-      Acquisition call = start(request, ownership);
+      start(call);
       awaitOrCancel(call, events);
       return holdOf(call, request, events);
     } catch (Error e) {
-      throw abandon(e);
+      throw abandon(call, e);
     }
   }
 
   Hold acquireUninterruptibly(LockRequest request, Ownership ownership) {
     Events events = createEvents(request);
+    Acquisition call = create(request, ownership);
     try {
-      Acquisition call = start(request, ownership);
+      start(call);
       events.waiting(Threads.awaitUninterruptibly(call.queued));
       return holdOf(call, request, events);
     } catch (Error e) {
-      throw abandon(e);
+      throw abandon(call, e);
     }
   }
 
   CompletableFuture<Hold> acquireAsync(LockRequest request) {
     Events events = createEvents(request);
     AcquireFuture<Hold> future = new AcquireFuture<>();
-    // The failure may be that of the callback that would have completed the future.
-    Recovery.Participant caller = why -> threads.callBack(() -> {
-      events.failed(why);
-      future.fail(why);
-    });
+    Acquisition call = create(request, Ownership.NONE);
+    Recovery.Participant caller = why -> {
+      if (call.result.isDone()) { // The failure may be that of the callback that would have completed the future.
+        threads.callBack(() -> {
+          events.failed(why);
+          future.fail(why);
+        });
+      }
+    };
     try {
+      start(call);
       threads.recovery.add(caller);
-      Acquisition call = start(request, Ownership.NONE);
       threads.when(future, hold -> {
         threads.recovery.remove(caller);
         if (!call.result.isDone()) {
@@ -68,7 +74,7 @@ final class Acquirer {
       }));
       return future;
     } catch (Error e) {
-      throw abandon(e);
+      throw abandon(call, e);
     }
   }
 
@@ -76,11 +82,13 @@ final class Acquirer {
     return new Events(listeners.get(), waitFailedListener, request);
   }
 
-  private Acquisition start(LockRequest request, Ownership ownership) {
-    Acquisition call = new Acquisition(sessions, request, ownership, ownership == Ownership.NONE ? null : owners.get());
+  private Acquisition create(LockRequest request, Ownership ownership) {
+    return new Acquisition(sessions, request, ownership, ownership == Ownership.NONE ? null : owners.get());
+  }
+
+  private void start(Acquisition call) {
     threads.recovery.add(call);
     threads.execute(call::start);
-    return call;
   }
 
   private void awaitOrCancel(Acquisition call, Events events) throws InterruptedException {
@@ -119,7 +127,8 @@ final class Acquirer {
   }
 
   /** The caller will never close a grant, so the session must not keep renewing it. */
-  private Error abandon(Error cause) {
+  private Error abandon(Acquisition call, Error cause) {
+    call.isAbandoned = true;
     threads.fail(cause);
     return cause;
   }

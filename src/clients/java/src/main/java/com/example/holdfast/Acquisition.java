@@ -25,6 +25,8 @@ final class Acquisition implements Recovery.Participant {
   /** Completes when the call has ended: with the granted claim, or with null after {@link #failure} was set. */
   final CompletableFuture<Claim> result = new CompletableFuture<>();
   HoldfastException failure;
+  /** The caller has failed, and will not close a grant. */
+  volatile boolean isAbandoned;
 
   private final Sessions client;
   private final NamedHolder named;
@@ -38,6 +40,7 @@ final class Acquisition implements Recovery.Participant {
   /** The wait of one claim, at most what the API allows. A call that waits longer sends another claim. */
   private long claimWaitMs;
   private Json blocked;
+  private boolean isStarted;
   private Scope scope;
   /** The current claim, its requests, and when it was sent. */
   private Claim claim;
@@ -56,6 +59,7 @@ final class Acquisition implements Recovery.Participant {
   }
 
   void start() {
+    isStarted = true;
     if (result.isDone()) {
       return;
     }
@@ -80,6 +84,9 @@ final class Acquisition implements Recovery.Participant {
 
   @Override
   public void abort(HoldfastException why) {
+    if (!isStarted && !isAbandoned) { // The failure did not affect this call.
+      return;
+    }
     if (!result.isDone()) {
       failure = why;
     }

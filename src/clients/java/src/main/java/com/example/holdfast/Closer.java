@@ -37,6 +37,7 @@ final class Closer {
       ended.countDown();
       if (isLast) {
         finish(Sessions::delete);
+        cluster.threads.awaitExit();
       }
     }
   }
@@ -69,6 +70,9 @@ final class Closer {
       isDeferred = !isIdle;
     }
     finish(isIdle ? Sessions::delete : Sessions::withdrawals);
+    if (isIdle) {
+      cluster.threads.awaitExit();
+    }
   }
 
   /** Pauses between retries. Throws as soon as the client is closed. */

@@ -11,6 +11,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
@@ -21,7 +22,7 @@ import java.util.function.Function;
 final class Threads {
   static final System.Logger LOG = System.getLogger("com.example.holdfast");
 
-  /** Limits how long {@link #close} waits for a thread that is blocked in a callback or a name lookup. */
+  /** Limits how long {@link #awaitExit} waits for a thread that is blocked in a callback or a name lookup. */
   private static final long EXIT_MS = 1_000;
 
   final Recovery recovery = new Recovery();
@@ -61,10 +62,18 @@ final class Threads {
   /** Runs a task on the loop that completes the result. After an internal failure, the fallback completes it. */
   <T> CompletableFuture<T> call(Function<HoldfastException, T> fallback, Consumer<CompletableFuture<T>> task) {
     CompletableFuture<T> result = new CompletableFuture<>();
-    Recovery.Participant caller = why -> result.complete(fallback.apply(why));
+    AtomicBoolean isStarted = new AtomicBoolean();
+    Recovery.Participant caller = why -> {
+      if (isStarted.get()) {
+        result.complete(fallback.apply(why));
+      }
+    };
     result.whenComplete((value, canceled) -> recovery.remove(caller));
     recovery.add(caller);
-    execute(() -> task.accept(result));
+    execute(() -> {
+      isStarted.set(true);
+      task.accept(result);
+    });
     return result;
   }
 
@@ -109,7 +118,7 @@ final class Threads {
     }
   }
 
-  /** Returns a daemon thread, not yet started, for which {@link #close} waits. */
+  /** Returns a daemon thread, not yet started, for which {@link #awaitExit} waits. */
   Thread create(String name, Runnable task) {
     Thread thread = new Thread(null, task, name, 0, false);
     thread.setDaemon(true);
@@ -119,10 +128,13 @@ final class Threads {
     return thread;
   }
 
-  /** Waits for the threads to exit. A later task, such as closing a lost hold, gets a thread that exits with it. */
+  /** Lets idle threads exit. A later task, such as closing a lost hold, gets a thread that exits with it. */
   void close() {
     workers.setKeepAliveTime(1, TimeUnit.NANOSECONDS);
     loop.stopLingering();
+  }
+
+  void awaitExit() {
     if (isOwn(Thread.currentThread())) { // The others may be waiting for this one.
       return;
     }

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.lang.System.Logger.Level;
 import java.nio.file.Path;
 import java.util.Objects;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
 import java.util.regex.Pattern;
@@ -55,7 +56,9 @@ final class Token {
     if (supplier == null) {
       return get();
     }
-    supplying.lock();
+    if (!awaitTurn()) {
+      return last;
+    }
     try {
       if (Objects.equals(last, rejected)) { // Otherwise a concurrent request has replaced it.
         last = check(supplier.get(), "The supplied token");
@@ -66,6 +69,15 @@ final class Token {
       supplying.unlock();
     }
     return last;
+  }
+
+  /** The limit keeps workers from piling up behind a supplier that hangs. */
+  private boolean awaitTurn() {
+    try {
+      return supplying.tryLock(Transport.ATTEMPT_MS, TimeUnit.MILLISECONDS);
+    } catch (InterruptedException e) {
+      return false;
+    }
   }
 
   private String readFile() throws IOException {
