@@ -1,15 +1,23 @@
 import com.example.holdfast.DeadlockException;
 import com.example.holdfast.Hold;
+import com.example.holdfast.Holder;
 import com.example.holdfast.Holdfast;
+import com.example.holdfast.Job;
 import com.example.holdfast.JsonLines;
 import com.example.holdfast.Leader;
 import com.example.holdfast.LockLostException;
 import com.example.holdfast.LockRequest;
 import com.example.holdfast.NotAcquiredException;
+import com.example.holdfast.NotRecordedException;
 import com.example.holdfast.Resource;
+import com.example.holdfast.Revocation;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.lang.reflect.Field;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -19,15 +27,19 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.LongSupplier;
+import java.util.function.UnaryOperator;
 
 /** The conformance driver for the Java client. The protocol is in test/conformance/README.md. */
 final class JavaDriver {
   private static final String FEATURES = "shared permits slots several notes once named max-hold elections changes "
-      + "deadlock cancel check crowd position failover tls invalid clock";
+      + "deadlock cancel check crowd position failover tls invalid clock callbacks break inspect supplier";
 
   private static final Map<Object, JavaDriver> CALLS = new ConcurrentHashMap<>();
   private static volatile Holdfast client;
+  private static volatile boolean isBroken;
 
   private final Map<?, ?> request;
   /** Completed by `resume`, or by the `release` of an election. */
@@ -87,6 +99,22 @@ final class JavaDriver {
           resumed.join();
           return client.withLock(LockRequest.of(string("inner")), inner -> Map.of());
         });
+      case "work":
+        work();
+        return Map.of();
+      case "close":
+        client.close();
+        return Map.of();
+      case "holders":
+        return Map.of("labels", List.of(client.holders(string("name")).stream().map(Holder::label).toArray()));
+      case "revocation":
+        return Collections.singletonMap("reason", target.hold.join().revocation().map(Revocation::reason).orElse(null));
+      case "break":
+        breakClientThreads();
+        return Map.of();
+      case "mend":
+        isBroken = false;
+        return Map.of();
       case "resume":
         target.resumed.complete(null);
         return Map.of();
@@ -110,27 +138,73 @@ final class JavaDriver {
         client.changes(string("prefix"), 0, change -> emit(Map.of("event", "change", "state", change.state())));
         return null;
       case "set-clock":
-        shiftWallClock(((Number) request.get("byMs")).longValue());
+        long byMs = ((Number) request.get("byMs")).longValue();
+        replaceWallClock(before -> () -> before.getAsLong() + byMs);
         return Map.of();
       default:
         throw new IllegalArgumentException("unknown operation " + string("op"));
     }
   }
 
-  private static void shiftWallClock(long byMs) throws ReflectiveOperationException {
+  private void work() throws Exception {
+    Job<RuntimeException> job = held -> {
+      held.lost().thenRun(() -> emit(Map.of("event", "signaled")));
+      if (request.containsKey("closes")) {
+        client.close();
+      }
+      emit(Map.of("event", "working"));
+      resumed.join();
+    };
+    LockRequest wanted = LockRequest.of(string("name"));
+    if (string("via").equals("elect")) {
+      client.elect(string("name"), "value", job);
+    } else if (string("via").equals("once")) {
+      client.once(wanted, "k", job);
+    } else {
+      client.withLock(wanted, held -> {
+        job.run(held);
+        return null;
+      });
+    }
+  }
+
+  /** The client's threads read the clock throughout, so this fails them at arbitrary points, as a full heap does. */
+  private static void breakClientThreads() throws ReflectiveOperationException {
+    isBroken = true;
+    replaceWallClock(before -> () -> {
+      if (isBroken && Thread.currentThread().getName().startsWith("holdfast-")) {
+        throw new OutOfMemoryError("simulated");
+      }
+      return before.getAsLong();
+    });
+  }
+
+  private static void replaceWallClock(UnaryOperator<LongSupplier> change) throws ReflectiveOperationException {
     Class<?> clock = Class.forName("com.example.holdfast.Clock");
     Field wallMs = clock.getDeclaredField("wallMs");
     wallMs.setAccessible(true);
     synchronized (clock) {
-      LongSupplier before = (LongSupplier) wallMs.get(null);
-      wallMs.set(null, (LongSupplier) () -> before.getAsLong() + byMs);
+      wallMs.set(null, change.apply((LongSupplier) wallMs.get(null)));
     }
   }
 
   private Map<String, ?> open() {
-    var builder = Holdfast.builder().ttl(duration("ttlMs")).timeout(Duration.ofSeconds(30));
+    var builder = Holdfast.builder().ttl(duration("ttlMs"))
+        .timeout(request.containsKey("timeoutMs") ? duration("timeoutMs") : Duration.ofSeconds(30))
+        .waitFailedListener(wait -> JsonLines.write(Map.of("event", "wait-failed", "name", wait.name())));
+    if (request.containsKey("tokenFile")) {
+      builder.tokenSupplier(this::readToken);
+    }
     client = (request.containsKey("as") ? builder.as(string("as")) : builder).build();
     return Map.of("features", List.of(FEATURES.split(" ")));
+  }
+
+  private String readToken() {
+    try {
+      return Files.readString(Path.of(string("tokenFile")));
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
   }
 
   private Map<String, ?> acquire() {
@@ -143,7 +217,13 @@ final class JavaDriver {
     if (request.containsKey("maxHoldMs")) {
       wanted = wanted.maxHold(duration("maxHoldMs"));
     }
+    if (request.containsKey("exits")) {
+      exitAfter(wanted);
+    }
     hold = client.acquireAsync(wanted);
+    if (request.containsKey("deadlineMs")) {
+      hold.orTimeout(duration("deadlineMs").toMillis(), TimeUnit.MILLISECONDS);
+    }
     hold.whenComplete((held, error) -> {
       if (error != null) {
         fail(error);
@@ -153,6 +233,20 @@ final class JavaDriver {
       held.lost().thenRun(() -> emit(Map.of("event", "lost")));
     });
     return null;
+  }
+
+  /** Uses the blocking call, which an interrupt cancels: a future fails before its claim is withdrawn. */
+  private void exitAfter(LockRequest wanted) {
+    if (request.containsKey("deadlineMs")) {
+      CompletableFuture.delayedExecutor(duration("deadlineMs").toMillis(), TimeUnit.MILLISECONDS)
+          .execute(Thread.currentThread()::interrupt);
+    }
+    try {
+      client.acquire(wanted);
+    } catch (InterruptedException | RuntimeException e) {
+      Runtime.getRuntime().halt(1);
+    }
+    throw new IllegalStateException("The call was expected to fail.");
   }
 
   private Resource resource(Map<?, ?> fields) {
@@ -186,8 +280,10 @@ final class JavaDriver {
       return "not-acquired";
     } else if (error instanceof LockLostException) {
       return "lost";
+    } else if (error instanceof NotRecordedException) {
+      return "not-recorded";
     }
-    return error instanceof CancellationException ? "cancelled" : "other";
+    return error instanceof CancellationException || error instanceof TimeoutException ? "cancelled" : "other";
   }
 
   private void emit(Map<String, ?> fields) {
