@@ -53,11 +53,7 @@ export async function createZooKeeperBridge(options: ZooKeeperBridgeOptions): Pr
   // If all sessions are connected here, the feed mostly repeats this bridge's own commits.
   const feed = new Feed(requests, tree, () => tree.sessions.size > connections.size);
   const committer = new Committer(tree, new Store(redis));
-  const claimLock = (parent: string, leaving?: string): void => {
-    for (const contender of leadersOf(tree, parent, leaving))
-      connections.get(tree.nodes.get(contender.path)?.owner ?? 0)?.locks.maybeClaim(contender);
-  };
-  const bridge: BridgeContext = { requests, tree, feed, committer, watches: new Watches(), claimLock, log };
+  const bridge: BridgeContext = { requests, tree, feed, committer, watches: new Watches(), log };
   signal.addEventListener("abort", () => {
     host.close?.();
     redis.close();
@@ -77,15 +73,17 @@ export async function createZooKeeperBridge(options: ZooKeeperBridgeOptions): Pr
 }
 
 function dispatch(
-  { watches, claimLock }: BridgeContext,
+  { tree, watches }: BridgeContext,
   connections: ReadonlyMap<number, Connection>,
   { events, sessions, deleted }: TreeChange,
 ): void {
   for (const sessionId of sessions) connections.get(sessionId)?.closeIfReplaced();
   // Releases come first, so that the next contender finds the lock free.
-  for (const { path, owner } of deleted) connections.get(owner)?.locks.maybeRelease(path);
+  for (const owner of new Set(deleted.map(({ owner }) => owner)))
+    connections.get(owner)?.locks.releaseUnneeded();
   for (const parent of new Set(events.flatMap(({ path }) => contenderAt(path)?.parent ?? [])))
-    claimLock(parent);
+    for (const contender of leadersOf(tree, parent))
+      connections.get(tree.nodes.get(contender.path)?.owner ?? 0)?.locks.maybeClaim(contender);
   for (const event of events) watches.fire(event);
 }
 

@@ -40,6 +40,8 @@ export class Connection implements Watcher {
   /** The lock whose contender the previous request has deleted, if any. */
   #leftLock: string | undefined;
   #leaseTimer: NodeJS.Timeout | undefined;
+  #inheritTimer: NodeJS.Timeout | undefined;
+  #isStopped = false;
 
   constructor(bridge: BridgeContext, socket: Socket, handshake: Handshake) {
     this.#bridge = bridge;
@@ -47,6 +49,7 @@ export class Connection implements Watcher {
     this.#handshake = handshake;
     this.#lease = new Lease(bridge.requests, handshake);
     this.locks = new RecipeLocks(bridge.tree, this.#lease, {
+      isCurrent: () => this.#isCurrent,
       rivalLeft: (path) => this.#announceRivalLeft(path),
       failed: (error) => this.#fail(error),
     });
@@ -62,6 +65,8 @@ export class Connection implements Watcher {
   async open(): Promise<boolean> {
     const lease = this.#lease;
     const number = this.#handshake.sessionId === 0 ? await this.#openSession() : await this.#moveSession();
+    this.#number = number ?? 0;
+    if (this.#number > 1) await this.locks.inherit();
     // Opening may have taken much of the lease.
     await lease.touch();
     if (number === undefined || lease.isLost) {
@@ -69,7 +74,6 @@ export class Connection implements Watcher {
       await lease.close();
       return false;
     }
-    this.#number = number;
     return true;
   }
 
@@ -80,19 +84,22 @@ export class Connection implements Watcher {
     connections.set(this.sessionId, this);
     this.#socket.write(encodeHandshake(this.#lease));
     this.locks.resume();
+    if (this.#number > 1) this.#keepInheriting();
     this.#closeIfExpired();
   }
 
   /** Must be called when the socket has closed. The session lives on until it expires. */
   stop(): void {
+    this.#isStopped = true;
     clearTimeout(this.#leaseTimer);
+    clearTimeout(this.#inheritTimer);
     this.locks.stop();
     this.#bridge.watches.removeAll(this);
   }
 
   /** Closes the connection if its session has ended or moved to another one. */
   closeIfReplaced(): void {
-    if (!this.#isClosing && this.#bridge.tree.sessions.get(this.sessionId) !== this.#number) this.#close();
+    if (!this.#isClosing && !this.#isCurrent) this.#close();
   }
 
   notify(event: NodeEvent): void {
@@ -129,20 +136,16 @@ export class Connection implements Watcher {
   }
 
   #write(request: WriteRequest): Promise<ResponseBody | Rejection> {
-    const { committer, tree, claimLock } = this.#bridge;
+    const { committer, tree } = this.#bridge;
     const result = committer.submit(
       (draft) => write(draft, this.#writer, request),
       () => joinsQueue(tree, request),
     );
-    const isUnlock = request.kind === "delete" && request.version === -1;
-    if (!isUnlock || !this.locks.maybeReleaseEarly(request.path)) return result.catch(onlyRejection);
-    // The release and the next claim are replicated together with the delete.
-    claimLock(parentOf(request.path), request.path);
-    return result.catch((error: unknown) => {
-      // The node has outlived its claim. Close the connection, so that the next one claims the lock again.
-      if (tree.nodes.has(request.path)) throw error;
-      return onlyRejection(error);
-    });
+    return result.catch(onlyRejection);
+  }
+
+  get #isCurrent(): boolean {
+    return this.#bridge.tree.sessions.get(this.sessionId) === this.#number;
   }
 
   get #writer(): Writer {
@@ -158,9 +161,7 @@ export class Connection implements Watcher {
   async #moveSession(): Promise<number | undefined> {
     await this.#lease.touch();
     if (this.#lease.isLost) return undefined;
-    const number = await this.#bridge.committer.submit((draft) => moveSession(draft, this.sessionId));
-    if (number !== undefined) await this.locks.inherit();
-    return number;
+    return this.#bridge.committer.submit((draft) => moveSession(draft, this.sessionId));
   }
 
   async #closeSession(xid: number): Promise<void> {
@@ -239,6 +240,16 @@ export class Connection implements Watcher {
     if (this.locks.virtualNode(path) !== undefined) return;
     this.#bridge.watches.fireFor(this, { kind: "deleted", path });
     this.#bridge.watches.fireFor(this, { kind: "childrenChanged", path: parentOf(path) });
+  }
+
+  /** Finds the claims that earlier connections make late, as often as the client sends pings. */
+  #keepInheriting(): void {
+    if (this.#isStopped) return;
+    this.#inheritTimer = setTimeout(async () => {
+      // The next round retries. If the session has ended, the lease closes the connection.
+      await this.locks.inherit().catch(() => undefined);
+      this.#keepInheriting();
+    }, this.#lease.timeoutMs / 3);
   }
 
   /** Events alone could keep a client connected after its lease has run out. */

@@ -13,38 +13,69 @@ export interface Contender {
   readonly parent: string;
   /** The name of the Holdfast lock. */
   readonly lock: string;
+  /** The part of the name that identifies the recipe, such as `__lock__`. */
+  readonly marker: string;
   readonly number: number;
   readonly isShared: boolean;
+  /** True if nodes that are not locks may well have such a name, so that a persistent one is allowed. */
+  readonly hasCommonName: boolean;
   readonly rivalPath: string;
 }
 
-/** The names that kazoo, Curator and ZooKeeper's documented lock recipe use. */
-const pattern = /^(\/.+)\/[^/]*?(__r?lock__|__WRIT__|__READ__|(?<![^-/])(?:lock|latch)-)(\d{10})$/s;
+/** Captures the parent, a prefix, the marker and the number. docs/guides/migrating.md lists the recipes. */
+const pattern =
+  /^(\/.+)\/([^/]*?)(__r?lock__|__WRIT__|__READ__|(?<![^-/])(?:lock-|latch-|read-|write-|n_)|(?<=\/)x-\d+-)(\d{10})$/s;
+const commonMarker = /^(read-|write-|n_|x-)/;
 
 /** A reader waits only for writers, so its rival has a writer's name. */
-const writerMarkers: Readonly<Record<string, string>> = { __rlock__: "__lock__", __READ__: "__WRIT__" };
+const writerMarkers: Readonly<Record<string, string>> = {
+  __rlock__: "__lock__",
+  __READ__: "__WRIT__",
+  "read-": "write-",
+};
 
 /** Returns undefined for any other node, and if no Holdfast client could take a lock of the parent's name. */
 export function contenderAt(path: string): Contender | undefined {
-  const [, parent, marker, number] = pattern.exec(path) ?? [];
+  const [, parent, prefix, marker, number] = pattern.exec(path) ?? [];
   if (parent === undefined || marker === undefined) return undefined;
   const lock = parent.slice(1);
   if (lockNameErrorOf(lock) !== undefined || pathOfLock(lock) !== undefined) return undefined;
-  const rivalPath = `${parent}/holdfast-${writerMarkers[marker] ?? marker}0000000000`;
-  return { path, parent, lock, number: Number(number), isShared: marker in writerMarkers, rivalPath };
+  const hasCommonName = commonMarker.test(marker);
+  // ZooKeeper's election class and shared locks expect their marker at the start of every name.
+  const isBare = hasCommonName && prefix === "" && !marker.startsWith("x-");
+  const rivalPath = `${parent}/${isBare ? "" : "holdfast-"}${writerMarkers[marker] ?? marker}0000000000`;
+  const isShared = marker in writerMarkers;
+  return { path, parent, lock, marker, number: Number(number), isShared, hasCommonName, rivalPath };
 }
 
 /**
- * Returns the contenders that hold the lock according to their recipe: the first writer, or the readers
- * before it. Only they may claim the Holdfast lock. Any other would hold it while it waits for an earlier
- * contender. `leaving` is the path of a contender to ignore, because it has released the lock.
+ * Returns the contenders that are first according to their recipe: the first writer, or the readers before
+ * it. Only they may claim the Holdfast lock. Any other would hold it while it waits for an earlier contender.
  */
-export function leadersOf(tree: Tree, parent: string, leaving?: string): readonly Contender[] {
-  const paths = Array.from(tree.childrenOf(parent), (name) => `${parent}/${name}`);
-  const contenders = paths.flatMap((path) => (path === leaving ? [] : (contenderAt(path) ?? [])));
-  contenders.sort((a, b) => a.number - b.number);
+export function leadersOf(tree: Tree, parent: string): readonly Contender[] {
+  const contenders = [...tree.childrenOf(parent)].flatMap((name) => contenderAt(`${parent}/${name}`) ?? []);
+  contenders.sort((a, b) => a.number - b.number || Number(a.isShared) - Number(b.isShared));
   const firstWriter = contenders.findIndex(({ isShared }) => !isShared);
   return firstWriter < 0 ? contenders : contenders.slice(0, Math.max(1, firstWriter));
+}
+
+/**
+ * Returns the write lock that a session's new contender may be downgrading. Curator grants the read lock to
+ * the thread that has the write lock, whatever is queued between their nodes. Such a reader therefore gets
+ * the writer's number, which recent versions of Curator choose themselves. Otherwise the bridge could not tell
+ * it from another thread's reader, and keeping the lock for one that waits behind a writer would deadlock.
+ */
+export function downgradedBy(tree: Tree, sessionId: number, reader: Contender): Contender | undefined {
+  if (reader.marker !== "__READ__") return undefined;
+  const [first] = leadersOf(tree, reader.parent);
+  return first?.marker === "__WRIT__" && tree.nodes.get(first.path)?.owner === sessionId ? first : undefined;
+}
+
+/** Curator sorts a listing by number alone, and stably, so a writer must precede the readers of its number. */
+export function inListingOrder(names: Iterable<string>): readonly string[] {
+  const all = [...names];
+  const isReader = (name: string): boolean => name.includes("__READ__");
+  return [...all.filter((name) => !isReader(name)), ...all.filter(isReader)];
 }
 
 /**

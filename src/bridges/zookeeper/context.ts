@@ -11,7 +11,5 @@ export interface BridgeContext {
   readonly feed: Feed;
   readonly committer: Committer;
   readonly watches: Watches;
-  /** Claims a lock for its leading contenders on this bridge, as if the contender `leaving` were gone. */
-  readonly claimLock: (parent: string, leaving?: string) => void;
   readonly log: (text: string) => void;
 }

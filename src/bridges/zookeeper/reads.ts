@@ -1,5 +1,6 @@
 /** ZooKeeper's reads and watch requests. They are served from the replica, each in one synchronous step. */
 import { unreachable } from "../../base/assert.ts";
+import { inListingOrder } from "./contenders.ts";
 import { buffer, string, strings } from "./jute.ts";
 import { checkPathLength } from "./paths.ts";
 import {
@@ -49,8 +50,7 @@ export function read(scope: ReadScope, request: ReadRequest): ResponseBody {
     case "get-children-and-stat": {
       const stat = statOf(scope, path);
       if (request.watch) watches.add(watcher, "children", path);
-      scope.locks.noteListed(path);
-      const names = strings([...scope.locks.rivalsIn(path), ...scope.tree.childrenOf(path)]);
+      const names = strings([...scope.locks.rivalsIn(path), ...inListingOrder(scope.tree.childrenOf(path))]);
       return request.kind === "get-children" ? [names] : [names, stat];
     }
     case "get-acl":

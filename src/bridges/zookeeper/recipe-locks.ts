@@ -1,65 +1,43 @@
 /**
- * The Holdfast claims of one connection's contenders (contenders.ts). A contender claims its lock when it
- * becomes first, and releases it when it deletes its node. Claim IDs derive from the node's czxid, so another
- * bridge finds the same claims when the session moves.
+ * Keeps one connection's claims (claim.ts) in step with its contenders (contenders.ts). The invariant: while a
+ * recipe counts a node as a holder, a held claim covers it, and no claim outlives the nodes that it covers.
+ *
+ * A claim covers its own node and, in a downgrade, the session's readers of the same number. A request can
+ * reach the cluster after its session has moved, so a release must rest on a fact that stays true: the replica
+ * has passed the node's creation, and no longer has a node that needs the claim.
  */
-import type { ClaimView } from "../../api/types.ts";
+import type { ClaimView, HeldClaimView, LockView } from "../../api/types.ts";
 import { expectView } from "../../clients/typescript/errors.ts";
-import { type ClaimResponse, parseClaim } from "../../clients/typescript/responses.ts";
+import { Claim, type ClaimKey, claimIdOf, listLiveClaims, release, waitMs } from "./claim.ts";
 import { type Contender, contenderAt, leadersOf } from "./contenders.ts";
 import type { Lease } from "./lease.ts";
 import { nameOf, parentOf } from "./paths.ts";
-import { Rejection } from "./protocol.ts";
 import { emptyNode, type ZNode } from "./records.ts";
 import type { Tree } from "./tree.ts";
 
-interface Claim {
-  readonly contender: Contender;
-  readonly czxid: number;
-  /** A wait can end before its node does. The next attempt then needs another claim ID. */
-  attempt: number;
-  state:
-    | { readonly kind: "pending" }
-    | { readonly kind: "waiting"; readonly rivalLabel: string }
-    | { readonly kind: "held"; readonly fence: number }
-    | { readonly kind: "released" };
-  /** True once a listing has shown the client that it has the lock. */
-  isReported: boolean;
-  /** Resolves when the state is no longer pending. */
-  decided: Promise<void>;
-}
-
 export interface RecipeLocksHost {
+  /** Returns false if the replica shows that the session has ended or has a later connection. */
+  isCurrent(): boolean;
   /** Called when a contender has got its lock, so that its rival no longer exists. */
   rivalLeft(path: string): void;
   /** Called when the state of a claim is unknown. The client must reconnect. */
   failed(error: unknown): void;
 }
 
-interface ClaimsPage {
-  readonly claims: readonly ClaimView[];
-  readonly revision: number;
-  readonly more?: boolean;
-}
-
-const waitMs = 600_000;
-const pollMs = 10_000;
 /**
  * How long a listing waits for another bridge to release a deleted contender's claim, before it shows a
  * rival.
  */
 const handOffMs = 2_000;
-const claimIdPattern = /^zk\.(\d+)\.(\d+)$/;
-const shownDataBytesMax = 256;
 
 export class RecipeLocks {
   readonly #tree: Tree;
   readonly #lease: Lease;
   readonly #host: RecipeLocksHost;
-  /** By the contender's path. */
-  readonly #claims = new Map<string, Claim>();
-  /** The attempts that an earlier connection has left live, by czxid. */
-  readonly #inherited = new Map<number, number>();
+  /** By the contender's czxid, because a path can be reused. */
+  readonly #claims = new Map<number, Claim>();
+  /** The session's claims are known up to this revision. */
+  #revision = 0;
   #isStopped = false;
 
   constructor(tree: Tree, lease: Lease, host: RecipeLocksHost) {
@@ -68,53 +46,44 @@ export class RecipeLocks {
     this.#host = host;
   }
 
-  /** Finds the claims of the session's earlier connections. Must be followed by `resume`. */
+  /**
+   * Takes over the claims of the session's earlier connections, and releases those that cover no node. Must be
+   * repeated, because an earlier connection's acquire can arrive at any time.
+   */
   async inherit(): Promise<void> {
-    for (let since = 0, hasMore = true; hasMore; ) {
-      const page = expectView<ClaimsPage>(await this.#lease.listClaims(since));
-      for (const { claimId, state } of page.claims) {
-        const [, czxid, attempt] = claimIdPattern.exec(claimId) ?? [];
-        if (czxid !== undefined && state !== "ended") this.#inherited.set(Number(czxid), Number(attempt));
-      }
-      [since, hasMore] = [page.revision, page.more === true];
+    const { claims, revision } = await listLiveClaims(this.#lease, this.#revision);
+    let isComplete = true;
+    for (const { view, ...key } of claims) {
+      const known = this.#claims.get(key.czxid);
+      // A claim that the replica has not reached belongs to a later connection. A later attempt than the known
+      // one is either reached soon, or left behind by a delete.
+      if (key.czxid > this.#tree.zxid || key.attempt > (known?.attempt ?? Infinity)) isComplete = false;
+      else if (known === undefined) await this.#adopt(key, view);
     }
+    if (isComplete) this.#revision = revision;
+    this.releaseUnneeded();
   }
 
   /** Catches up with the changes that happened while the session had no connection. */
   resume(): void {
-    const paths = [...this.#tree.ephemeralsOf(this.#lease.sessionId)];
-    for (const parent of new Set(paths.flatMap((path) => contenderAt(path)?.parent ?? [])))
+    this.releaseUnneeded();
+    for (const parent of new Set(this.#contenders().map(({ parent }) => parent)))
       for (const contender of leadersOf(this.#tree, parent)) this.maybeClaim(contender);
-    // A contender that is not first keeps a claim from an early hand-off. It would soon reuse the claim's ID,
-    // and that acquire could overtake a release.
-    for (const contender of paths.flatMap((path) => contenderAt(path) ?? []))
-      if (this.#inherited.has(this.#tree.nodes.get(contender.path)?.czxid ?? -1)) this.maybeClaim(contender);
-    for (const [czxid, attempt] of this.#inherited) this.#release({ czxid, attempt });
-    this.#inherited.clear();
   }
 
   /** Leaves the claims as they are, for the session's next connection. */
   stop(): void {
     this.#isStopped = true;
+    for (const claim of this.#claims.values()) claim.isAbandoned = true;
   }
 
-  /** Claims the lock for a contender that is first or about to be, if it belongs to this session. */
-  maybeClaim(contender: Contender): void {
+  /** Claims the lock for a contender that is first, if it belongs to this session. */
+  maybeClaim(contender: Contender, attempt = 0): void {
     const node = this.#tree.nodes.get(contender.path);
-    if (node?.owner !== this.#lease.sessionId || this.#claims.has(contender.path)) return;
-    const { czxid } = node;
-    const attempt = this.#inherited.get(czxid) ?? 0;
-    this.#inherited.delete(czxid);
-    const claim: Claim = {
-      contender,
-      czxid,
-      attempt,
-      state: { kind: "pending" },
-      isReported: false,
-      decided: Promise.resolve(),
-    };
-    this.#claims.set(contender.path, claim);
-    claim.decided = this.#acquire(claim);
+    if (!this.#isActive || node?.owner !== this.#lease.sessionId || this.#claims.has(node.czxid)) return;
+    const claim = new Claim(this.#lease, contender, { czxid: node.czxid, attempt }, node.data);
+    this.#claims.set(claim.czxid, claim);
+    claim.decided = claim.acquire(this.#writerOf(contender) === undefined ? handOffMs : 0);
     claim.decided.then(
       () => this.#awaitGrant(claim).catch(this.#host.failed),
       // The next listing reports the error.
@@ -122,33 +91,17 @@ export class RecipeLocks {
     );
   }
 
-  /** Releases the claim of a deleted node, if it has one. */
-  maybeRelease(path: string): void {
-    const claim = this.#claims.get(path);
-    if (claim === undefined) return;
-    this.#claims.delete(path);
-    if (claim.state.kind !== "released") this.#release(claim);
-    if (claim.state.kind === "waiting") this.#host.rivalLeft(claim.contender.rivalPath);
-  }
-
-  /**
-   * Releases a holder's claim before its delete is committed, because a holder that sends a delete has left
-   * its critical section. Returns false for any other contender, because a waiter that has given up may reuse
-   * its node if the delete fails.
-   */
-  maybeReleaseEarly(path: string): boolean {
-    const claim = this.#claims.get(path);
-    if (claim?.state.kind !== "held" || !claim.isReported) return false;
-    claim.state = { kind: "released" };
-    this.#release(claim);
-    return true;
-  }
-
-  /** Must be called when the client is sent the children of `parent`. */
-  noteListed(parent: string): void {
-    for (const claim of this.#claims.values())
-      if (claim.state.kind === "held" && claim.contender.parent === parent)
-        claim.isReported ||= leadersOf(this.#tree, parent).some(({ path }) => path === claim.contender.path);
+  /** Must be called when a node of this session has been deleted. */
+  releaseUnneeded(): void {
+    if (!this.#isActive) return;
+    for (const claim of this.#claims.values()) {
+      if (this.#tree.nodes.get(claim.contender.path)?.czxid === claim.czxid) continue;
+      if (this.#readersOf(claim).length > 0) continue;
+      this.#claims.delete(claim.czxid);
+      claim.isAbandoned = true;
+      release(this.#lease, claim).catch(this.#host.failed);
+      if (claim.state.kind === "waiting") this.#host.rivalLeft(claim.contender.rivalPath);
+    }
   }
 
   /** Returns the claims that must be decided before the client may list `parent`, or any node if omitted. */
@@ -160,85 +113,121 @@ export class RecipeLocks {
 
   /** Returns the names of the rivals that this client sees below `parent`. */
   rivalsIn(parent: string): readonly string[] {
-    const waiting = [...this.#claims.values()].filter(
-      ({ state, contender }) => state.kind === "waiting" && contender.parent === parent,
-    );
-    return [...new Set(waiting.map(({ contender }) => nameOf(contender.rivalPath)))];
+    const blocked = this.#blocked().filter(({ contender }) => contender.parent === parent);
+    return [...new Set(blocked.map(({ contender }) => nameOf(contender.rivalPath)))];
   }
 
   /**
    * Returns a node that only this client sees: a rival, or the `fence` below a contender that has the lock.
    */
   virtualNode(path: string): ZNode | undefined {
-    const held = nameOf(path) === "fence" ? this.#claims.get(parentOf(path))?.state : undefined;
-    if (held?.kind === "held") return { ...emptyNode, data: Buffer.from(String(held.fence)) };
-    for (const { state, contender } of this.#claims.values())
-      if (state.kind === "waiting" && contender.rivalPath === path)
-        return { ...emptyNode, data: Buffer.from(state.rivalLabel) };
-    return undefined;
+    const fence = nameOf(path) === "fence" ? this.#fenceOf(parentOf(path)) : undefined;
+    if (fence !== undefined) return { ...emptyNode, data: Buffer.from(String(fence)) };
+    const state = this.#blocked().find(({ contender }) => contender.rivalPath === path)?.state;
+    return state?.kind === "waiting" ? { ...emptyNode, data: Buffer.from(state.rivalLabel) } : undefined;
   }
 
-  #isCurrent(claim: Claim): boolean {
-    return !this.#isStopped && this.#claims.get(claim.contender.path) === claim;
+  get #isActive(): boolean {
+    return !this.#isStopped && this.#host.isCurrent();
   }
 
-  async #acquire(claim: Claim): Promise<void> {
-    const { path, lock, isShared } = claim.contender;
-    const data = this.#tree.nodes.get(path)?.data?.toString("utf8", 0, shownDataBytesMax) ?? "";
-    const mode = isShared ? "shared" : "exclusive";
-    const terms = { mode, waitMs, pollMs: 0, onDisconnect: "keep", metadata: { node: nameOf(path), data } };
-    while (this.#isCurrent(claim)) {
-      let response = parseClaim(await this.#lease.acquire(lock, { ...terms, claimId: claimIdOf(claim) }));
-      if (isBehindContenders(response)) response = await this.#poll(claim, handOffMs);
-      if (this.#record(claim, response)) return;
-      claim.attempt++;
+  async #adopt(key: ClaimKey, view: ClaimView): Promise<void> {
+    const own = this.#contenders().find(({ path }) => this.#tree.nodes.get(path)?.czxid === key.czxid);
+    if (view.state === "held") {
+      // A holder does not list again, so its claim must count as held before its first request.
+      const contender = own ?? (await this.#findDowngraded(key, view));
+      if (contender !== undefined) {
+        const claim = new Claim(this.#lease, contender, key, undefined);
+        claim.state = { kind: "held", fence: view.fence };
+        return void this.#claims.set(key.czxid, claim);
+      }
     }
+    if (own !== undefined) this.maybeClaim(own, key.attempt);
+    else if (this.#isActive) await release(this.#lease, key);
+  }
+
+  /** Returns the deleted contender of a held claim, if the session has readers that it may cover. */
+  async #findDowngraded(key: ClaimKey, view: HeldClaimView): Promise<Contender | undefined> {
+    const [resource] = view.resources;
+    const lock = resource !== undefined && "lock" in resource ? resource.lock : undefined;
+    const reader = this.#contenders().find((each) => each.isShared && each.lock === lock);
+    if (reader === undefined) return undefined;
+    const { holders } = await this.#lockView(reader);
+    const name = holders.find(({ claimId }) => claimId === claimIdOf(key))?.metadata["node"];
+    return name === undefined ? undefined : contenderAt(`${reader.parent}/${name}`);
   }
 
   async #awaitGrant(claim: Claim): Promise<void> {
     if (claim.state.kind !== "waiting") return;
-    while (claim.state.kind === "waiting" && this.#isCurrent(claim)) {
-      if (!this.#record(claim, await this.#poll(claim, pollMs))) await this.#acquire(claim);
+    while (claim.state.kind === "waiting" && !claim.isAbandoned) {
+      await this.#maybeCompleteDowngrade(claim.contender);
+      await claim.refresh();
     }
-    if (this.#isCurrent(claim)) this.#host.rivalLeft(claim.contender.rivalPath);
+    if (!claim.isAbandoned) this.#host.rivalLeft(claim.contender.rivalPath);
   }
 
-  async #poll(claim: Claim, pollMs: number): Promise<ClaimResponse> {
-    const path = `/v1/claims/${claimIdOf(claim)}?pollMs=${pollMs}`;
-    return parseClaim(await this.#lease.request({ method: "GET", path, pollMs }));
+  /**
+   * Releases a downgraded writer's claim, so that other readers can join, if the cluster will grant the claims
+   * of all its readers in the same step. Behind an exclusive waiter, the readers keep the writer's claim.
+   */
+  async #maybeCompleteDowngrade(reader: Contender): Promise<void> {
+    const writer = this.#writerOf(reader);
+    if (writer === undefined) return;
+    const { queue = [] } = await this.#lockView(reader);
+    const end = queue.findIndex(({ mode }) => mode !== "shared");
+    // A wait that is about to time out could end before the release arrives.
+    const next = queue.slice(0, end < 0 ? undefined : end).filter(({ waitedMs }) => waitedMs < waitMs / 2);
+    const isNext = ({ path }: Contender): boolean => {
+      const claim = this.#claimAt(path);
+      return claim !== undefined && next.some(({ claimId }) => claimId === claimIdOf(claim));
+    };
+    if (this.#isActive && this.#readersOf(writer).every(isNext)) await release(this.#lease, writer);
   }
 
-  /** Updates the claim's state. Returns false if this attempt has ended. */
-  #record(claim: Claim, response: ClaimResponse): boolean {
-    if (response.kind === "held") claim.state = { kind: "held", fence: response.claim.fence };
-    else if (response.kind === "waiting")
-      claim.state = { kind: "waiting", rivalLabel: response.claim.blockedBy[0]?.label ?? "" };
-    else if (
-      response.kind === "rejected" &&
-      !/^(wait-timeout|claim-ended)$/.test(response.problem.code ?? "")
-    ) {
-      const message = `cannot acquire ${claim.contender.lock}: ${response.problem.detail}`;
-      // A session that has ended or lost a hold must reconnect, and then learns that it has expired.
-      if (/^(session-expired|not-found|claim-lost)$/.test(response.problem.code ?? ""))
-        throw new Error(message);
-      throw new Rejection(response.status === 403 ? "noAuth" : "systemError", message);
-    } else return false;
-    return true;
+  /** Returns the waiting claims whose contenders no other claim covers. */
+  #blocked(): readonly Claim[] {
+    return [...this.#claims.values()].filter(
+      ({ state, contender }) => state.kind === "waiting" && this.#writerOf(contender) === undefined,
+    );
   }
 
-  /** Also cancels an acquire that is still in flight, because the cluster remembers the released ID. */
-  #release(claim: Pick<Claim, "czxid" | "attempt">): void {
-    this.#lease
-      .request({ method: "DELETE", path: `/v1/claims/${claimIdOf(claim)}` })
-      .catch(this.#host.failed);
+  #fenceOf(path: string): number | undefined {
+    const contender = this.#tree.nodes.has(path) ? contenderAt(path) : undefined;
+    if (contender === undefined) return undefined;
+    const own = this.#claimAt(path)?.state;
+    const state = own?.kind === "held" ? own : this.#writerOf(contender)?.state;
+    return state?.kind === "held" ? state.fence : undefined;
   }
-}
 
-function isBehindContenders(response: ClaimResponse): boolean {
-  const blockers = response.kind === "waiting" ? response.claim.blockedBy : [];
-  return blockers.length > 0 && blockers.every(({ claimId }) => claimIdPattern.test(claimId));
-}
+  /** Returns the held claim of the writer that `reader` downgrades. */
+  #writerOf(reader: Contender): Claim | undefined {
+    if (!reader.isShared) return undefined;
+    return [...this.#claims.values()].find((claim) => this.#isDowngrade(claim, reader));
+  }
 
-function claimIdOf({ czxid, attempt }: Pick<Claim, "czxid" | "attempt">): string {
-  return `zk.${czxid}.${attempt}`;
+  #readersOf(writer: Claim): readonly Contender[] {
+    if (writer.contender.marker !== "__WRIT__") return [];
+    return this.#contenders().filter((reader) => this.#isDowngrade(writer, reader));
+  }
+
+  #isDowngrade({ contender: writer, state, czxid }: Claim, reader: Contender): boolean {
+    if (writer.marker !== "__WRIT__" || reader.marker !== "__READ__" || state.kind !== "held") return false;
+    if (writer.parent !== reader.parent || writer.number !== reader.number) return false;
+    // The numbers start again if the parent is recreated.
+    const isSameParent = (this.#tree.nodes.get(reader.parent)?.czxid ?? 0) < czxid;
+    return isSameParent && this.#tree.nodes.get(reader.path)?.owner === this.#lease.sessionId;
+  }
+
+  #claimAt(path: string): Claim | undefined {
+    return this.#claims.get(this.#tree.nodes.get(path)?.czxid ?? -1);
+  }
+
+  #contenders(): readonly Contender[] {
+    return [...this.#tree.ephemeralsOf(this.#lease.sessionId)].flatMap((path) => contenderAt(path) ?? []);
+  }
+
+  async #lockView({ lock }: Contender): Promise<LockView> {
+    const path = `/v1/locks/${encodeURIComponent(lock)}`;
+    return expectView<LockView>(await this.#lease.request({ method: "GET", path }));
+  }
 }

@@ -54,15 +54,18 @@ function create(draft: Draft, { sessionId }: Writer, request: CreateRequest): Re
   const parent = existing(draft, parentOf(request.path));
   const pathWith = (number: number): string =>
     isSequential ? request.path + String(number).padStart(10, "0") : request.path;
-  const isContender = isSequential && contenderAt(pathWith(0)) !== undefined;
+  const named = isSequential ? contenderAt(pathWith(0)) : undefined;
+  const contender = isEphemeral || named?.hasCommonName === false ? named : undefined;
   // Number 0 belongs to the rival, which must sort before every contender (contenders.ts).
-  const number = Math.max(parent.creations, isContender ? 1 : 0);
-  const path = pathWith(number);
+  const number = Math.max(parent.creations, contender === undefined ? 0 : 1);
+  const writer = contender && draft.downgradedBy(sessionId, contender);
+  const isDowngrade = writer !== undefined && draft.node(pathWith(writer.number)) === undefined;
+  const path = pathWith(isDowngrade ? writer.number : number);
   if (!isValidPath(path)) throw new Rejection("badArguments");
   checkPathLength(path);
   if (draft.node(path) !== undefined) throw new Rejection("nodeExists");
   if (parent.owner !== 0) throw new Rejection("noChildrenForEphemerals");
-  if (isContender && !isEphemeral)
+  if (contender !== undefined && !isEphemeral)
     throw new Rejection("badArguments", `the lock node ${path} must be ephemeral`);
   checkDataLength(data);
 
