@@ -66,7 +66,10 @@ export async function createZooKeeperBridge(options: ZooKeeperBridgeOptions): Pr
   startReaper(bridge, signal);
 
   tree.listen((change) => dispatch(bridge, connections, change));
-  const server = createServer({ noDelay: true }, (socket) => void serve(bridge, connections, socket, signal));
+  const server = createServer(
+    { noDelay: true, allowHalfOpen: true },
+    (socket) => void serve(bridge, connections, socket, signal),
+  );
   server.maxConnections = connectionsMax;
   signal.addEventListener("abort", () => server.close());
   return server;
@@ -100,7 +103,6 @@ async function serve(
   signal.addEventListener("abort", close);
   socket.on("error", close);
   try {
-    // Nothing more is read while requests are in flight, which bounds the work that one client can queue.
     for await (const chunk of socket.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
       if (connection === undefined && /^ruok\s*$/.test(chunk.toString("latin1")))
         return void socket.end("imok");
@@ -112,8 +114,9 @@ async function serve(
         if (!(await connection.open())) return;
         connection.start(connections);
       }
-      await connection?.handle(messages);
+      await connection?.receive(messages);
     }
+    await connection?.idle();
   } catch (error) {
     if (!socket.destroyed) bridge.log(`${socket.remoteAddress}: ${errorMessageOf(error)}`);
   } finally {

@@ -1,8 +1,7 @@
 /**
- * Runs writes in order. It applies the queued writes to a draft of the replica, and stores them as one
- * commit. If another bridge has committed first, it runs them again once the replica has caught up. A write's
- * result, including a rejection, is reported only after the cluster has confirmed the state that it was
- * computed from.
+ * Applies queued writes (write-queue.ts) to a draft of the replica, and stores them as one commit. If another
+ * bridge has committed first, it runs them again once the replica has caught up. A write's result, including a
+ * rejection, is reported only after the cluster has confirmed the state that it was computed from.
  */
 import { randomUUID } from "node:crypto";
 import { InvariantError, unreachable } from "../../base/assert.ts";
@@ -13,13 +12,25 @@ import { Rejection } from "./protocol.ts";
 import { encodeHead } from "./records.ts";
 import type { Commit, Store } from "./store.ts";
 import type { Tree } from "./tree.ts";
+import { WriteQueue } from "./write-queue.ts";
 
-interface QueuedWrite {
+export interface SubmitOptions {
+  /** The writes of one lane run in order. Default: the lane of the bridge's own writes. */
+  readonly lane?: object;
+  /** While this returns true, the write may be delayed briefly to save a commit. */
+  readonly canLinger?: () => boolean;
+}
+
+interface QueuedWrite extends Required<SubmitOptions> {
   /** Changes the draft, and returns the function that reports the result. */
   readonly run: (draft: Draft) => () => void;
   readonly reject: (error: unknown) => void;
-  readonly canLinger: () => boolean;
   readonly submittedAtMs: number;
+}
+
+interface DraftedWrite {
+  readonly write: QueuedWrite;
+  readonly report: () => void;
 }
 
 /**
@@ -36,8 +47,8 @@ const lingerMsMax = 20;
 export class Committer {
   readonly #tree: Tree;
   readonly #store: Store;
-  /** Bounded by the connections, each of which reads no more requests while it has some in flight. */
-  readonly #queue: QueuedWrite[] = [];
+  /** Bounded by the connections, each of which limits its requests in flight. */
+  readonly #queue = new WriteQueue<QueuedWrite>();
   #isRunning = false;
   #endLinger: (() => void) | undefined;
 
@@ -46,17 +57,21 @@ export class Committer {
     this.#store = store;
   }
 
+  get queueLength(): number {
+    return this.#queue.size;
+  }
+
   /**
    * Rejects with a Rejection if the write had no effect, and with another error if its outcome is unknown.
-   * While `canLinger` returns true, the write may be delayed briefly to save a commit.
    */
-  submit<Result>(write: (draft: Draft) => Result, canLinger = (): boolean => false): Promise<Result> {
+  submit<Result>(write: (draft: Draft) => Result, options: SubmitOptions = {}): Promise<Result> {
+    const { lane = this, canLinger = (): boolean => false } = options;
     return new Promise((resolve, reject) => {
       const run = (draft: Draft): (() => void) => {
         const result = write(draft);
         return () => resolve(result);
       };
-      this.#queue.push({ run, reject, canLinger, submittedAtMs: performance.now() });
+      this.#queue.push({ run, reject, lane, canLinger, submittedAtMs: performance.now() });
       if (!canLinger()) this.#endLinger?.();
       if (!this.#isRunning) void this.#run();
     });
@@ -66,14 +81,14 @@ export class Committer {
     this.#isRunning = true;
     // Lets the other requests of the same network read join the first commit.
     await Promise.resolve();
-    for (let batchMax = writesMax; this.#queue.length > 0; ) {
+    for (let batchMax = writesMax; this.#queue.size > 0; ) {
       if (this.#lingerLeftMs > 0) await this.#linger();
       try {
         batchMax = await this.#commitBatch(batchMax);
       } catch (error) {
         if (error instanceof InvariantError) throw error;
         // Later writes fail too, or they could overtake an earlier one from the same client.
-        for (const { reject } of this.#queue.splice(0)) reject(error);
+        for (const { reject } of this.#queue.clear()) reject(error);
       }
     }
     this.#isRunning = false;
@@ -81,8 +96,12 @@ export class Committer {
 
   /** Counts from the oldest write, so that a commit does not linger again when it is retried. */
   get #lingerLeftMs(): number {
-    const leftMs = (this.#queue[0]?.submittedAtMs ?? 0) + lingerMsMax - performance.now();
-    return leftMs > 0 && this.#queue.every(({ canLinger }) => canLinger()) ? leftMs : 0;
+    let oldestMs = Infinity;
+    for (const { submittedAtMs, canLinger } of this.#queue) {
+      if (!canLinger()) return 0;
+      oldestMs = Math.min(oldestMs, submittedAtMs);
+    }
+    return oldestMs + lingerMsMax - performance.now();
   }
 
   /** Resolves when a queued write is urgent, or has waited for `lingerMsMax`. */
@@ -107,14 +126,15 @@ export class Committer {
    */
   async #commitBatch(batchMax: number): Promise<number> {
     const draft = new Draft(this.#tree);
-    const reports = runWrites(draft, this.#queue.slice(0, batchMax));
+    const batch = runWrites(draft, this.#queue, batchMax);
     const outcome = await this.#storeCommit(this.#commitOf(draft));
     if (outcome === "superseded") return batchMax;
-    if (outcome === "stored") {
-      this.#queue.splice(0, reports.length);
-      for (const report of reports) report();
-    } else if (reports.length === 1) this.#queue.shift()?.reject(outcome);
-    else return Math.ceil(reports.length / 2);
+    if (outcome !== "stored" && batch.length > 1) return Math.ceil(batch.length / 2);
+    for (const { write, report } of batch) {
+      this.#queue.shift(write.lane);
+      if (outcome === "stored") report();
+      else write.reject(outcome);
+    }
     return Math.min(writesMax, 2 * batchMax);
   }
 
@@ -171,18 +191,19 @@ export class Committer {
   }
 }
 
-/** Runs as many writes as fit in the draft, and returns the functions that report their results. */
-function runWrites(draft: Draft, writes: readonly QueuedWrite[]): readonly (() => void)[] {
-  const reports: (() => void)[] = [];
-  for (const { run, reject } of writes) {
-    if (draft.isFull) break;
+/** Runs as many writes as fit in the draft. */
+function runWrites(draft: Draft, queue: WriteQueue<QueuedWrite>, countMax: number): readonly DraftedWrite[] {
+  const batch: DraftedWrite[] = [];
+  const blocked = new Set<object>();
+  for (const write of queue.inTurns(blocked)) {
+    if (draft.isFull || batch.length === countMax) break;
     try {
-      reports.push(run(draft));
+      batch.push({ write, report: write.run(draft) });
     } catch (error) {
-      if (error instanceof NeedsNextCommit) break;
-      if (!(error instanceof Rejection)) throw error;
-      reports.push(() => reject(error));
+      if (error instanceof NeedsNextCommit) blocked.add(write.lane);
+      else if (error instanceof Rejection) batch.push({ write, report: () => write.reject(error) });
+      else throw error;
     }
   }
-  return reports;
+  return batch;
 }

@@ -1,12 +1,13 @@
 /**
- * One client connection: the handshake, and then requests, whose responses keep their order. Consecutive
- * writes are submitted together, and a read waits for the writes before it. If the outcome of a request is
- * unknown, the connection is closed, which ZooKeeper clients report as a connection loss.
+ * One client connection: the handshake, and then requests, whose responses keep their order, except for
+ * pings. Consecutive writes are submitted together, and a read waits for the writes before it. If the outcome
+ * of a request is unknown, the connection is closed, which ZooKeeper clients report as a connection loss.
  */
 import type { Socket } from "node:net";
 import { errorMessageOf } from "../../base/error-message.ts";
 import { contenderAt, joinsQueue } from "./contenders.ts";
 import type { BridgeContext } from "./context.ts";
+import type { Draft } from "./draft.ts";
 import { Lease } from "./lease.ts";
 import { parentOf } from "./paths.ts";
 import {
@@ -17,6 +18,7 @@ import {
   expiredHandshake,
   type Handshake,
   type NodeEvent,
+  type NumberedRequest,
   type ReadRequest,
   Rejection,
   type Request,
@@ -27,6 +29,9 @@ import { read } from "./reads.ts";
 import { RecipeLocks } from "./recipe-locks.ts";
 import type { Watcher } from "./watches.ts";
 import { checkConnection, closeSession, moveSession, openSession, type Writer, write } from "./writes.ts";
+
+/** Beyond this, no more requests are read, which bounds the work that one client can queue. */
+const backlogBytesMax = 256 * 1_024;
 
 export class Connection implements Watcher {
   readonly locks: RecipeLocks;
@@ -42,6 +47,9 @@ export class Connection implements Watcher {
   #leaseTimer: NodeJS.Timeout | undefined;
   #inheritTimer: NodeJS.Timeout | undefined;
   #isStopped = false;
+  /** Resolves when all requests so far have been handled. */
+  #handled: Promise<void> = Promise.resolve();
+  #backlogBytes = 0;
 
   constructor(bridge: BridgeContext, socket: Socket, handshake: Handshake) {
     this.#bridge = bridge;
@@ -111,13 +119,39 @@ export class Connection implements Watcher {
     this.#close();
   }
 
-  /** Handles requests that have arrived together. */
-  async handle(messages: readonly Buffer[]): Promise<void> {
+  /** Accepts requests that have arrived together. Resolves when the connection can take more. */
+  async receive(messages: readonly Buffer[]): Promise<void> {
+    if (messages.length === 0) return;
     const requests = messages.map(decodeRequest);
+    const bytes = messages.reduce((sum, { length }) => sum + length, 0);
+    this.#backlogBytes += bytes;
+    this.#handled = Promise.all([
+      this.#handlePings(requests),
+      this.#handled.then(() => this.#handle(requests)),
+    ])
+      .then(() => void (this.#backlogBytes -= bytes))
+      .catch((error: unknown) => this.#fail(error));
+    if (this.#backlogBytes > backlogBytesMax) await this.#handled;
+  }
+
+  /** Resolves when no request is in flight. */
+  idle(): Promise<void> {
+    return this.#handled;
+  }
+
+  /** Clients match a ping's response by its fixed xid, so it may overtake other responses. */
+  async #handlePings(requests: readonly NumberedRequest[]): Promise<void> {
+    for (const { xid, request } of requests) if (request.kind === "ping") await this.#respond(xid, () => []);
+  }
+
+  async #handle(requests: readonly NumberedRequest[]): Promise<void> {
+    // A write must not follow an earlier one whose outcome is unknown.
+    if (this.#isStopped) return;
     let confirmation: Promise<void> | undefined;
     const confirm = (): Promise<void> => (confirmation ??= this.#bridge.feed.confirm());
     let responded: Promise<unknown> = Promise.resolve();
     for (const { xid, request } of requests) {
+      if (request.kind === "ping") continue;
       const leftLock = this.#leftLock;
       this.#leftLock = request.kind === "delete" ? contenderAt(request.path)?.parent : undefined;
       if (isWrite(request)) {
@@ -126,10 +160,9 @@ export class Connection implements Watcher {
         continue;
       }
       await responded;
-      if (this.#socket.destroyed) return;
+      if (this.#isStopped) return;
       if (request.kind === "close") return this.#closeSession(xid);
-      if (request.kind === "ping") await this.#respond(xid, () => []);
-      else if (request.kind === "unsupported") await this.#respond(xid, () => request.rejection);
+      if (request.kind === "unsupported") await this.#respond(xid, () => request.rejection);
       else await this.#read(xid, request, confirm, leftLock);
     }
     await responded;
@@ -137,11 +170,16 @@ export class Connection implements Watcher {
 
   #write(request: WriteRequest): Promise<ResponseBody | Rejection> {
     const { committer, tree } = this.#bridge;
-    const result = committer.submit(
-      (draft) => write(draft, this.#writer, request),
-      () => joinsQueue(tree, request),
-    );
+    const canLinger = (): boolean => joinsQueue(tree, request);
+    const result = committer.submit((draft) => write(draft, this.#writer, request), {
+      lane: this,
+      canLinger,
+    });
     return result.catch(onlyRejection);
+  }
+
+  #submit<Result>(change: (draft: Draft) => Result): Promise<Result> {
+    return this.#bridge.committer.submit(change, { lane: this });
   }
 
   get #isCurrent(): boolean {
@@ -155,25 +193,24 @@ export class Connection implements Watcher {
   async #openSession(): Promise<number> {
     const label = `ZooKeeper client ${this.#socket.remoteAddress}:${this.#socket.remotePort}`;
     const fence = await this.#lease.open(this.#handshake.timeoutMs, label);
-    return this.#bridge.committer.submit((draft) => openSession(draft, this.sessionId, fence));
+    return this.#submit((draft) => openSession(draft, this.sessionId, fence));
   }
 
   async #moveSession(): Promise<number | undefined> {
     await this.#lease.touch();
     if (this.#lease.isLost) return undefined;
-    return this.#bridge.committer.submit((draft) => moveSession(draft, this.sessionId));
+    return this.#submit((draft) => moveSession(draft, this.sessionId));
   }
 
   async #closeSession(xid: number): Promise<void> {
-    const { committer, tree } = this.#bridge;
     this.#isClosing = true;
-    let isClosed = await committer.submit((draft) => {
+    let isClosed = await this.#submit((draft) => {
       checkConnection(draft, this.#writer);
       return closeSession(draft, this.sessionId);
     });
-    while (!isClosed) isClosed = await committer.submit((draft) => closeSession(draft, this.sessionId));
+    while (!isClosed) isClosed = await this.#submit((draft) => closeSession(draft, this.sessionId));
     await this.#lease.close();
-    this.#socket.end(encodeResponse(xid, tree.zxid, []));
+    this.#socket.end(encodeResponse(xid, this.#bridge.tree.zxid, []));
   }
 
   async #read(
@@ -228,9 +265,9 @@ export class Connection implements Watcher {
     do {
       await Promise.all(pending());
       await this.#lease.touch();
-    } while (pending().length > 0 && !socket.destroyed);
+    } while (pending().length > 0 && !this.#isStopped);
     if (this.#lease.isLost) this.#close();
-    if (socket.destroyed) return;
+    if (this.#isStopped || !socket.writable) return;
     const result = compute();
     if (result instanceof Rejection && result.message !== "") this.#bridge.log(result.message);
     socket.write(encodeResponse(xid, this.#bridge.tree.zxid, result));

@@ -13,6 +13,8 @@ const pathBytesMax = 500;
 export const headPath = "/./head";
 /** While this key exists, only the bridge that it names may commit. */
 export const turnPath = "/./turn";
+/** The turn of a bridge that has waited long. It overrides an ordinary turn. */
+export const urgentTurnPath = "/./urgent-turn";
 export const headLock = `${keyPrefix}/%2E/head`;
 const sessionsPath = "/./sessions/";
 const leasesLock = `${keyPrefix}/%2E/leases/`;

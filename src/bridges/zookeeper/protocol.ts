@@ -93,6 +93,11 @@ export type Request =
   | { readonly kind: "close" }
   | { readonly kind: "unsupported"; readonly rejection: Rejection };
 
+export interface NumberedRequest {
+  readonly xid: number;
+  readonly request: Request;
+}
+
 /** The fields of a successful response, after its header. */
 export type ResponseBody = readonly Buffer[];
 
@@ -114,7 +119,7 @@ export function encodeHandshake({ timeoutMs, sessionId, password }: Handshake): 
 /** The handshake response that tells a client that its session has expired. */
 export const expiredHandshake = encodeHandshake({ timeoutMs: 0, sessionId: 0, password: Buffer.alloc(16) });
 
-export function decodeRequest(message: Buffer): { readonly xid: number; readonly request: Request } {
+export function decodeRequest(message: Buffer): NumberedRequest {
   const reader = new Reader(message);
   return { xid: reader.int(), request: decodeOperation(reader.int(), reader) };
 }
