@@ -196,14 +196,19 @@ const layers: Readonly<Record<string, Layer>> = {
     imports: ["base", "api"],
     packages: ["node:", "ws"],
   },
+  "bridges/common": {
+    pure: false,
+    imports: ["base"],
+    packages: ["node:"],
+  },
   "bridges/opentofu": {
     pure: false,
-    imports: ["api", "base", "clients/typescript"],
+    imports: ["api", "base", "bridges/common", "clients/typescript"],
     packages: ["node:"],
   },
   "bridges/zookeeper": {
     pure: false,
-    imports: ["api", "base", "clients/typescript"],
+    imports: ["api", "base", "bridges/common", "clients/typescript"],
     packages: ["node:"],
   },
   "cli/mcp": {
@@ -221,6 +226,7 @@ const layers: Readonly<Record<string, Layer>> = {
       ...clientInterface,
       "server/config",
       "cli/mcp",
+      "bridges/common/monitor.ts",
       "bridges/opentofu/bridge.ts",
       "bridges/zookeeper/bridge.ts",
       "server/server.ts",

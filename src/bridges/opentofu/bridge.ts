@@ -2,13 +2,16 @@
  * The HTTP server of the OpenTofu bridge. It has no TLS or authentication, so it must listen only on loopback, and
  * it rejects requests from web pages.
  */
-import { createServer, type IncomingMessage, type Server } from "node:http";
+import { createServer, type IncomingMessage } from "node:http";
 import { buffer } from "node:stream/consumers";
+import { encodeLockName } from "../../api/names.ts";
 import { errorMessageOf } from "../../base/error-message.ts";
-import { HoldfastError } from "../../clients/typescript/errors.ts";
+import { expectView, HoldfastError } from "../../clients/typescript/errors.ts";
 import type { Requests } from "../../clients/typescript/requests.ts";
+import { createLimitedLog } from "../common/limited-log.ts";
+import { type Bridge, createReadinessCheck, type Metric } from "../common/monitor.ts";
 import { Backend, type BackendResponse } from "./backend.ts";
-import { parseOperation, Rejection } from "./operation.ts";
+import { lockNameOf, parseOperation, Rejection } from "./operation.ts";
 import { StateFolder } from "./state-folder.ts";
 
 export interface OpenTofuBridgeOptions {
@@ -17,7 +20,7 @@ export interface OpenTofuBridgeOptions {
   readonly requests: Requests;
   /** How long a request to the cluster is retried. */
   readonly timeoutMs: number;
-  /** Receives one line for each rejected or failed request. */
+  /** Receives one line for each rejected or failed request, at a limited rate. */
   log(line: string): void;
 }
 
@@ -25,8 +28,9 @@ const bodyBytesMax = 100_000_000;
 const inFlightBytesMax = 4 * bodyBytesMax;
 const connectionsMax = 256;
 
-/** Returns a server that is not listening yet. */
-export function createOpenTofuBridge({ directory, log, ...cluster }: OpenTofuBridgeOptions): Server {
+export function createOpenTofuBridge({ directory, log: logLine, ...cluster }: OpenTofuBridgeOptions): Bridge {
+  const log = createLimitedLog(logLine);
+  const counts = { requests: 0, rejections: 0, failures: 0 };
   const backend = new Backend({ folder: new StateFolder(directory), ...cluster });
   let inFlightBytes = 0;
   const handle = async (request: IncomingMessage): Promise<BackendResponse> => {
@@ -42,15 +46,30 @@ export function createOpenTofuBridge({ directory, log, ...cluster }: OpenTofuBri
     }
   };
   const server = createServer(async (request, response) => {
+    counts.requests++;
     const { status, body } = await handle(request).catch((error: unknown): BackendResponse => {
       const { status: failed, message, holder } = rejectionOf(error);
+      counts[failed < 500 ? "rejections" : "failures"]++;
       log(`${request.method} ${request.url}: ${failed} ${message}`);
       return { status: failed, body: JSON.stringify({ ...holder, Info: message }) };
     });
     response.writeHead(status).end(body);
   });
   server.maxConnections = connectionsMax;
-  return server;
+  // Any lock will do, if the bridge's token may read it.
+  const probe = { method: "GET", path: `/v1/locks/${encodeLockName(lockNameOf("readyz"))}` } as const;
+  const readiness = createReadinessCheck(async () => expectView(await cluster.requests.request(probe)));
+  const metrics = (): readonly Metric[] => [
+    { name: "requests_total", help: "Requests received.", value: counts.requests },
+    {
+      name: "rejections_total",
+      help: "Requests rejected with a 4xx status, including lock conflicts.",
+      value: counts.rejections,
+    },
+    { name: "failures_total", help: "Requests that failed with a 5xx status.", value: counts.failures },
+    { name: "upload_bytes", help: "Announced size of the requests in flight.", value: inFlightBytes },
+  ];
+  return { server, readiness, metrics };
 }
 
 /** Returns the length of the body. */

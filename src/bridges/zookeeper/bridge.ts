@@ -4,10 +4,12 @@
  * assembles the parts, accepts connections, and passes each change of the replica on to them.
  */
 import { setMaxListeners } from "node:events";
-import { createServer, type Server, type Socket } from "node:net";
+import { createServer, type Socket } from "node:net";
 import { errorMessageOf } from "../../base/error-message.ts";
 import { createConnectedHost } from "../../clients/typescript/connection.ts";
 import { createRequests, learnEveryMs } from "../../clients/typescript/requests.ts";
+import { createLimitedLog } from "../common/limited-log.ts";
+import { type Bridge, createReadinessCheck } from "../common/monitor.ts";
 import { Committer } from "./committer.ts";
 import { Connection } from "./connection.ts";
 import { contenderAt, leadersOf } from "./contenders.ts";
@@ -17,12 +19,20 @@ import { FrameSplitter } from "./jute.ts";
 import { decodeHandshake } from "./protocol.ts";
 import { startReaper } from "./reaper.ts";
 import { RedisClient } from "./redis.ts";
+import { commandIn, metricsOf, runCommand } from "./status.ts";
 import { Store } from "./store.ts";
-import { Tree, type TreeChange } from "./tree.ts";
+import { addTo, removeFrom, Tree, type TreeChange } from "./tree.ts";
 import { Watches } from "./watches.ts";
 import { ensureRoot } from "./writes.ts";
 
-export interface ZooKeeperBridgeOptions {
+export interface ZooKeeperLimits {
+  /** Counts the nodes of all bridges. */
+  readonly nodesMax: number;
+  readonly watchesMax: number;
+  readonly connectionsPerAddressMax: number;
+}
+
+export interface ZooKeeperBridgeOptions extends ZooKeeperLimits {
   /** Node origins. */
   readonly endpoints: readonly string[];
   /** How long a request to the cluster is retried. */
@@ -40,9 +50,10 @@ const handshakeMsMax = 10_000;
 /** ZooKeeper's `jute.maxbuffer`. */
 const requestBytesMax = 0xf_ffff;
 
-/** Loads the nodes from the cluster, and returns a server that is not listening yet. */
-export async function createZooKeeperBridge(options: ZooKeeperBridgeOptions): Promise<Server> {
-  const { signal, log, ...cluster } = options;
+/** Resolves once the nodes have been loaded from the cluster. */
+export async function createZooKeeperBridge(options: ZooKeeperBridgeOptions): Promise<Bridge> {
+  const { signal, log: logLine, nodesMax, watchesMax, connectionsPerAddressMax, ...cluster } = options;
+  const log = createLimitedLog(logLine);
   // Every connection, and every request that waits to retry, listens to the signal.
   setMaxListeners(0, signal);
   const host = createConnectedHost();
@@ -53,7 +64,9 @@ export async function createZooKeeperBridge(options: ZooKeeperBridgeOptions): Pr
   // If all sessions are connected here, the feed mostly repeats this bridge's own commits.
   const feed = new Feed(requests, tree, () => tree.sessions.size > connections.size);
   const committer = new Committer(tree, new Store(redis));
-  const bridge: BridgeContext = { requests, tree, feed, committer, watches: new Watches(), log };
+  const readiness = createReadinessCheck(() => feed.confirm());
+  const [watches, counts] = [new Watches(watchesMax), { rejections: 0 }];
+  const bridge = { requests, tree, feed, committer, watches, connections, nodesMax, readiness, counts, log };
   signal.addEventListener("abort", () => {
     host.close?.();
     redis.close();
@@ -65,19 +78,39 @@ export async function createZooKeeperBridge(options: ZooKeeperBridgeOptions): Pr
   await committer.submit(ensureRoot);
   startReaper(bridge, signal);
 
-  tree.listen((change) => dispatch(bridge, connections, change));
-  const server = createServer(
-    { noDelay: true, allowHalfOpen: true },
-    (socket) => void serve(bridge, connections, socket, signal),
-  );
+  tree.listen((change) => dispatch(bridge, change));
+  const admit = createAdmission(bridge, connectionsPerAddressMax);
+  const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
+    if (admit(socket)) void serve(bridge, socket, signal);
+    else socket.destroy();
+  });
+  server.on("drop", () => {
+    counts.rejections++;
+    log(`rejected a connection: the bridge has ${connectionsMax}`);
+  });
   server.maxConnections = connectionsMax;
   signal.addEventListener("abort", () => server.close());
-  return server;
+  return { server, readiness, metrics: () => metricsOf(bridge) };
+}
+
+/** Returns a function that counts a socket against its address, or returns false if that has too many. */
+function createAdmission({ counts, log }: BridgeContext, countMax: number): (socket: Socket) => boolean {
+  const sockets = new Map<string, Set<Socket>>();
+  return (socket) => {
+    const { remoteAddress: address = "" } = socket;
+    if ((sockets.get(address)?.size ?? 0) >= countMax) {
+      counts.rejections++;
+      log(`rejected a connection: ${address} has ${countMax} (--connections-per-address-max)`);
+      return false;
+    }
+    addTo(sockets, address, socket);
+    socket.on("close", () => removeFrom(sockets, address, socket));
+    return true;
+  };
 }
 
 function dispatch(
-  { tree, watches }: BridgeContext,
-  connections: ReadonlyMap<number, Connection>,
+  { tree, watches, connections }: BridgeContext,
   { events, sessions, deleted }: TreeChange,
 ): void {
   for (const sessionId of sessions) connections.get(sessionId)?.closeIfReplaced();
@@ -90,12 +123,7 @@ function dispatch(
   for (const event of events) watches.fire(event);
 }
 
-async function serve(
-  bridge: BridgeContext,
-  connections: Map<number, Connection>,
-  socket: Socket,
-  signal: AbortSignal,
-): Promise<void> {
+async function serve(bridge: BridgeContext, socket: Socket, signal: AbortSignal): Promise<void> {
   const close = (): void => void socket.destroy();
   const handshakeTimer = setTimeout(close, handshakeMsMax);
   const splitter = new FrameSplitter();
@@ -104,15 +132,15 @@ async function serve(
   socket.on("error", close);
   try {
     for await (const chunk of socket.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-      if (connection === undefined && /^ruok\s*$/.test(chunk.toString("latin1")))
-        return void socket.end("imok");
+      const command = connection === undefined ? commandIn(chunk) : undefined;
+      if (command !== undefined) return void socket.end(await runCommand(bridge, command));
       const messages = splitter.take(chunk, connection === undefined ? handshakeBytesMax : requestBytesMax);
       const handshake = connection === undefined ? messages.shift() : undefined;
       if (handshake !== undefined) {
         clearTimeout(handshakeTimer);
         connection = new Connection(bridge, socket, decodeHandshake(handshake));
         if (!(await connection.open())) return;
-        connection.start(connections);
+        connection.start();
       }
       await connection?.receive(messages);
     }
@@ -123,8 +151,6 @@ async function serve(
     clearTimeout(handshakeTimer);
     signal.removeEventListener("abort", close);
     connection?.stop();
-    if (connection !== undefined && connections.get(connection.sessionId) === connection)
-      connections.delete(connection.sessionId);
     if (socket.writableLength === 0) socket.destroySoon();
     else close();
   }

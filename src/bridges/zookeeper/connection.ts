@@ -85,11 +85,11 @@ export class Connection implements Watcher {
     return true;
   }
 
-  /** Completes the handshake, and joins `connections`, which receive the tree's changes. */
-  start(connections: Map<number, Connection>): void {
+  /** Completes the handshake, and joins the bridge's connections, which receive the tree's changes. */
+  start(): void {
     this.closeIfReplaced();
     if (this.#socket.destroyed) return;
-    connections.set(this.sessionId, this);
+    this.#bridge.connections.set(this.sessionId, this);
     this.#socket.write(encodeHandshake(this.#lease));
     this.locks.resume();
     if (this.#number > 1) this.#keepInheriting();
@@ -102,6 +102,8 @@ export class Connection implements Watcher {
     clearTimeout(this.#leaseTimer);
     clearTimeout(this.#inheritTimer);
     this.locks.stop();
+    const { connections } = this.#bridge;
+    if (connections.get(this.sessionId) === this) connections.delete(this.sessionId);
     this.#bridge.watches.removeAll(this);
   }
 
@@ -169,9 +171,9 @@ export class Connection implements Watcher {
   }
 
   #write(request: WriteRequest): Promise<ResponseBody | Rejection> {
-    const { committer, tree } = this.#bridge;
+    const { committer, tree, nodesMax } = this.#bridge;
     const canLinger = (): boolean => joinsQueue(tree, request);
-    const result = committer.submit((draft) => write(draft, this.#writer, request), {
+    const result = committer.submit((draft) => write(draft, this.#writer, request, nodesMax), {
       lane: this,
       canLinger,
     });
@@ -269,7 +271,10 @@ export class Connection implements Watcher {
     if (this.#lease.isLost) this.#close();
     if (this.#isStopped || !socket.writable) return;
     const result = compute();
-    if (result instanceof Rejection && result.message !== "") this.#bridge.log(result.message);
+    if (result instanceof Rejection && result.message !== "") {
+      this.#bridge.counts.rejections++;
+      this.#bridge.log(result.message);
+    }
     socket.write(encodeResponse(xid, this.#bridge.tree.zxid, result));
   }
 

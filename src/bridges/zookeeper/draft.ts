@@ -25,15 +25,21 @@ export class Draft {
   readonly #written = new Set<string>();
   #bytes = 0;
   #zxid: number;
+  #nodeCount: number;
 
   constructor(tree: Tree) {
     this.#tree = tree;
     this.#zxid = tree.zxid;
+    this.#nodeCount = tree.nodes.size;
   }
 
   /** The zxid of the latest write. */
   get zxid(): number {
     return this.#zxid;
+  }
+
+  get nodeCount(): number {
+    return this.#nodeCount;
   }
 
   get isFull(): boolean {
@@ -104,6 +110,7 @@ export class Draft {
   }
 
   #updateParent(path: string, growth: number, fields: Partial<ZNode>): void {
+    this.#nodeCount += growth;
     this.#growth.set(path, (this.#growth.get(path) ?? 0) + growth);
     const parent = this.node(path);
     // The parent is missing only if its key was deleted by hand.

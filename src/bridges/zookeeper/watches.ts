@@ -26,6 +26,16 @@ export class Watches {
   /** Both maps identify a watch by its kind and path. */
   readonly #watchers = new Map<string, Set<Watcher>>();
   readonly #byWatcher = new Map<Watcher, Set<string>>();
+  readonly #sizeMax: number;
+  #size = 0;
+
+  constructor(sizeMax: number) {
+    this.#sizeMax = sizeMax;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
 
   has(watcher: Watcher, kind: WatchKind, path: string): boolean {
     return this.#byWatcher.get(watcher)?.has(`${kind} ${path}`) === true;
@@ -35,17 +45,22 @@ export class Watches {
     if (this.has(watcher, kind, path)) return;
     if ((this.#byWatcher.get(watcher)?.size ?? 0) >= watchesPerConnectionMax)
       throw new Rejection("systemError", `a connection can have at most ${watchesPerConnectionMax} watches`);
+    if (this.#size >= this.#sizeMax)
+      throw new Rejection("systemError", `rejected a watch: the bridge has ${this.#sizeMax} (--watches-max)`);
+    this.#size++;
     addTo(this.#watchers, `${kind} ${path}`, watcher);
     addTo(this.#byWatcher, watcher, `${kind} ${path}`);
   }
 
   remove(watcher: Watcher, kind: WatchKind, path: string): void {
+    if (this.has(watcher, kind, path)) this.#size--;
     removeFrom(this.#watchers, `${kind} ${path}`, watcher);
     removeFrom(this.#byWatcher, watcher, `${kind} ${path}`);
   }
 
   removeAll(watcher: Watcher): void {
     for (const watch of this.#byWatcher.get(watcher) ?? []) removeFrom(this.#watchers, watch, watcher);
+    this.#size -= this.#byWatcher.get(watcher)?.size ?? 0;
     this.#byWatcher.delete(watcher);
   }
 

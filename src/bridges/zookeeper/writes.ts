@@ -25,12 +25,17 @@ export interface Writer {
 /** Keeps a value within one Redis argument. The cluster's `metadataBytes` is usually the lower limit. */
 const dataBytesMax = 32 * 1_024;
 
-export function write(draft: Draft, writer: Writer, request: WriteRequest): ResponseBody {
+export function write(
+  draft: Draft,
+  writer: Writer,
+  request: WriteRequest,
+  nodesMax = Infinity,
+): ResponseBody {
   checkConnection(draft, writer);
   checkPathLength(request.path);
   switch (request.kind) {
     case "create":
-      return create(draft, writer, request);
+      return create(draft, writer, request, nodesMax);
     case "delete":
       return deleteNode(draft, request.path, request.version);
     case "set-data":
@@ -46,7 +51,7 @@ export function checkConnection(draft: Draft, { sessionId, connection }: Writer)
   if (current !== connection) throw new Rejection(current === 0 ? "sessionExpired" : "sessionMoved");
 }
 
-function create(draft: Draft, { sessionId }: Writer, request: CreateRequest): ResponseBody {
+function create(draft: Draft, { sessionId }: Writer, request: CreateRequest, nodesMax: number): ResponseBody {
   const { data, wantsStat } = request;
   const { isEphemeral, isSequential, isContainer } = modeOf(request.flags);
   checkHasParent(request.path);
@@ -68,6 +73,8 @@ function create(draft: Draft, { sessionId }: Writer, request: CreateRequest): Re
   if (contender !== undefined && !isEphemeral)
     throw new Rejection("badArguments", `the lock node ${path} must be ephemeral`);
   checkDataLength(data);
+  if (draft.nodeCount >= nodesMax)
+    throw new Rejection("systemError", `rejected ${path}: there are ${draft.nodeCount} nodes (--nodes-max)`);
 
   const [zxid, now] = [draft.begin(path), Date.now()];
   const stamps = { czxid: zxid, mzxid: zxid, pzxid: zxid, ctime: now, mtime: now };

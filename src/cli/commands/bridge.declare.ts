@@ -1,6 +1,12 @@
 /** Declares `holdfast bridge`. */
 import type { CommandTable } from "../declare.ts";
-import { integerRange } from "../options.ts";
+import { integerRange, type Options } from "../options.ts";
+
+const monitor: Options = { "--monitor <address>": "serve /readyz and /metrics on this [HOST:]PORT" };
+
+function limit(description: string, byDefault: number): Options[string] {
+  return [description, integerRange(1, 100_000_000), (option) => option.default(byDefault)];
+}
 
 export const bridgeCommands: CommandTable = {
   bridge: {
@@ -13,6 +19,7 @@ export const bridgeCommands: CommandTable = {
     operands: { dir: "existing directory for the state files" },
     options: {
       "--port <port>": ["port on 127.0.0.1", integerRange(1, 65535), (option) => option.default(6811)],
+      ...monitor,
     },
     examples: { "holdfast bridge opentofu /var/lib/states": "serve the backend at http://127.0.0.1:6811" },
     load: async () => (await import("./bridge.ts")).opentofu,
@@ -21,6 +28,12 @@ export const bridgeCommands: CommandTable = {
     summary: "serve ZooKeeper clients, such as kazoo and Curator",
     details: "Clients are not authenticated: anyone who can connect gets the bridge token's permissions.",
     operands: { address: "[HOST:]PORT to listen on (default: 127.0.0.1:2181)" },
+    options: {
+      "--nodes-max <n>": limit("reject creates at this many nodes", 100_000),
+      "--watches-max <n>": limit("watches on this bridge", 200_000),
+      "--connections-per-address-max <n>": limit("connections from one IP address", 1_000),
+      ...monitor,
+    },
     examples: { "holdfast bridge zookeeper 2182": "listen on another loopback port" },
     load: async () => (await import("./bridge.ts")).zookeeper,
   },

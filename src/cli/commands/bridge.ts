@@ -5,10 +5,13 @@ import type { AddressInfo, Server } from "node:net";
 import { resolve } from "node:path";
 import { errorMessageOf } from "../../base/error-message.ts";
 import { formatAddress } from "../../base/host-port.ts";
+import type { Bridge } from "../../bridges/common/monitor.ts";
+import type { ZooKeeperLimits } from "../../bridges/zookeeper/bridge.ts";
 import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { connect, withOutageAdvice } from "../http-client.ts";
+import type { Output } from "../output.ts";
 import { type StopReason, watchForStop } from "../signals.ts";
 
 interface ListenAddress {
@@ -16,31 +19,46 @@ interface ListenAddress {
   readonly port: number;
 }
 
-export async function zookeeper({ operands, options, output }: Online): Promise<number> {
+interface MonitorOption {
+  readonly monitor?: string;
+}
+
+export async function zookeeper({
+  operands,
+  options,
+  output,
+}: Online<ZooKeeperLimits & MonitorOption>): Promise<number> {
   const address = parseListenAddress(operands[0] ?? "2181");
+  const monitor = parseMonitorAddress(options);
+  const { nodesMax, watchesMax, connectionsPerAddressMax } = options;
   const client = connect(options);
   // Probe the cluster first, so that a missing permission or an outdated node is reported as a regular CLI
   // error.
   mustSucceed(await client.request({ method: "GET", path: "/v1/changes?name=zk&values=true" }));
   const { createZooKeeperBridge } = await import("../../bridges/zookeeper/bridge.ts");
   const { signal } = watchForStop();
-  const server = await createZooKeeperBridge({
+  const bridge = await createZooKeeperBridge({
+    nodesMax,
+    watchesMax,
+    connectionsPerAddressMax,
     endpoints: client.endpoints,
     timeoutMs: client.timeoutMs,
     usesFullTimeout: options.hasExplicitTimeout === true,
     signal,
     log: (text) => output.note("bridge", text),
   }).catch((error: unknown) => Promise.reject(startFailure(error)));
-  const bound = await listen(server, address);
+  const bound = await listen(bridge.server, address);
+  const stopMonitor = await maybeStartMonitor(bridge, monitor, output);
   output.line({ event: "listening", address: bound }, `clients of ZooKeeper can connect to ${bound}`);
-  return untilStopped(signal);
+  return untilStopped(signal).finally(stopMonitor);
 }
 
 export async function opentofu({
   operands,
   options,
   output,
-}: Online<{ readonly port: number }>): Promise<number> {
+}: Online<{ readonly port: number } & MonitorOption>): Promise<number> {
+  const monitor = parseMonitorAddress(options);
   const directory = resolve(operands[0] ?? "");
   if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() !== true) {
     const detail = `${directory} is not a directory. Check the path, or create the directory if this is a new backend.`;
@@ -50,16 +68,38 @@ export async function opentofu({
   const { createOpenTofuBridge } = await import("../../bridges/opentofu/bridge.ts");
   const { signal } = watchForStop();
   const log = (text: string): void => output.note("bridge", text);
-  const server = createOpenTofuBridge({ directory, requests, timeoutMs, log });
-  const bound = await listen(server, { host: "127.0.0.1", port: options.port });
+  const bridge = createOpenTofuBridge({ directory, requests, timeoutMs, log });
+  const bound = await listen(bridge.server, { host: "127.0.0.1", port: options.port });
+  const stopMonitor = await maybeStartMonitor(bridge, monitor, output);
   output.line(
     { event: "listening", address: bound },
     `serving state files from ${directory} at http://${bound}`,
   );
-  const exitCode = await untilStopped(signal);
+  const exitCode = await untilStopped(signal).finally(stopMonitor);
   // Lets writes in flight finish.
-  await once(server.close(), "close");
+  await once(bridge.server.close(), "close");
   return exitCode;
+}
+
+function parseMonitorAddress({ monitor }: MonitorOption): ListenAddress | undefined {
+  return monitor === undefined ? undefined : parseListenAddress(monitor);
+}
+
+/** Returns a function that stops the monitor. */
+async function maybeStartMonitor(
+  bridge: Bridge,
+  address: ListenAddress | undefined,
+  output: Output,
+): Promise<() => void> {
+  if (address === undefined) return () => undefined;
+  const { createMonitor } = await import("../../bridges/common/monitor.ts");
+  const server = createMonitor(bridge);
+  const bound = await listen(server, address).catch((error: unknown) => {
+    bridge.server.close();
+    throw error;
+  });
+  output.note("monitoring", `serving /readyz and /metrics at http://${bound}`, { address: bound });
+  return () => server.close().closeAllConnections();
 }
 
 /** Parses `[HOST:]PORT`. The default host is the loopback address. */
