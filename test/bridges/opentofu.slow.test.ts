@@ -1,8 +1,9 @@
 /** Sends the requests of the `http` backend to the bridge. test/interop/opentofu.test.ts uses the real tools. */
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { endAll, run, start } from "../cli/process.ts";
+import { ClientProxy } from "../conformance/proxy.ts";
 import { startShortCluster } from "../e2e/run-harness.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
@@ -55,6 +56,25 @@ async function apply(id: string, state: string): Promise<void> {
 }
 
 describe("the OpenTofu bridge", () => {
+  it("is ready only while the cluster responds, and counts its requests", async () => {
+    const proxy = await ClientProxy.start(cluster.urls);
+    onTestFinished(() => proxy.close());
+    const [own = 0] = await freePorts(1);
+    const args = ["bridge", "opentofu", cluster.directory, "--port", String(own), "--monitor", "0"];
+    const endpoints = cluster.urls.map((url) => proxy.urlOf(url)).join();
+    const bridge = start(args, { environment: { HOLDFAST_ENDPOINTS: endpoints } });
+    const [url] = /http:\S+/.exec(await bridge.waitForOutput("stderr", /http:\S+\n/)) ?? [];
+    await fetch(`http://127.0.0.1:${own}/a`, { method: "LOCK" });
+    await expect.poll(async () => (await fetch(`${url}/readyz`)).status).toBe(200);
+
+    proxy.partition();
+
+    expect((await fetch(`${url}/readyz`)).status).toBe(503);
+    const metrics = await (await fetch(`${url}/metrics`)).text();
+    for (const line of ["requests_total 1", "rejections_total 1", "failures_total 0"])
+      expect(metrics).toContain(`\nholdfast_bridge_${line}\n`);
+  });
+
   it("reports no state until the first write, even after a run that wrote nothing", async () => {
     expect([await lock("plan"), await unlock("plan"), await send("GET")]).toMatchObject([
       ok,

@@ -83,7 +83,11 @@ export class RecipeLocks {
     if (!this.#isActive || node?.owner !== this.#lease.sessionId || this.#claims.has(node.czxid)) return;
     const claim = new Claim(this.#lease, contender, { czxid: node.czxid, attempt }, node.data);
     this.#claims.set(claim.czxid, claim);
-    claim.decided = claim.acquire(this.#writerOf(contender) === undefined ? handOffMs : 0);
+    // No hand-off is in progress while this session has the lock, and a wait would delay its delete.
+    const isHeld = [...this.#claims.values()].some(
+      (other) => other.state.kind === "held" && other.contender.parent === contender.parent,
+    );
+    claim.decided = claim.acquire(isHeld ? 0 : handOffMs);
     claim.decided.then(
       () => this.#awaitGrant(claim).catch(this.#host.failed),
       // The next listing reports the error.

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "v
 import type { ChangesView, LockView } from "../../../src/api/types.ts";
 import { Feed } from "../../../src/bridges/zookeeper/feed.ts";
 import { int } from "../../../src/bridges/zookeeper/jute.ts";
-import { headLock, keyOf, turnPath } from "../../../src/bridges/zookeeper/paths.ts";
+import { headLock, keyOf, turnPath, urgentTurnPath } from "../../../src/bridges/zookeeper/paths.ts";
 import { RedisClient } from "../../../src/bridges/zookeeper/redis.ts";
 import { Tree } from "../../../src/bridges/zookeeper/tree.ts";
 import { createRequests } from "../../../src/clients/typescript/requests.ts";
@@ -20,7 +20,7 @@ import { ClientProxy } from "../../conformance/proxy.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
 import { recordingPath, startBridge } from "./bridges.ts";
-import { calls, errors, flags, ZooKeeperClient } from "./client.ts";
+import { calls, errors, flags, type Reply, ZooKeeperClient } from "./client.ts";
 import { checkSameTrace, traceOf } from "./history.ts";
 
 const release = "0aef9792";
@@ -146,11 +146,11 @@ describe.runIf(hasCommit(release))("nodes that release 0.2.0 stored", () => {
   });
 });
 
-/** Blocks all commits by taking the turn, as another bridge would. Returns a function that unblocks them. */
-async function blockCommits(): Promise<() => Promise<unknown>> {
+/** Blocks all commits by taking a turn, as another bridge would. Returns a function that unblocks them. */
+async function blockCommits(path = urgentTurnPath): Promise<() => Promise<unknown>> {
   const redis = new RedisClient({ origin: cluster.urls[0] ?? "", endpoints: [] });
-  await redis.call(["SET", keyOf(turnPath), "test", "PX", "60000"]);
-  const unblock = () => redis.call(["DEL", keyOf(turnPath)]);
+  await redis.call(["SET", keyOf(path), "test", "PX", "600000"]);
+  const unblock = () => redis.call(["DEL", keyOf(path)]);
   onTestFinished(async () => {
     await unblock();
     redis.close();
@@ -158,46 +158,36 @@ async function blockCommits(): Promise<() => Promise<unknown>> {
   return unblock;
 }
 
-async function contend(client: ZooKeeperClient, parent: string): Promise<string> {
+async function contend(client: ZooKeeperClient, parent: string, name = "lock-"): Promise<string> {
   await client.call(calls.create(parent));
-  return (await client.call(calls.create(`${parent}/lock-`, undefined, contender))).path ?? "";
+  return (await client.call(calls.create(`${parent}/${name}`, undefined, contender))).path ?? "";
+}
+
+function sessionIdOf({ id, password }: ZooKeeperClient): string {
+  const [high = 0, low = 0] = id.split(":").map(Number);
+  return `zk.${(high * 2 ** 32 + (low >>> 0)).toString(16)}.${password.toString("hex")}`;
 }
 
 async function holdersOf(lock: string): Promise<readonly unknown[]> {
   return (await get<LockView>(`locks/${lock}`)).holders.map(({ metadata }) => metadata["node"]);
 }
 
+async function childrenOf(client: ZooKeeperClient, parent: string): Promise<readonly string[] | undefined> {
+  return (await client.call(calls.getChildren(parent))).children;
+}
+
 describe("a recipe's lock", () => {
-  it("passes to the next contender while the holder's delete is still being committed", async () => {
-    const [holder, next] = [await open(first), await open(first)];
-    const path = await contend(holder, "/early");
-    await contend(next, "/early");
-    await holder.call(calls.getChildren("/early"));
-    const unblock = await blockCommits();
+  it("passes to a Holdfast client only after the holder's earlier writes", async () => {
+    const [holder, reader] = [await open(first), await open(second)];
+    const path = await contend(holder, "/ordered");
+    await childrenOf(holder, "/ordered");
+    const next = holdfast.lock("ordered");
 
-    const deleted = holder.call(calls.delete(path));
+    for (let i = 0; i < 20; i++) void holder.call(calls.setData("/ordered", binary));
+    void holder.call(calls.delete(path));
+    await next;
 
-    await expect.poll(() => holdersOf("early")).toEqual(["lock-0000000002"]);
-    expect((await next.call(calls.getChildren("/early"))).children).toHaveLength(2);
-    await unblock();
-    expect((await deleted).error).toBe(0);
-    expect((await next.call(calls.getChildren("/early"))).children).toEqual(["lock-0000000002"]);
-  });
-
-  it("stays held during the delete of a contender that has not seen that it is first", async () => {
-    const [client, marker] = [await open(first), await open(first)];
-    const [path, markerPath] = [await contend(client, "/unseen"), await contend(marker, "/marker")];
-    await marker.call(calls.getChildren("/marker"));
-    await expect.poll(() => holdersOf("unseen")).toHaveLength(1);
-    const unblock = await blockCommits();
-
-    const deleted = Promise.all([client.call(calls.delete(path)), marker.call(calls.delete(markerPath))]);
-
-    await expect.poll(() => holdersOf("marker")).toEqual([]);
-    expect(await holdersOf("unseen")).toHaveLength(1);
-    await unblock();
-    await deleted;
-    await expect.poll(() => holdersOf("unseen")).toEqual([]);
+    expect((await reader.call(calls.exists("/ordered"))).stat).toMatchObject({ version: 20, numChildren: 0 });
   });
 
   it("stays held if the holder's delete has the wrong version", async () => {
@@ -210,50 +200,84 @@ describe("a recipe's lock", () => {
     expect(await holdersOf("versioned")).toEqual(["lock-0000000001"]);
   });
 
-  it("makes its former holder wait again if the bridge dies before the delete is committed", async () => {
-    const client = await open(first);
-    const path = await contend(client, "/moved");
-    await client.call(calls.getChildren("/moved"));
+  it("stays held if the bridge dies before the holder's delete is committed", async () => {
     const doomed = await startBridge(cluster.urls);
-    await client.connect(doomed.address);
-    await client.call(calls.getChildren("/moved"));
+    const client = await open(doomed.address);
+    const path = await contend(client, "/moved");
+    await childrenOf(client, "/moved");
+    const { holders } = await get<LockView>("locks/moved");
     const unblock = await blockCommits();
-    client.call(calls.delete(path)).catch(() => undefined);
-    const ours = await holdfast.lock("moved");
+    void client.call(calls.delete(path));
+    // The ping's response shows that the bridge has read the delete.
+    await client.ping();
     doomed.child.kill("SIGKILL");
     await doomed.ended;
     await unblock();
 
     await client.connect(second);
 
-    expect((await client.call(calls.getChildren("/moved"))).children).toEqual([
-      "holdfast-lock-0000000000",
-      "lock-0000000001",
-    ]);
-    await ours.release();
-    await expect.poll(() => holdersOf("moved")).toEqual(["lock-0000000001"]);
+    expect(await childrenOf(client, "/moved")).toEqual(["lock-0000000001"]);
+    expect((await get<LockView>("locks/moved")).holders).toMatchObject([{ fence: holders[0]?.fence }]);
   });
 
-  it("stays with the next contender if the bridge dies before the holder's delete is committed", async () => {
-    const doomed = await startBridge(cluster.urls);
-    const [holder, next] = [await open(doomed.address), await open(doomed.address)];
-    const path = await contend(holder, "/kept");
-    await contend(next, "/kept");
-    await holder.call(calls.getChildren("/kept"));
-    const unblock = await blockCommits();
-    holder.call(calls.delete(path)).catch(() => undefined);
-    await expect.poll(() => holdersOf("kept")).toEqual(["lock-0000000002"]);
-    const { holders } = await get<LockView>("locks/kept");
-    doomed.child.kill("SIGKILL");
-    await doomed.ended;
-    await unblock();
+  it("excludes a waiting Holdfast client after a downgrade, even across a move", async () => {
+    const client = await open(first);
+    const writer = await contend(client, "/downgraded", "__WRIT__");
+    await childrenOf(client, "/downgraded");
+    const { data: fence } = await client.call(calls.getData(`${writer}/fence`));
+    const next = holdfast.lock("downgraded");
+    await expect.poll(async () => (await get<LockView>("locks/downgraded")).queueLength).toBe(1);
+    const reader = await contend(client, "/downgraded", "__READ__");
 
-    await next.connect(second);
-    await holder.connect(second);
-    await holder.call(calls.delete(path));
+    await client.call(calls.delete(writer));
+    await client.connect(second);
 
-    expect((await next.call(calls.getChildren("/kept"))).children).toEqual(["lock-0000000002"]);
-    expect((await get<LockView>("locks/kept")).holders).toMatchObject([{ fence: holders[0]?.fence }]);
+    expect(await childrenOf(client, "/downgraded")).toEqual(["__READ__0000000001"]);
+    expect(await holdersOf("downgraded")).toEqual(["__WRIT__0000000001"]);
+    expect((await client.call(calls.getData(`${reader}/fence`))).data).toBe(fence);
+    await client.call(calls.delete(reader));
+    await next;
+  });
+
+  it("admits other readers after a downgrade", async () => {
+    const [client, other] = [await open(first), await open(second)];
+    const writer = await contend(client, "/joined", "__WRIT__");
+    await childrenOf(client, "/joined");
+    await contend(other, "/joined", "__READ__");
+    await contend(client, "/joined", "__READ__");
+
+    await client.call(calls.delete(writer));
+
+    const readers = ["__READ__0000000001", "__READ__0000000002"];
+    await expect.poll(async () => (await holdersOf("joined")).toSorted()).toEqual(readers);
+    await expect.poll(() => childrenOf(other, "/joined")).toEqual(readers);
+  });
+
+  it("is released if an earlier connection claims it late, for a deleted node", async () => {
+    const client = await ZooKeeperClient.open(first, 15_000);
+    onTestFinished(() => client.link?.destroy());
+    const { stat } = await client.call(calls.create("/late", undefined, flags.ephemeral));
+    await client.call(calls.delete("/late"));
+    await client.connect(second);
+
+    const { status } = await fetch(`${cluster.urls[0]}/v1/locks/late:acquire`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ sessionId: sessionIdOf(client), claimId: `zk.${stat?.czxid}.0` }),
+    });
+
+    expect(status).toBe(200);
+    const observe = async () => [await holdersOf("late"), (await client.call(calls.exists("/"))).error];
+    await expect.poll(observe).toEqual([[], 0]);
+  });
+
+  it("does not prevent persistent nodes with the common names of ZooKeeper's own recipes", async () => {
+    const client = await open(first);
+    await client.call(calls.create("/log"));
+
+    const { path } = await client.call(calls.create("/log/write-", undefined, flags.sequential));
+
+    expect(path).toBe("/log/write-0000000000");
   });
 
   it("waits for a Holdfast client across a move to another bridge, and then excludes it", async () => {
@@ -297,6 +321,57 @@ describe("a recipe's lock", () => {
   });
 });
 
+describe("turns", () => {
+  it("let a client write while another's pipeline is in progress", async () => {
+    const [busy, neighbor] = [await open(first), await open(first)];
+    await busy.call(calls.create("/busy"));
+    const unblock = await blockCommits();
+    const updates = Array.from({ length: 50 }, () => busy.call(calls.setData("/busy", binary)));
+    await busy.ping();
+    const update = neighbor.call(calls.setData("/busy", binary));
+    await neighbor.ping();
+
+    await unblock();
+
+    expect((await update).stat?.version).toBeLessThan(5);
+    const versions = (await Promise.all(updates)).map(({ stat }) => stat?.version ?? 0);
+    expect(versions).toEqual(versions.toSorted((a, b) => a - b));
+  });
+
+  it("go to a bridge that has waited long, even if an ordinary turn is never free", async () => {
+    const client = await open(first);
+    await blockCommits(turnPath);
+
+    expect((await client.call(calls.create("/urgent"))).error).toBe(0);
+  });
+
+  it("are long enough for a distant bridge beside a busy one", async () => {
+    const distant = await ClientProxy.start(cluster.urls);
+    onTestFinished(() => distant.close());
+    const bridge = await startBridge(cluster.urls.map((url) => distant.urlOf(url)));
+    onTestFinished(() => void bridge.child.kill());
+    const [slow, busy] = [await open(bridge.address), await open(first)];
+    distant.responseDelayMs = 400;
+    let reply: Reply | undefined;
+
+    // These writes give the bridge its measurements.
+    await slow.call(calls.create("/distant"));
+    await slow.call(calls.delete("/distant"));
+    const start = async (): Promise<void> => {
+      await busy.call(calls.setData("/", undefined));
+      reply = await slow.call(calls.setData("/", undefined));
+    };
+    const keepWriting = async (): Promise<void> => {
+      await Promise.all([1, 2, 3].map(() => busy.call(calls.setData("/", undefined))));
+      if (reply === undefined) await keepWriting();
+    };
+
+    await Promise.all([start(), keepWriting()]);
+
+    expect(reply?.error).toBe(0);
+  });
+});
+
 describe("the ZooKeeper bridge", () => {
   it("applies a write once if the cluster's reply is lost", async () => {
     const client = await open(second);
@@ -314,10 +389,8 @@ describe("the ZooKeeper bridge", () => {
     const [owner, observer] = [await open(first), await open(second)];
     await owner.call(calls.create("/member", undefined, flags.ephemeral));
     await observer.call(calls.exists("/member", true));
-    const [high = 0, low = 0] = owner.id.split(":").map(Number);
-    const sessionId = `zk.${(high * 2 ** 32 + (low >>> 0)).toString(16)}.${owner.password.toString("hex")}`;
 
-    await fetch(`${cluster.urls[0]}/v1/sessions/${sessionId}`, { method: "DELETE" });
+    await fetch(`${cluster.urls[0]}/v1/sessions/${sessionIdOf(owner)}`, { method: "DELETE" });
 
     await expect.poll(() => observer.events).toEqual(["deleted /member"]);
     expect(await owner.connect(first)).toBe(false);

@@ -62,9 +62,11 @@ export const errors = {
   noAuth: -102,
   badVersion: -103,
   invalidAcl: -114,
+  sessionMoved: -118,
 } as const;
 export const flags = { ephemeral: 1, sequential: 2, container: 4 } as const;
 
+const pingXid = -2;
 const eventNames = ["", "created", "deleted", "dataChanged", "childrenChanged"];
 
 export const calls = {
@@ -131,21 +133,25 @@ function readCall(
   return { opcode, body: [string(path), bool(watch)], fields, track };
 }
 
-/** One connection. Each message that is not an event responds to the oldest request. */
+/** One connection. Each message that is not an event or a ping's response responds to the oldest request. */
 export class Link {
   readonly #socket: Socket;
   readonly #pending: ((response: Reader | undefined) => void)[] = [];
+  readonly #pings: ((response: Reader | undefined) => void)[] = [];
 
   constructor(address: string, onEvent: (reader: Reader) => void) {
     const splitter = new FrameSplitter();
     this.#socket = connect({ host: "127.0.0.1", port: Number(address.split(":")[1]), noDelay: true });
     this.#socket.on("data", (chunk) => {
-      for (const message of splitter.take(chunk, Infinity))
-        (message.readInt32BE() === -1 ? onEvent : this.#pending.shift())?.(new Reader(message));
+      for (const message of splitter.take(chunk, Infinity)) {
+        const xid = message.readInt32BE();
+        const queue = xid === pingXid ? this.#pings : this.#pending;
+        (xid === -1 ? onEvent : queue.shift())?.(new Reader(message));
+      }
     });
     this.#socket.on("error", () => undefined);
     this.#socket.on("close", () => {
-      for (const handle of this.#pending.splice(0)) handle(undefined);
+      for (const handle of [...this.#pending.splice(0), ...this.#pings.splice(0)]) handle(undefined);
     });
   }
 
@@ -154,6 +160,13 @@ export class Link {
     if (this.#socket.destroyed) return Promise.resolve(decode(undefined));
     this.#socket.write(frame(fields));
     return new Promise((resolve) => this.#pending.push((response) => resolve(decode(response))));
+  }
+
+  /** Rejects if the connection is lost first. */
+  async ping(): Promise<void> {
+    this.#socket.write(frame([int(pingXid), int(11)]));
+    const response = await new Promise((resolve) => this.#pings.push(resolve));
+    if (response === undefined) throw new Error("the connection was lost before the ping's response");
   }
 
   destroy(): void {
@@ -203,6 +216,10 @@ export class ZooKeeperClient {
     this.#id = [int(reader.int()), int(reader.int())];
     this.password = reader.buffer() ?? this.password;
     return true;
+  }
+
+  async ping(): Promise<void> {
+    await this.link?.ping();
   }
 
   restoreWatches(): Promise<Reply> {
