@@ -239,6 +239,22 @@ describe("a recipe's lock", () => {
     await next;
   });
 
+  it("lists a writer before the reader of its number, even on a bridge that has loaded both", async () => {
+    const client = await open(first);
+    await contend(client, "/tied", "z-__WRIT__");
+    await contend(client, "/tied", "a-__READ__");
+    await client.connect((await startBridge(cluster.urls)).address);
+
+    const { opcode, body } = calls.getChildren("/tied");
+    const names = await client.link?.send([int(1), int(opcode), ...body], (reader) => {
+      // The xid, the zxid and the error code come first.
+      for (let i = 0; i < 4; i++) reader?.int();
+      return reader?.list(() => reader.string());
+    });
+
+    expect(names).toEqual(["z-__WRIT__0000000001", "a-__READ__0000000001"]);
+  });
+
   it("admits other readers after a downgrade", async () => {
     const [client, other] = [await open(first), await open(second)];
     const writer = await contend(client, "/joined", "__WRIT__");

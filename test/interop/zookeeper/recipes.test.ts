@@ -134,3 +134,31 @@ it.skipIf(!python)("a kazoo waiter takes over from a Holdfast client, and then e
   await theirs.waitForOutput("stdout", /held/);
   expect(await holdfast.tryLock("shared/name")).toBeUndefined();
 });
+
+it.skipIf(!hasCurator).each(["WriteLock", "LeaderElectionSupport", "downgrade"])(
+  "Java's %s waits for a Holdfast client, and then excludes it",
+  async (recipe) => {
+    const holdfast = createHoldfast({ endpoints: cluster.urls });
+    onTestFinished(() => holdfast.close());
+    const ours = await holdfast.lock(recipe);
+    const source = join(root, "test/interop/zookeeper/Holder.java");
+    const theirs = startFile("java", ["-cp", classPath, source, bridges[0]?.address ?? "", recipe]);
+    expect(await theirs.waitForOutput("stdout", /waiting|held/)).not.toContain("held");
+
+    await ours.release();
+
+    await theirs.waitForOutput("stdout", /held/);
+    expect(await holdfast.tryLock(recipe)).toBeUndefined();
+    theirs.child.stdin?.end("\n");
+    await holdfast.lock(recipe);
+  },
+);
+
+it.skipIf(!python)("kazoo reads the bridge's version", async () => {
+  const script =
+    "import sys, kazoo.client as k; c = k.KazooClient(sys.argv[1]); c.start(60); print(c.server_version())";
+
+  const { stdout } = await startFile(python as string, ["-c", script, bridges[0]?.address ?? ""]).ended;
+
+  expect(stdout).toBe("(3, 8, 0)\n");
+});

@@ -10,7 +10,9 @@ import { find } from "../programs.ts";
 export const hasZooKeeper = find("zkServer.sh") !== undefined && find("javac") !== undefined;
 
 const jars = ["curator-client", "curator-framework", "curator-recipes", "guava", "slf4j-api", "zookeeper"];
-export const classPath = [...jars, "zookeeper-jute"].map((name) => `/usr/share/java/${name}.jar`).join(":");
+export const classPath = [...jars, "zookeeper-jute", "zookeeper-recipes-election", "zookeeper-recipes-lock"]
+  .map((name) => `/usr/share/java/${name}.jar`)
+  .join(":");
 
 /** Returns the server's address. Its files are in a new directory inside `parent`. */
 export async function startZooKeeper(parent: string): Promise<string> {
