@@ -99,7 +99,7 @@ class Contention {
       const mode = random.chance(0.75) ? "exclusive" : "shared";
       const hold = await this.#setup.holdfast.lock(this.#lock, { mode });
       await this.#work(random, mode, async () => {
-        for (const [name, other] of [...this.#counted]) {
+        for (const [name, other] of this.#counted) {
           if (!conflicts(mode, other)) continue;
           const { state } = await this.#view(`zk/${this.#lock}/${name}`);
           expect(state, `a Holdfast client has the lock while ${name} exists`).toBe("free");
