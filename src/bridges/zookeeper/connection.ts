@@ -189,7 +189,8 @@ export class Connection implements Watcher {
   }
 
   get #writer(): Writer {
-    return { sessionId: this.sessionId, connection: this.#number };
+    const writeLockIn = (parent: string) => this.locks.writeLockIn(parent);
+    return { sessionId: this.sessionId, connection: this.#number, writeLockIn };
   }
 
   async #openSession(): Promise<number> {

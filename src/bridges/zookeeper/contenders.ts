@@ -59,23 +59,19 @@ export function leadersOf(tree: Tree, parent: string): readonly Contender[] {
   return firstWriter < 0 ? contenders : contenders.slice(0, Math.max(1, firstWriter));
 }
 
-/**
- * Returns the write lock that a session's new contender may be downgrading. Curator grants the read lock to
- * the thread that has the write lock, whatever is queued between their nodes. Such a reader therefore gets
- * the writer's number, which recent versions of Curator choose themselves. Otherwise the bridge could not tell
- * it from another thread's reader, and keeping the lock for one that waits behind a writer would deadlock.
- */
-export function downgradedBy(tree: Tree, sessionId: number, reader: Contender): Contender | undefined {
-  if (reader.marker !== "__READ__") return undefined;
-  const [first] = leadersOf(tree, reader.parent);
-  return first?.marker === "__WRIT__" && tree.nodes.get(first.path)?.owner === sessionId ? first : undefined;
+/** Returns the contender with a rival that blocks only the numbers above `number`. */
+export function withRivalAt(contender: Contender, number: number): Contender {
+  return { ...contender, rivalPath: contender.rivalPath.slice(0, -10) + String(number).padStart(10, "0") };
 }
 
-/** Curator sorts a listing by number alone, and stably, so a writer must precede the readers of its number. */
-export function inListingOrder(names: Iterable<string>): readonly string[] {
+/**
+ * Curator sorts a listing by number alone, and stably. Within one number, the writer must come first, then its
+ * readers, and then the rival of a later reader.
+ */
+export function inListingOrder(names: Iterable<string>, rivals: readonly string[]): readonly string[] {
   const all = [...names];
   const isReader = (name: string): boolean => name.includes("__READ__");
-  return [...all.filter((name) => !isReader(name)), ...all.filter(isReader)];
+  return [...all.filter((name) => !isReader(name)), ...all.filter(isReader), ...rivals];
 }
 
 /**

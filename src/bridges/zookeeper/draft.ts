@@ -3,7 +3,6 @@
  * Other bridges see only a commit's final values, so a commit creates, sets or deletes each node at most
  * once.
  */
-import { type Contender, downgradedBy } from "./contenders.ts";
 import { parentOf, sessionPathOf } from "./paths.ts";
 import { encodeNode, type Values, type ZNode } from "./records.ts";
 import type { Tree } from "./tree.ts";
@@ -56,12 +55,6 @@ export class Draft {
 
   connectionOf(sessionId: number): number | undefined {
     return this.#sessions.has(sessionId) ? this.#sessions.get(sessionId) : this.#tree.sessions.get(sessionId);
-  }
-
-  /** A client can hold a write lock only after its node is stored, so the tree has it. */
-  downgradedBy(sessionId: number, reader: Contender): Contender | undefined {
-    const writer = downgradedBy(this.#tree, sessionId, reader);
-    return writer !== undefined && this.node(writer.path) !== undefined ? writer : undefined;
   }
 
   /** Must be the first call of a write that deletes a session's nodes, which starts a commit of its own. */

@@ -50,7 +50,7 @@ export function read(scope: ReadScope, request: ReadRequest): ResponseBody {
     case "get-children-and-stat": {
       const stat = statOf(scope, path);
       if (request.watch) watches.add(watcher, "children", path);
-      const names = strings([...scope.locks.rivalsIn(path), ...inListingOrder(scope.tree.childrenOf(path))]);
+      const names = strings(inListingOrder(scope.tree.childrenOf(path), scope.locks.rivalsIn(path)));
       return request.kind === "get-children" ? [names] : [names, stat];
     }
     case "get-acl":

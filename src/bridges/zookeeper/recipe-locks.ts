@@ -9,7 +9,7 @@
 import type { ClaimView, HeldClaimView, LockView } from "../../api/types.ts";
 import { expectView } from "../../clients/typescript/errors.ts";
 import { Claim, type ClaimKey, claimIdOf, listLiveClaims, release, waitMs } from "./claim.ts";
-import { type Contender, contenderAt, leadersOf } from "./contenders.ts";
+import { type Contender, contenderAt, leadersOf, withRivalAt } from "./contenders.ts";
 import type { Lease } from "./lease.ts";
 import { nameOf, parentOf } from "./paths.ts";
 import { emptyNode, type ZNode } from "./records.ts";
@@ -36,6 +36,8 @@ export class RecipeLocks {
   readonly #host: RecipeLocksHost;
   /** By the contender's czxid, because a path can be reused. */
   readonly #claims = new Map<number, Claim>();
+  /** By path: the readers that may claim only after an earlier reader of this session has the lock. */
+  readonly #deferred = new Map<string, Contender>();
   /** The session's claims are known up to this revision. */
   #revision = 0;
   #isStopped = false;
@@ -77,22 +79,31 @@ export class RecipeLocks {
     for (const claim of this.#claims.values()) claim.isAbandoned = true;
   }
 
-  /** Claims the lock for a contender that is first, if it belongs to this session. */
-  maybeClaim(contender: Contender, attempt = 0): void {
-    const node = this.#tree.nodes.get(contender.path);
-    if (!this.#isActive || node?.owner !== this.#lease.sessionId || this.#claims.has(node.czxid)) return;
-    const claim = new Claim(this.#lease, contender, { czxid: node.czxid, attempt }, node.data);
-    this.#claims.set(claim.czxid, claim);
-    // No hand-off is in progress while this session has the lock, and a wait would delay its delete.
-    const isHeld = [...this.#claims.values()].some(
-      (other) => other.state.kind === "held" && other.contender.parent === contender.parent,
-    );
-    claim.decided = claim.acquire(isHeld ? 0 : handOffMs);
-    claim.decided.then(
-      () => this.#awaitGrant(claim).catch(this.#host.failed),
-      // The next listing reports the error.
-      () => undefined,
-    );
+  /**
+   * Claims the lock for a contender that is first, if it belongs to this session. All threads of a session see
+   * the same rival, and it must not block a reader whose claim is held. So readers claim one after another, and
+   * the rival sits between the last one that has the lock and the first one that waits.
+   */
+  maybeClaim(contender: Contender): void {
+    const { path, parent } = contender;
+    const isOwn = this.#tree.nodes.get(path)?.owner === this.#lease.sessionId;
+    if (!isOwn || this.#claimAt(path) !== undefined) return void this.#deferred.delete(path);
+    const isBehindReader = (other: Claim): boolean =>
+      other.contender.parent === parent &&
+      other.contender.isShared &&
+      other.contender.number < contender.number &&
+      !this.#isCovered(other);
+    if ([...this.#claims.values()].some(isBehindReader)) this.#deferred.set(path, contender);
+    else this.#claim(contender, 0);
+  }
+
+  writeLockIn(parent: string): Contender | undefined {
+    const isWriteLock = (claim: Claim): boolean =>
+      claim.state.kind === "held" &&
+      claim.contender.marker === "__WRIT__" &&
+      this.#claimAt(claim.contender.path) === claim;
+    return [...this.#claims.values()].find((claim) => claim.contender.parent === parent && isWriteLock(claim))
+      ?.contender;
   }
 
   /** Must be called when a node of this session has been deleted. */
@@ -106,10 +117,13 @@ export class RecipeLocks {
       release(this.#lease, claim).catch(this.#host.failed);
       if (claim.state.kind === "waiting") this.#host.rivalLeft(claim.contender.rivalPath);
     }
+    this.#claimDeferred();
   }
 
   /** Returns the claims that must be decided before the client may list `parent`, or any node if omitted. */
   pending(parent?: string): readonly Promise<void>[] {
+    // A listing must never find a reader with neither a claim nor a rival.
+    this.#claimDeferred();
     const isPending = ({ state, contender }: Claim): boolean =>
       state.kind === "pending" && contender.parent === (parent ?? contender.parent);
     return [...this.#claims.values()].filter(isPending).map(({ decided }) => decided);
@@ -135,6 +149,33 @@ export class RecipeLocks {
     return !this.#isStopped && this.#host.isCurrent();
   }
 
+  #claim(contender: Contender, attempt: number): void {
+    const node = this.#tree.nodes.get(contender.path);
+    if (!this.#isActive || node === undefined) return;
+    const { parent, number } = contender;
+    const earlier = this.#contenders().filter(
+      (other) => contender.isShared && other.parent === parent && other.number < number,
+    );
+    const placed = withRivalAt(contender, Math.max(0, ...earlier.map((other) => other.number)));
+    const claim = new Claim(this.#lease, placed, { czxid: node.czxid, attempt }, node.data);
+    this.#claims.set(claim.czxid, claim);
+    this.#deferred.delete(contender.path);
+    // No hand-off is in progress while this session has the lock, and a wait would delay its delete.
+    const isHeld = [...this.#claims.values()].some(
+      (other) => other.state.kind === "held" && other.contender.parent === parent,
+    );
+    claim.decided = claim.acquire(isHeld ? 0 : handOffMs);
+    claim.decided.then(
+      () => this.#awaitGrant(claim).then(() => this.#claimDeferred(), this.#host.failed),
+      // The next listing reports the error.
+      () => undefined,
+    );
+  }
+
+  #claimDeferred(): void {
+    for (const contender of this.#deferred.values()) this.maybeClaim(contender);
+  }
+
   async #adopt(key: ClaimKey, view: ClaimView): Promise<void> {
     const own = this.#contenders().find(({ path }) => this.#tree.nodes.get(path)?.czxid === key.czxid);
     if (view.state === "held") {
@@ -146,7 +187,7 @@ export class RecipeLocks {
         return void this.#claims.set(key.czxid, claim);
       }
     }
-    if (own !== undefined) this.maybeClaim(own, key.attempt);
+    if (own !== undefined) this.#claim(own, key.attempt);
     else if (this.#isActive) await release(this.#lease, key);
   }
 
@@ -191,8 +232,12 @@ export class RecipeLocks {
   /** Returns the waiting claims whose contenders no other claim covers. */
   #blocked(): readonly Claim[] {
     return [...this.#claims.values()].filter(
-      ({ state, contender }) => state.kind === "waiting" && this.#writerOf(contender) === undefined,
+      (claim) => claim.state.kind === "waiting" && !this.#isCovered(claim),
     );
+  }
+
+  #isCovered({ state, contender }: Claim): boolean {
+    return state.kind === "held" || this.#writerOf(contender) !== undefined;
   }
 
   #fenceOf(path: string): number | undefined {

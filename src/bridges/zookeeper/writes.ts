@@ -3,7 +3,7 @@
  * first change. It may run again on a newer draft, so it has no other effects.
  */
 import { unreachable } from "../../base/assert.ts";
-import { contenderAt } from "./contenders.ts";
+import { type Contender, contenderAt } from "./contenders.ts";
 import type { Draft } from "./draft.ts";
 import { string } from "./jute.ts";
 import { checkPathLength, isValidPath, parentOf } from "./paths.ts";
@@ -20,6 +20,8 @@ import { emptyNode, type ZNode } from "./records.ts";
 export interface Writer {
   readonly sessionId: number;
   readonly connection: number;
+  /** Returns the session's contender that holds Curator's write lock below `parent`. */
+  readonly writeLockIn?: (parent: string) => Contender | undefined;
 }
 
 /** Keeps a value within one Redis argument. The cluster's `metadataBytes` is usually the lower limit. */
@@ -51,7 +53,7 @@ export function checkConnection(draft: Draft, { sessionId, connection }: Writer)
   if (current !== connection) throw new Rejection(current === 0 ? "sessionExpired" : "sessionMoved");
 }
 
-function create(draft: Draft, { sessionId }: Writer, request: CreateRequest, nodesMax: number): ResponseBody {
+function create(draft: Draft, writer: Writer, request: CreateRequest, nodesMax: number): ResponseBody {
   const { data, wantsStat } = request;
   const { isEphemeral, isSequential, isContainer } = modeOf(request.flags);
   checkHasParent(request.path);
@@ -63,9 +65,9 @@ function create(draft: Draft, { sessionId }: Writer, request: CreateRequest, nod
   const contender = isEphemeral || named?.hasCommonName === false ? named : undefined;
   // Number 0 belongs to the rival, which must sort before every contender (contenders.ts).
   const number = Math.max(parent.creations, contender === undefined ? 0 : 1);
-  const writer = contender && draft.downgradedBy(sessionId, contender);
-  const isDowngrade = writer !== undefined && draft.node(pathWith(writer.number)) === undefined;
-  const path = pathWith(isDowngrade ? writer.number : number);
+  const shared = contender && downgradeNumberOf(draft, writer, contender);
+  const isDowngrade = shared !== undefined && draft.node(pathWith(shared)) === undefined;
+  const path = pathWith(isDowngrade ? shared : number);
   if (!isValidPath(path)) throw new Rejection("badArguments");
   checkPathLength(path);
   if (draft.node(path) !== undefined) throw new Rejection("nodeExists");
@@ -78,9 +80,20 @@ function create(draft: Draft, { sessionId }: Writer, request: CreateRequest, nod
 
   const [zxid, now] = [draft.begin(path), Date.now()];
   const stamps = { czxid: zxid, mzxid: zxid, pzxid: zxid, ctime: now, mtime: now };
-  const node = { ...emptyNode, ...stamps, owner: isEphemeral ? sessionId : 0, isContainer, data };
+  const node = { ...emptyNode, ...stamps, owner: isEphemeral ? writer.sessionId : 0, isContainer, data };
   draft.create(path, node, number + 1);
   return wantsStat ? [string(path), encodeStat(node, 0)] : [string(path)];
+}
+
+/**
+ * Curator grants the read lock to the thread that has the write lock, whatever is queued between their nodes.
+ * The session's readers therefore get the writer's number, which recent versions of Curator choose themselves
+ * for a downgrade. With its own number, a downgrade would look like another thread's reader, and keeping the
+ * lock for a reader that waits behind another writer would deadlock.
+ */
+function downgradeNumberOf(draft: Draft, { writeLockIn }: Writer, reader: Contender): number | undefined {
+  const held = reader.marker === "__READ__" ? writeLockIn?.(reader.parent) : undefined;
+  return held !== undefined && draft.node(held.path) !== undefined ? held.number : undefined;
 }
 
 function modeOf(flags: number): Readonly<Record<"isEphemeral" | "isSequential" | "isContainer", boolean>> {

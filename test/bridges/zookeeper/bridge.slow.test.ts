@@ -242,17 +242,29 @@ describe("a recipe's lock", () => {
   it("lists a writer before the reader of its number, even on a bridge that has loaded both", async () => {
     const client = await open(first);
     await contend(client, "/tied", "z-__WRIT__");
+    await childrenOf(client, "/tied");
     await contend(client, "/tied", "a-__READ__");
     await client.connect((await startBridge(cluster.urls)).address);
 
-    const { opcode, body } = calls.getChildren("/tied");
-    const names = await client.link?.send([int(1), int(opcode), ...body], (reader) => {
-      // The xid, the zxid and the error code come first.
-      for (let i = 0; i < 4; i++) reader?.int();
-      return reader?.list(() => reader.string());
-    });
+    const { listing } = await client.call(calls.list("/tied"));
 
-    expect(names).toEqual(["z-__WRIT__0000000001", "a-__READ__0000000001"]);
+    expect(listing).toEqual(["z-__WRIT__0000000001", "a-__READ__0000000001"]);
+  });
+
+  it("blocks only the later of a session's two readers if a Holdfast client waits between them", async () => {
+    const client = await open(first);
+    const reader = await contend(client, "/threads", "a-__READ__");
+    await expect.poll(() => holdersOf("threads")).toHaveLength(1);
+    const next = holdfast.lock("threads");
+    await expect.poll(async () => (await get<LockView>("locks/threads")).queueLength).toBe(1);
+
+    await contend(client, "/threads", "b-__READ__");
+
+    const names = ["a-__READ__0000000001", "b-__READ__0000000002", "holdfast-__WRIT__0000000001"];
+    expect((await client.call(calls.list("/threads"))).listing).toEqual(names);
+    await client.call(calls.delete(reader));
+    await (await next).release();
+    await expect.poll(() => childrenOf(client, "/threads")).toEqual(["b-__READ__0000000002"]);
   });
 
   it("admits other readers after a downgrade", async () => {

@@ -37,6 +37,8 @@ export interface Reply {
   /** One character per byte. */
   readonly data?: string | null;
   readonly children?: readonly string[];
+  /** The children in the server's order. */
+  readonly listing?: readonly string[];
   readonly acl?: readonly string[];
   readonly stat?: Stat;
 }
@@ -101,6 +103,7 @@ export const calls = {
   }),
   getData: (path: string, watch = false): Call => readCall(4, path, watch, ["data", "stat"], "data"),
   getChildren: (path: string, watch = false): Call => readCall(8, path, watch, ["children"], "children"),
+  list: (path: string): Call => readCall(8, path, false, ["listing"], "children"),
   getChildren2: (path: string, watch = false): Call =>
     readCall(12, path, watch, ["children", "stat"], "children"),
   getAcl: (path: string): Call => ({ opcode: 6, body: [string(path)], fields: ["acl", "stat"] }),
@@ -273,6 +276,7 @@ const decoders: Readonly<Record<Field, (reader: Reader) => unknown>> = {
   path: (reader) => reader.string(),
   data: (reader) => reader.buffer()?.toString("latin1") ?? null,
   children: (reader) => reader.list(() => reader.string()).sort(),
+  listing: (reader) => reader.list(() => reader.string()),
   acl: (reader) => reader.list(() => `${reader.int()} ${reader.string()}:${reader.string()}`),
   stat: (reader): Stat => ({
     czxid: reader.long(),

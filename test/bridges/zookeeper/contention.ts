@@ -155,12 +155,9 @@ class Contention {
   /** Returns false if the node is not first after `patience` more listings. */
   async #awaitTurn(session: MovingSession, name: string, patience: number): Promise<boolean> {
     const isWriter = (each: string): boolean => each.includes(markers.exclusive);
-    // A writer precedes the readers of its number.
-    const blocks = (other: string): boolean =>
-      isWriter(name)
-        ? numberOf(other) < numberOf(name)
-        : isWriter(other) && numberOf(other) <= numberOf(name);
-    for (let left = patience; (await this.#children(session)).some(blocks); left--) {
+    const isBlocked = (names: readonly string[]): boolean =>
+      names.slice(0, names.indexOf(name)).some((other) => isWriter(other) || isWriter(name));
+    for (let left = patience; isBlocked(await this.#children(session)); left--) {
       if (left === 0) return false;
       await pause(10);
     }
@@ -198,10 +195,11 @@ class Contention {
     this.#counted.delete(name);
   }
 
+  /** Sorts as Curator does: by number, and otherwise in the server's order. */
   async #children(session: MovingSession): Promise<readonly string[]> {
-    const { error, children = [] } = await session.retry(calls.getChildren(`/${this.#lock}`));
+    const { error, listing = [] } = await session.retry(calls.list(`/${this.#lock}`));
     expect(error).toBe(0);
-    return children;
+    return listing.toSorted((a, b) => Number(numberOf(a)) - Number(numberOf(b)));
   }
 
   async #view(lock: string): Promise<LockView> {

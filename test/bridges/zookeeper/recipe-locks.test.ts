@@ -1,6 +1,6 @@
 /** Orders of events between a replica and the cluster that are too narrow to provoke with real processes. */
 import { describe, expect, it } from "vitest";
-import { contenderAt, inListingOrder } from "../../../src/bridges/zookeeper/contenders.ts";
+import { contenderAt } from "../../../src/bridges/zookeeper/contenders.ts";
 import type { Lease } from "../../../src/bridges/zookeeper/lease.ts";
 import { headPath } from "../../../src/bridges/zookeeper/paths.ts";
 import { RecipeLocks } from "../../../src/bridges/zookeeper/recipe-locks.ts";
@@ -71,11 +71,5 @@ describe("contenders", () => {
 
   it.each(["thread-", "token_", "box-1-", "lease-"])("do not include nodes named %s", (name) => {
     expect(contenderAt(`/a/${name}0000000007`)).toBeUndefined();
-  });
-
-  it("are listed with a writer before the reader of the same number", () => {
-    const names = ["a-__READ__0000000001", "b-__WRIT__0000000001"];
-
-    expect(inListingOrder(names)).toEqual(names.toReversed());
   });
 });
