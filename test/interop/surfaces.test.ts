@@ -33,7 +33,7 @@ describe.skipIf(!hasPython)("the Python client", () => {
   });
 
   it("runs the example of 0.3.0", async () => {
-    const program = new Program([join(release, "programs/lock.py")], {
+    const program = new Program([join(release, "programs/lock.py"), "0"], {
       HOLDFAST_ENDPOINTS: cluster.urls.join(),
     });
 

@@ -16,7 +16,7 @@ export interface RedisReply {
 /** A node that takes longer is assumed to be unreachable. */
 const replyMsMax = 2_000;
 
-type Nodes = Pick<Requests, "origin" | "endpoints">;
+type Nodes = Pick<Requests, "origin" | "endpoints" | "isAnonymous">;
 
 export class RedisClient {
   readonly #nodes: Nodes;
@@ -37,7 +37,7 @@ export class RedisClient {
   async call(words: readonly string[]): Promise<RedisReply> {
     if (this.#preferred !== this.#nodes.origin) this.close();
     const socket = this.#socket ?? this.#connect();
-    const token = tokenFor(undefined);
+    const token = this.#nodes.isAnonymous ? undefined : tokenFor(undefined);
     if (token !== undefined && token !== this.#token) {
       // An open cluster rejects AUTH but accepts the command, so only the command's reply matters.
       const { isError } = await this.#send(socket, ["AUTH", token]);

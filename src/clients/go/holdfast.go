@@ -141,6 +141,9 @@ func (c *Client) live(ctx context.Context) (*session, error) {
 	case <-o.done:
 		return o.session, o.err
 	case <-ctx.Done():
+		if failure := c.nodes.lastFailure.Load(); failure != nil {
+			return nil, fmt.Errorf("%w: %w (%w)", ErrUnavailable, *failure, ctx.Err())
+		}
 		return nil, fmt.Errorf("%w: no session is open yet: %w", ErrUnavailable, ctx.Err())
 	}
 }

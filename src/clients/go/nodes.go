@@ -17,6 +17,8 @@ const unreachableFor = 30 * time.Second
 type nodes struct {
 	mismatch atomic.Pointer[Error] // Set once the endpoints are known to belong to two clusters.
 
+	lastFailure atomic.Pointer[error] // Of any attempt, for a call that gives up while the session is opening.
+
 	transport
 	configurationIndex atomic.Int64 // Of the last discovery.
 	rediscover         chan struct{}

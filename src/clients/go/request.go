@@ -140,6 +140,8 @@ func (n *nodes) retry(ctx context.Context, r request) (response, error) {
 		}
 		n.recordFailure(origin, err != nil)
 		pause := state.recordFailure(origin, result, err, isTransient)
+		failure := state.failure
+		n.lastFailure.Store(&failure)
 		if time.Until(state.end) <= pause || n.isFutile(&state) || !sleep(ctx, pause) {
 			return response{}, state.giveUp(ctx)
 		}

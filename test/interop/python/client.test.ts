@@ -97,7 +97,7 @@ with Holdfast() as h:
         each = threading.Thread(target=older)
         each.start()
         while h._nodes.request("GET", "/v1/locks/py%2Fdeploy")[1]["queueLength"] == 0: time.sleep(0.01)
-        try: h.lock("py/deploy", wait=1, latest="web").__enter__()
+        try: Holdfast().lock("py/deploy", wait=1, latest="web").__enter__()
         except NotAcquired as error: print(error.code)
         each.join()
     try:
