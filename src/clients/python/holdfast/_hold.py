@@ -62,6 +62,7 @@ class Hold:
         self._waited = self._granted_at = 0.0
         self._is_left = False
         self._blocks = 0  # The `with` blocks that use the hold.
+        self._runtime: Runtime | None = None  # Where the hold's `with` block is registered.
         self._frame: object = None  # Identifies the frame of the outermost `with` statement.
         # The caller's context, until the release or the loss has been reported. `pop` decides who does so.
         self._unreported: list[contextvars.Context] = []
@@ -152,7 +153,8 @@ class Hold:
 
     def _begin_block(self, pair: Pair, frame: FrameType | None) -> None:
         """Must precede the check for a loss, so that a concurrent `close` either waits or is noticed."""
-        self._state.runtime.get().blocks.setdefault(self, current_caller())
+        self._runtime = self._state.runtime.get()
+        self._runtime.blocks.setdefault(self, current_caller())
         if self._frame is None and pair.is_statement and frame is not None:
             self._frame = identify(frame)
 
@@ -257,7 +259,8 @@ class Hold:
         if caller is not None:
             registry.remove(caller, self)
         self._state.holds.pop(self, None)
-        self._state.runtime.get().blocks.pop(self, None)
+        if self._runtime is not None:
+            self._runtime.blocks.pop(self, None)
         if self._owner is not None:
             self._owner.suspend(self)
 

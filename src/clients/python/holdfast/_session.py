@@ -164,6 +164,12 @@ class Session:
             self._is_retrying = False
 
     def _watch_deadlines(self) -> None:
+        try:
+            self._enforce_deadlines()
+        finally:  # Without this thread, a holder would not be notified in time.
+            self.end("an internal error stopped the client from watching its deadlines")
+
+    def _enforce_deadlines(self) -> None:
         with self._mutex:
             while self.end_reason is None:
                 current = now()
