@@ -285,9 +285,9 @@ const alone: readonly Mistake[] = [
   },
   {
     mistake: "an endpoint with a path",
-    args: ["ls", "--endpoint", "http://n1:7400/v1"],
+    args: ["ls", "--endpoint", "http://n1:7400/locks"],
     code: 64,
-    wrong: "'http://n1:7400/v1' is invalid",
+    wrong: "'http://n1:7400/locks' is invalid",
     where: "--endpoint <url>",
     remedy: "Expected a URL such as http://127.0.0.1:7400.",
   },
