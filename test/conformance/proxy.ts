@@ -35,6 +35,8 @@ export class ClientProxy {
   responseDelayMs = 0;
   /** If set, new connections are reset. */
   isDown = false;
+  /** If set, drops requests that ask a follower to proxy them, such as duplicates of a keepalive. */
+  dropsPassedOn = false;
   /** True once a request has carried a token. */
   hasSeenToken = false;
   /** If set, the proxy behaves like a load balancer without WebSocket support. */
@@ -134,6 +136,7 @@ export class ClientProxy {
   #sendRequest(link: Link, bytes: Buffer): void {
     const { gateway } = this;
     this.hasSeenToken ||= bytes.includes("hft_");
+    if (this.dropsPassedOn && /^holdfast-pass-on:/im.test(bytes.toString("latin1"))) return;
     if (gateway !== undefined && link.gatewayTimer === undefined) {
       if (/^upgrade: websocket/im.test(bytes.toString("latin1")))
         return this.#reject(link, "400 Bad Request");

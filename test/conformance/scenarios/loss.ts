@@ -103,6 +103,8 @@ export const loss: readonly Scenario[] = [
       await held.proxy.response(/"leaseMs"/);
       // Well above the lease's safety margin, and below the interval between keepalives.
       held.proxy.responseDelayMs = ttlMs / 4;
+      // A duplicate would renew the session later than the keepalive that gets the response.
+      held.proxy.dropsPassedOn = true;
       await held.proxy.response(/"leaseMs"/);
       held.proxy.partition();
       await expectLossBeforeGrant(scene, held);
