@@ -25,7 +25,7 @@ export const documentedFeatures = {
  * - `clock`: the driver implements `set-clock`.
  * - `invalid`: it can pass invalid Unicode to the client.
  * - `callbacks`: it implements `work` and `close`.
- * - `break`: it implements `break` and `mend`.
+ * - `break`: it implements `break` and `repair`.
  * - `inspect`: it implements `holders` and `revocation`, and reports `wait-failed`.
  * - `supplier`: it implements `tokenFile`.
  */

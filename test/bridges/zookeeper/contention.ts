@@ -113,10 +113,10 @@ class Contention {
   async #runThread(session: MovingSession, random: Prng): Promise<void> {
     for (let i = 0; i < rounds; i++) {
       const mode = random.chance(0.6) ? "exclusive" : "shared";
-      const patience = random.chance(0.25) ? random.between(0, 5) : Infinity;
+      const listingsMax = random.chance(0.25) ? random.between(0, 5) : Infinity;
       const ending = random.pick(["release", "downgrade", "numbered downgrade"]);
       let name = await this.#create(session, random, mode);
-      if (await this.#awaitTurn(session, name, patience)) {
+      if (await this.#awaitTurn(session, name, listingsMax)) {
         await this.#hold(random, name, mode);
         if (mode === "exclusive" && ending !== "release") {
           const writer = name;
@@ -152,12 +152,12 @@ class Contention {
     }
   }
 
-  /** Returns false if the node is not first after `patience` more listings. */
-  async #awaitTurn(session: MovingSession, name: string, patience: number): Promise<boolean> {
+  /** Returns false if the node is not first after `listingsMax` more listings. */
+  async #awaitTurn(session: MovingSession, name: string, listingsMax: number): Promise<boolean> {
     const isWriter = (each: string): boolean => each.includes(markers.exclusive);
     const isBlocked = (names: readonly string[]): boolean =>
       names.slice(0, names.indexOf(name)).some((other) => isWriter(other) || isWriter(name));
-    for (let left = patience; isBlocked(await this.#children(session)); left--) {
+    for (let left = listingsMax; isBlocked(await this.#children(session)); left--) {
       if (left === 0) return false;
       await pause(10);
     }

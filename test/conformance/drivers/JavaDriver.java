@@ -112,7 +112,7 @@ final class JavaDriver {
       case "break":
         breakClientThreads();
         return Map.of();
-      case "mend":
+      case "repair":
         isBroken = false;
         return Map.of();
       case "resume":

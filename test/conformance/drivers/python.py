@@ -144,7 +144,7 @@ class Driver:
 
         socket.socket.send = send
 
-    async def mend(self, _):
+    async def repair(self, _):
         del socket.socket.send
 
     async def once(self, request):

@@ -74,7 +74,7 @@ const operations = {
   revocation: ({ hold }) => ({ reason: holds.get(hold).revocation?.reason ?? null }),
   // The renewal thread dies without a word.
   break: async () => void (await renewalThread.removeAllListeners("exit").terminate()),
-  mend: () => undefined,
+  repair: () => undefined,
   once: ({ name, key }) => holdfast.once(name, key, () => undefined),
   elect: ({ id, name, value }) =>
     new Promise((resolve, reject) => {

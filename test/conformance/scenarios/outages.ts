@@ -100,7 +100,7 @@ export const outages: readonly Scenario[] = [
       await (await scene.operator.compete(scene.name("a"))).granted();
       // No `check` comes first, because that would make the client read its clock.
       await scene.untilEvent(client, hold, "lost");
-      await client.call("mend");
+      await client.call("repair");
       const next = await client.lock(scene.name("b"));
       await pause(shortTtlMs + 1_000);
       expect(await client.holds(next)).toBe(true);

@@ -156,7 +156,7 @@ func handle(r request, c *call) (result fields, err error) {
 		return fields{"reason": nil}, nil
 	case "break": // The process runs out of file descriptors.
 		return nil, limitFiles(0)
-	case "mend":
+	case "repair":
 		return nil, limitFiles(1024)
 	case "once":
 		ran, err := client.Once(c.ctx, r.Name, r.Key, func(context.Context, *holdfast.Lock) error { return nil })
