@@ -151,8 +151,8 @@ for (const { name, words: args, listens } of servers) {
   );
 }
 
-/** A minimal service manager. */
-const manager = `trap 'kill $!; exit' TERM; while :; do sh audit.sh & echo $! > pid; wait; done`;
+/** A minimal service manager. The pid file is written before the script creates its log file. */
+const manager = `trap 'kill $!; exit' TERM; while :; do sh -c 'echo $$ > pid; exec sh audit.sh' & wait; done`;
 
 const logrotate = find("logrotate");
 
@@ -196,6 +196,10 @@ it.skipIf(logrotate === undefined)(
      * rotation.
      */
     const rotate = async (locks: number): Promise<void> => {
+      await eventually(
+        () => Promise.resolve(existsSync(join(folder, "audit.ndjson"))),
+        () => "audit.sh has not created its log file",
+      );
       const args = ["--force", "--state", join(folder, "state"), join(folder, "logrotate.conf")];
       const rotated = runFile(logrotate as string, args);
       for (let i = 0; i < locks; i++) await take();
@@ -206,10 +210,6 @@ it.skipIf(logrotate === undefined)(
         () => `${last} is missing`,
       );
     };
-    await eventually(
-      () => Promise.resolve(existsSync(join(folder, "audit.ndjson"))),
-      () => "audit.sh has not created its log file",
-    );
 
     for (const locks of [10, 10, 0, 0, 10]) await rotate(locks);
 
