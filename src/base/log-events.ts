@@ -4,7 +4,7 @@
  * description as its `message`.
  */
 export const logEvents = {
-  listening: "The node is accepting connections.",
+  listening: "The node is accepting connections at `httpAddress` and `peerAddress`.",
   peers: "The connections to other members changed.",
   founded: "The cluster was bootstrapped.",
   joined: "The node joined an existing cluster.",
@@ -27,8 +27,11 @@ export const logEvents = {
   "leader-silent": "The leader has missed several heartbeats.",
   transfer: "A leadership transfer started, sent TimeoutNow to its target, or was aborted.",
   "no-leader": "The node has had no leader for five seconds.",
+  "leader-slow": "The leader's disk is persistently much slower than a quorum's, so it transfers leadership.",
   "member-unreachable": "A member has been unreachable for five seconds.",
   "member-reachable": "A member is reachable again.",
+  "member-unhealthy": "A member, possibly this one, has reported a `problem` for five seconds.",
+  "member-healthy": "A member no longer reports that `problem`.",
   configuration: "The membership changed.",
   version: "The cluster version was raised.",
   truncate: "Uncommitted entries from an earlier leader were discarded.",

@@ -12,7 +12,7 @@ import { Fields, Source } from "./fields.ts";
 import { array, flag, list, maybe, packRow, record, type Shape, type Shapes, text } from "./shape.ts";
 
 /** Any message that one member sends to another. */
-export type PeerMessage = Message | SnapshotTransfer | Tally;
+export type PeerMessage = Message | SnapshotTransfer | Tally | HealthReport;
 
 /**
  * Messages that a follower uses to fetch a snapshot file offered by the leader. `index` is the snapshot's
@@ -49,6 +49,14 @@ export interface Tally {
   readonly hash: number;
 }
 
+/** The sender's current problems (`node/health.ts`). A newer build may send codes that this one lacks. */
+export interface HealthReport {
+  readonly kind: "health";
+  readonly problems: readonly string[];
+}
+
+const problemsMax = 32;
+
 /** Parts are small so that they do not delay heartbeats on a slow link, and are cheap to resend. */
 export const snapshotPartBytesMax = 128 * 1024;
 
@@ -66,6 +74,12 @@ const entry: Shape<Entry> = {
 const bytes: Shape<Uint8Array> = {
   write: (value, row) => void row.push(value),
   read: (fields, what) => fields.bytes(what),
+};
+
+/** A last field that is omitted if it is undefined. */
+const optionalCount: Shape<number | undefined> = {
+  write: (value, row) => void (value !== undefined && count.write(value, row)),
+  read: (fields, what) => (fields.isAtEnd() ? undefined : count.read(fields, what)),
 };
 
 type MessageOf<Kind extends PeerMessage["kind"]> = Extract<PeerMessage, { readonly kind: Kind }>;
@@ -111,7 +125,7 @@ const shapes = {
   }),
   matched: response<Matched>("matched", { matchIndex: count }),
   mismatch: response<Mismatch>("mismatch", { prevLogIndex: count, hintIndex: count, hintTerm: count }),
-  heartbeat: message("heartbeat", { term: count, leaderCommit: count, echo }),
+  heartbeat: message("heartbeat", { term: count, leaderCommit: count, echo, uncappedCommit: optionalCount }),
   "heartbeat-response": message("heartbeat-response", { term: count, echo }),
   "timeout-now": message("timeout-now", { term: count }),
   "term-over": message("term-over", { term: count }),
@@ -119,6 +133,7 @@ const shapes = {
   "snapshot-request": message("snapshot-request", { index: atLeastOne, offset: count }),
   "snapshot-part": message("snapshot-part", { index: atLeastOne, offset: count, total: count, bytes }),
   tally: message("tally", { index: atLeastOne, hash: count }),
+  health: message("health", { problems: list(text(64)) }),
 };
 
 const names = Object.keys(shapes) as (keyof typeof shapes)[];
@@ -130,6 +145,15 @@ export function encodeMessage(message: PeerMessage): Uint8Array {
   const row = [codes.get(name)];
   shapes[name].write(message, row);
   return packRow(row);
+}
+
+/**
+ * Returns the message in a form that releases up to 0.3.0 can decode, or undefined if it has no such form.
+ * They close the connection on an unknown type or field.
+ */
+export function forMinorVersion0(message: PeerMessage): PeerMessage | undefined {
+  if (message.kind === "health") return undefined;
+  return message.kind === "heartbeat" ? { ...message, uncappedCommit: undefined } : message;
 }
 
 /**
@@ -158,6 +182,9 @@ function checkMessage(message: PeerMessage): void {
       return checkTerm(message.last.term, "of the snapshot", message.term);
     case "snapshot-part":
       return checkPart(message);
+    case "health":
+      if (message.problems.length > problemsMax) throw new DecodeError("too many problems");
+      return;
     default:
   }
 }

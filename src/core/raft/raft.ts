@@ -8,7 +8,7 @@
  *    readIndex ─┤      │ replication  append  commit     │     ├─ install    a fetched snapshot to install
  *    writeDone ─┼────▶ │ progress  durability  reads     │ ───▶├─ committed  entries to apply, in order
  *     snapshot ─┤      │ snapshots  conf-change  silence │     ├─ reads      confirmed or dropped
- *     transfer ─┤      │ leader-lost                     │     ├─ probe      check that the leader is running
+ *     transfer ─┤      │ leader-lost  slow-leader        │     ├─ probe      check that the leader is running
  *       change ─┤      └─────────────────────────────────┘     └─ trace      events for logs and tests
  *   leaderLost ─┘
  *
@@ -48,6 +48,7 @@ import {
   sendHeartbeats,
 } from "./replication.ts";
 import { noteLeaderMessage } from "./silence.ts";
+import { maybeTransferFromSlowDisk, recordOwnWrite } from "./slow-leader.ts";
 import { handleSnapshotFetched, handleSnapshotOffer, handleSnapshotTaken } from "./snapshots.ts";
 import {
   createState,
@@ -147,6 +148,7 @@ function tickLeader(state: LeaderState): void {
   dropDeparted(state);
   const reason = reasonToStepDown(state);
   if (reason !== undefined) return stepDown(state, reason);
+  maybeTransferFromSlowDisk(state);
   const { leading, config, log } = state;
   const isIdle = leading.heartbeatCommitIndex === lastIndex(log);
   const interval = isIdle ? idleHeartbeatTicks(config) : config.heartbeatTicks;
@@ -252,6 +254,7 @@ export class Raft {
     this.#guarded(() => {
       const state = this.#state;
       const vote = state.job?.hardState;
+      if (isLeading(state)) recordOwnWrite(state);
       finishJob(state, jobId);
       // If the term changed while the vote was being written, the vote no longer counts.
       if (vote !== undefined && vote.currentTerm === state.currentTerm)

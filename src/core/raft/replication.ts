@@ -99,6 +99,7 @@ export function sendHeartbeats(state: LeaderState): void {
       term: state.currentTerm,
       leaderCommit: Math.min(matchIndex, state.commitIndex),
       echo: nextEcho(state),
+      ...(matchIndex < state.commitIndex ? { uncappedCommit: state.commitIndex } : undefined),
     });
   }
 }

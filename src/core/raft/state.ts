@@ -150,6 +150,8 @@ export interface Leadership {
    */
   majorityProgressTick: number;
   uncommittedBytes: number;
+  /** The total duration of the consecutive slow writes that have completed (`slow-leader.ts`). */
+  slowWriteTicks: number;
   transfer: { readonly target: MemberId; readonly startedTick: number; sent: boolean } | undefined;
 }
 
@@ -277,6 +279,8 @@ interface InflightJob {
    */
   durableIndexAfter: LogIndex;
   readonly startedTick: number;
+  /** On a leader: the number of ticks for which the job's entries have been committed without this member. */
+  lateTicks: number;
 }
 
 /** The initial state of a member: its options and the contents of its disk. */

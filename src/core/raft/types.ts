@@ -212,6 +212,11 @@ export interface Heartbeat {
   /** Never exceeds this follower's matchIndex. */
   readonly leaderCommit: LogIndex;
   readonly echo: Echo;
+  /**
+   * The leader's commitIndex, present only if it exceeds `leaderCommit`. The follower must not commit up to
+   * it (L13). It tells the follower's host that this member is behind.
+   */
+  readonly uncappedCommit?: LogIndex | undefined;
 }
 
 export interface HeartbeatResponse {
@@ -349,6 +354,8 @@ export type TraceEvent =
    */
   | ({ readonly kind: "configuration"; readonly index: LogIndex } & Configuration)
   | { readonly kind: "transfer"; readonly target: MemberId; readonly result: "started" | "sent" | "aborted" }
+  /** The leader's last writes, `ticks` in total, were much slower than a quorum's. A transfer has started. */
+  | { readonly kind: "leader-slow"; readonly ticks: number }
   | { readonly kind: LeaderLossCause; readonly leader: MemberId; readonly term: Term };
 
 /** The result of a membership change request (`conf-change.ts`). */

@@ -4,6 +4,7 @@
  * inside the node's turn. A callback must not throw, and the records passed to it are valid only until it
  * returns.
  */
+import type { MemberProblem } from "../../base/member-problems.ts";
 import type { KeepAliveItem, UnstampedCommand } from "../../core/locks/commands.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, ReadableState } from "../../core/locks/records.ts";
@@ -83,6 +84,8 @@ export interface NodeStatus {
    * recent commits, because a loaded node always lags by a few entries.
    */
   readonly missing: number;
+  /** This node's own problems. Empty if it is healthy. */
+  readonly problems: readonly MemberProblem[];
   /** The snapshot that this node is fetching instead of entries, if any. */
   readonly fetching: FetchStatus | undefined;
   readonly logBytes: number;
@@ -97,6 +100,11 @@ export interface NodeStatus {
    * the first contact.
    */
   readonly quietMs: number | undefined;
+  /**
+   * Milliseconds since the applied state was last known to include every committed entry. Undefined until the
+   * node has caught up for the first time.
+   */
+  readonly stalenessMs: number | undefined;
   /** All members in the latest configuration in this node's log. */
   readonly members: readonly MemberStatus[];
   readonly configuration: {
@@ -135,6 +143,8 @@ export interface MemberStatus {
    */
   readonly isLeaving: boolean;
   readonly state: "up" | "down";
+  /** The problems that the member reports about itself. */
+  readonly problems: readonly MemberProblem[];
   /** Known to the leader only. */
   readonly matchIndex: number | undefined;
   /**

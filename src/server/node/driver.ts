@@ -11,8 +11,10 @@
  * passes the batched proposals to Raft and executes Raft's output. The driver makes no decisions about
  * consensus or locks. The simulator runs this same code.
  */
+
 import { assert, present, unreachable } from "../../base/assert.ts";
 import { memberName } from "../../base/identity.ts";
+import type { MemberProblem } from "../../base/member-problems.ts";
 import { decodeCommand } from "../../core/codec/command.ts";
 import type { PeerMessage, Tally } from "../../core/codec/message.ts";
 import type { KeepAliveItem } from "../../core/locks/commands.ts";
@@ -29,6 +31,7 @@ import type {
   LogBoundary,
   LogIndex,
   MemberId,
+  Message,
   RaftOutput,
   WriteJob,
 } from "../../core/raft/types.ts";
@@ -50,6 +53,7 @@ import type {
   View,
 } from "./contract.ts";
 import { DivergenceCheck } from "./divergence-check.ts";
+import { Health } from "./health.ts";
 import type { NodeDriver, NodeHost, NodeOptions } from "./host.ts";
 import { Lag } from "./lag.ts";
 import { LeaderTerm, type LeaderTermDeps, type LogFullness } from "./leader-term.ts";
@@ -63,6 +67,12 @@ function configurationOf(initialMembers: readonly MemberId[]): ConfigurationAt {
     index: 0,
     configuration: initialMembers.length === 0 ? noMembers : createConfiguration(initialMembers),
   };
+}
+
+/** Returns the leader's commit index, if this message from the leader carries it. */
+function commitIndexIn(message: Message): LogIndex | undefined {
+  if (message.kind === "heartbeat") return message.uncappedCommit ?? message.leaderCommit;
+  return message.kind === "append" ? message.leaderCommit : undefined;
 }
 
 export function createNode(options: NodeOptions): NodeDriver {
@@ -97,6 +107,7 @@ class Driver implements NodeDriver {
   /** The time of the last contact with the leader or, on the leader, with a quorum. */
   #lastContactMs: number | undefined;
   readonly #lag = new Lag();
+  readonly #health: Health;
   /** The member that clients are redirected to after this node has been removed. */
   #successor: MemberId | undefined;
 
@@ -104,6 +115,7 @@ class Driver implements NodeDriver {
     this.#options = options;
     this.#host = options.host;
     this.#divergenceCheck = new DivergenceCheck(options.raft.self);
+    this.#health = new Health(options.raft.electionTicks);
     this.#knownVersion = options.knownVersion ?? newestVersion;
     const { hardState, boundary, entries } = options.storage.restored;
     const { state, snapshot, configuration = configurationOf(options.initialMembers) } = options.start;
@@ -162,9 +174,11 @@ class Driver implements NodeDriver {
   tick(): void {
     if (this.#isStopped) return;
     const hasOutput = this.#raft.tick();
-    if (this.#raft.isQuorumFresh()) this.#lastContactMs = this.#host.monotonicMs();
+    if (this.#raft.isQuorumFresh()) this.#recordContact(this.isServing ? this.#state.revision : undefined);
     this.#snapshots.tick();
     this.#lag.advance(this.#options.tickMs, () => this.#raft.status().commitIndex);
+    const report = this.#health.tick(() => this.#problems());
+    if (report !== undefined) this.#broadcast(report);
     this.#leaderTerm?.tick();
     if (hasOutput) this.#turn();
   }
@@ -177,14 +191,21 @@ class Driver implements NodeDriver {
     }
     if (message.kind === "snapshot-part") return this.#snapshots.handlePart(message);
     if (message.kind === "tally") return this.#handleTally(from, message);
+    if (message.kind === "health") return this.#health.handleReport(from, message);
     if (message.kind === "heartbeat-response" && message.term === this.#leaderTerm?.term)
       this.#leaderTerm.roundTrips.noteReply(from, message.echo, this.#host.monotonicMs());
     this.#raft.message(from, message);
-    if (message.kind === "append") this.#lag.noteCommitted(message.leaderCommit);
     if (message.kind === "snapshot-offer") this.#lag.require(message.last.index);
     if (this.#raft.leader === from && message.term === this.#raft.currentTerm)
-      this.#lastContactMs = this.#host.monotonicMs();
+      this.#recordContact(commitIndexIn(message));
     this.#requestTurn();
+  }
+
+  /** Records contact with the leader or, on the leader, with a quorum, and the commit index that it proves. */
+  #recordContact(commitIndex: LogIndex | undefined): void {
+    const nowMs = this.#host.monotonicMs();
+    this.#lastContactMs = nowMs;
+    if (commitIndex !== undefined) this.#lag.recordCommitted(commitIndex, nowMs, this.#state.revision);
   }
 
   leaderLost(member: MemberId): void {
@@ -441,6 +462,7 @@ class Driver implements NodeDriver {
       this.#applyEntry(entry);
       if (this.#isStopped) return;
     }
+    this.#lag.recordApplied(this.#state.revision);
     if (this.#toApply.length > 0) this.#requestTurn();
     // A joining member has no configuration yet, and a snapshot must contain one.
     if (this.#raft.configurationAt(this.#state.revision).configuration === noMembers) return;
@@ -486,6 +508,7 @@ class Driver implements NodeDriver {
   #write(job: WriteJob): void {
     assert(!this.#isWriting, "one write at a time");
     this.#isWriting = true;
+    this.#health.recordWriteStarted();
     const { hardState, truncateFrom, entries, snapshot } = job;
     this.#options.storage.write({ hardState, truncateFrom, entries, snapshot }, (error) => {
       if (this.#isStopped) return;
@@ -502,6 +525,7 @@ class Driver implements NodeDriver {
 
   #finishWrite(job: WriteJob): void {
     this.#isWriting = false;
+    this.#health.recordWriteDone();
     for (const { to, message } of job.thenSend) this.#host.send(to, message);
     this.#raft.writeDone(job.jobId);
     if (job.snapshot !== undefined) this.#snapshots.noteBoundary(job.snapshot.boundary.index);
@@ -597,9 +621,13 @@ class Driver implements NodeDriver {
   #broadcastTally(tally: Tally): void {
     const { configuration } = this.members();
     this.#divergenceCheck.keepOnly((member) => isReplica(configuration, member));
-    for (const member of replicasWithout(configuration, this.#options.raft.self))
-      this.#host.send(member, tally);
+    this.#broadcast(tally);
     this.#compare(tally.index);
+  }
+
+  #broadcast(message: PeerMessage): void {
+    for (const member of replicasWithout(this.members().configuration, this.#options.raft.self))
+      this.#host.send(member, message);
   }
 
   #handleTally(from: MemberId, tally: Tally): void {
@@ -635,16 +663,29 @@ class Driver implements NodeDriver {
     return this.#raft.status().configuration.index;
   }
 
+  #missing(): number {
+    return this.#lag.missing(this.#state.revision, this.#raft.status().commitIndex, this.#host.peers());
+  }
+
+  #problems(missing = this.#missing()): readonly MemberProblem[] {
+    const { diskProblem } = this.#health;
+    return [
+      ...(diskProblem === undefined ? [] : [diskProblem]),
+      ...(missing > 0 ? ["behind" as const] : []),
+      ...(this.#host.problems?.() ?? []),
+    ];
+  }
+
   status(): NodeStatus {
     const raft = this.#raft.status();
     const { role, currentTerm, leader, commitIndex, lastIndex } = raft;
     const isLeader = role === "leader";
-    const quietMs =
-      isLeader && this.#raft.isQuorumFresh()
-        ? 0
-        : this.#lastContactMs === undefined
-          ? undefined
-          : this.#host.monotonicMs() - this.#lastContactMs;
+    const nowMs = this.#host.monotonicMs();
+    const isFresh = this.#raft.isQuorumFresh();
+    const quietMs = isFresh ? 0 : this.#lastContactMs === undefined ? undefined : nowMs - this.#lastContactMs;
+    const missing = this.#missing();
+    const problems = this.#problems(missing);
+    const { self } = this.#options.raft;
     return {
       ...(this.#isRemoved ? { isRemoved: true } : undefined),
       name: this.#options.name,
@@ -655,14 +696,17 @@ class Driver implements NodeDriver {
       commitIndex,
       appliedIndex: this.#state.revision,
       lastIndex,
-      missing: this.#lag.missing(this.#state.revision, commitIndex, this.#host.peers()),
+      missing,
+      problems,
       fetching: this.#snapshots.fetching,
       logBytes: this.#options.storage.logBytes,
       isFounded: hasBootstrapped(this.#state, this.#options.clusterId),
       isServing: this.isServing,
       quietMs,
+      stalenessMs: isFresh && this.isServing ? 0 : this.#lag.stalenessMs(nowMs),
       members: memberStatuses({
-        self: this.#options.raft.self,
+        self,
+        problemsOf: (member) => (member === self ? problems : this.#health.reportedBy(member)),
         raft,
         followers: this.#raft.followers(),
         peers: this.#host.peers(),

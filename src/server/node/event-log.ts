@@ -73,6 +73,7 @@ export class EventLog {
       case "snapshot-dropped":
       case "fetch-dropped":
       case "disagreement":
+      case "leader-slow":
         return this.#log("warn", kind, fields);
       default:
         return this.#log("info", kind, fields);

@@ -2,6 +2,7 @@
  * The environment of a node: clocks, network and event reporting. The server provides a real implementation
  * and the simulator a simulated one.
  */
+import type { MemberProblem } from "../../base/member-problems.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { PeerMessage } from "../../core/codec/message.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
@@ -57,6 +58,8 @@ export interface NodeHost {
   peers(): readonly PeerStatus[];
   /** Returns the nodes that are waiting to join. If this method is absent, there are none. */
   joiners?(): readonly Joiner[];
+  /** Returns the problems that only the host can detect, such as an expired certificate. */
+  problems?(): readonly MemberProblem[];
   trace(event: NodeEvent): void;
   readonly timings?: Timings;
   /** Called after each entry is applied. The arguments are valid only until the call returns. */

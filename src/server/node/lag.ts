@@ -1,5 +1,5 @@
 /**
- * Decides whether a node has caught up, for `/readyz`. Under load, a healthy node always trails the commit
+ * Decides whether a node has caught up, and how stale its state is. Under load, a healthy node always trails the commit
  * index by a few entries. Lag therefore counts only if it is large, has persisted, or already existed when
  * the node connected to its peers. This module never affects consensus.
  */
@@ -18,9 +18,28 @@ export class Lag {
   /** The node is not ready until it has applied this entry. */
   #required: LogIndex = 0;
   #elapsedMs = 0;
+  /** The latest time at which the applied state is known to have included every committed entry. */
+  #currentAtMs: number | undefined;
+  /** The oldest report of a commit index that is not applied yet. Applying it advances `#currentAtMs`. */
+  #pending: { readonly index: LogIndex; readonly atMs: number } | undefined;
 
-  noteCommitted(index: LogIndex): void {
+  /** Records that the current leader reported this commit index at `atMs`. */
+  recordCommitted(index: LogIndex, atMs: number, applied: LogIndex): void {
     this.#committed = Math.max(this.#committed, index);
+    this.recordApplied(applied);
+    if (applied >= this.#committed) this.#currentAtMs = atMs;
+    else this.#pending ??= { index: this.#committed, atMs };
+  }
+
+  recordApplied(applied: LogIndex): void {
+    if (this.#pending === undefined || applied < this.#pending.index) return;
+    this.#currentAtMs = this.#pending.atMs;
+    this.#pending = undefined;
+  }
+
+  /** Returns an upper bound on the age of the applied state, or undefined if it has never been current. */
+  stalenessMs(nowMs: number): number | undefined {
+    return this.#currentAtMs === undefined ? undefined : nowMs - this.#currentAtMs;
   }
 
   /** Marks the node as not ready until it has applied `index`. */
@@ -42,8 +61,8 @@ export class Lag {
 
   /**
    * Returns the number of committed but unapplied entries, or 0 if the node has caught up. `peers` supplies
-   * the revisions that the peers reported in their handshakes. A restarted node needs those to tell how far
-   * behind it is, because the commit index in a heartbeat is capped at the end of the follower's own log.
+   * the revisions that the peers reported in their handshakes. A restarted node needs those to tell
+   * immediately that it is behind, before any reported commit index has become overdue.
    */
   missing(
     applied: LogIndex,

@@ -59,6 +59,9 @@ export type LogFullness = "no" | "full" | "exhausted";
 const batchMax = 2_000;
 const batchBytesMax = 4 * 1024 * 1024;
 
+/** The shortest interval between entries that only record cluster time. */
+const timeLogIntervalMsMin = 250;
+
 /**
  * The commands that are accepted while the log is full. The log regains capacity when claims and sessions
  * end.
@@ -82,6 +85,8 @@ export class LeaderTerm {
   readonly #raft: Raft;
   readonly #attachments: Attachments;
   readonly #clock: ClusterClock;
+  /** The cluster time at the start of the term. */
+  readonly #startMs: number;
   readonly #queue = new ProposalQueue();
   readonly #pending = new PendingProposals();
   readonly #reads = new Reads();
@@ -104,6 +109,7 @@ export class LeaderTerm {
     this.#host = options.host;
     this.#raft = raft;
     this.#attachments = attachments;
+    this.#startMs = raft.lastTime();
     this.#clock = createClusterClock({
       stepMaxMs: 2 * options.tickMs,
       lastStampMs: raft.lastTime(),
@@ -298,13 +304,16 @@ export class LeaderTerm {
 
   /**
    * Proposes a time entry when a deadline is due. Also proposes one periodically, so that little cluster time
-   * is lost in a leader change (rule 5).
+   * is lost in a leader change (rule 5). The interval starts short and doubles, so that even a short term
+   * logs about half of its duration.
    */
   #maybeAdvanceTime(now: number): void {
     if (this.#isTimeProposed || this.#deps.logFullness() === "exhausted") return;
     const deadline = nextDeadline(this.#state);
     if (deadline === undefined) return;
-    if (now < deadline && now - this.#state.now < timeLogIntervalMs(this.#state)) return;
+    const loggedMs = Math.max(timeLogIntervalMsMin, this.#state.now - this.#startMs);
+    const intervalMs = Math.min(loggedMs, timeLogIntervalMs(this.#state));
+    if (now < deadline && now - this.#state.now < intervalMs) return;
     this.#proposeTime();
   }
 

@@ -1,9 +1,11 @@
 /**
- * Logs that a member is unreachable or that there is no leader. An outage is logged only after it outlasts a
- * normal restart or election. Also logs when an unreachable member recovers.
+ * Logs that a member is unreachable or unhealthy, or that there is no leader. An outage is logged only after
+ * it outlasts a normal restart or election. Also logs when such a member recovers.
  */
+
 import type { LogEventName } from "../../base/log-events.ts";
 import type { Logger } from "../../base/logger.ts";
+import { describeProblem, type MemberProblem } from "../../base/member-problems.ts";
 
 export interface ReachabilityLogOptions {
   readonly log: Logger;
@@ -11,7 +13,11 @@ export interface ReachabilityLogOptions {
 }
 
 export interface Presence {
-  readonly members: readonly { readonly name: string; readonly state: "up" | "down" }[];
+  readonly members: readonly {
+    readonly name: string;
+    readonly state: "up" | "down";
+    readonly problems?: readonly MemberProblem[];
+  }[];
   readonly leader: string | undefined;
 }
 
@@ -27,6 +33,11 @@ export class ReachabilityLog {
   readonly #options: ReachabilityLogOptions;
   /** The current outage of each unreachable member, keyed by member name. */
   readonly #outages = new Map<string, Outage>();
+  /** The members' current problems, keyed by member name and problem. */
+  readonly #problems = new Map<
+    string,
+    Outage & { readonly member: string; readonly problem: MemberProblem }
+  >();
   #leaderless: Outage | undefined;
 
   constructor(options: ReachabilityLogOptions) {
@@ -49,6 +60,7 @@ export class ReachabilityLog {
       if (isReported && members.some((member) => member.name === name))
         this.#options.log("info", "member-reachable", { member: name, afterMs: Math.round(nowMs - sinceMs) });
     }
+    this.#checkProblems(members, nowMs);
     if (leader !== undefined) this.#leaderless = undefined;
     else {
       this.#leaderless ??= { sinceMs: nowMs, isReported: false };
@@ -57,6 +69,25 @@ export class ReachabilityLog {
         text: "this node cannot grant locks; the other members may still have a quorum",
       };
       this.#maybeReport(this.#leaderless, nowMs, "no-leader", fields);
+    }
+  }
+
+  #checkProblems(members: Presence["members"], nowMs: number): void {
+    for (const { name: member, problems = [] } of members)
+      for (const problem of problems) {
+        const key = `${member} ${problem}`;
+        const outage = this.#problems.get(key) ?? { member, problem, sinceMs: nowMs, isReported: false };
+        this.#problems.set(key, outage);
+        const text = describeProblem(member, problem);
+        this.#maybeReport(outage, nowMs, "member-unhealthy", { member, problem, text });
+      }
+    for (const [key, { member, problem, isReported }] of this.#problems) {
+      const current = members.find(({ name }) => name === member);
+      if (current?.problems?.includes(problem) === true) continue;
+      this.#problems.delete(key);
+      // An unreachable member's report has merely expired.
+      if (isReported && current?.state === "up")
+        this.#options.log("info", "member-healthy", { member, problem });
     }
   }
 

@@ -2,7 +2,9 @@
  * Builds the per-member status that a node reports. It is computed on demand from the Raft core and the
  * transport.
  */
+
 import { memberName } from "../../base/identity.ts";
+import type { MemberProblem } from "../../base/member-problems.ts";
 import { isVoter, replicasOf } from "../../core/raft/configuration.ts";
 import type { FollowerStatus, RaftStatus } from "../../core/raft/status.ts";
 import type { Configuration, MemberId } from "../../core/raft/types.ts";
@@ -13,6 +15,7 @@ import type { RoundTrips } from "./round-trips.ts";
 
 export function memberStatuses(sources: {
   readonly self: MemberId;
+  readonly problemsOf: (member: MemberId) => readonly MemberProblem[];
   readonly raft: RaftStatus;
   readonly followers: readonly FollowerStatus[];
   readonly peers: readonly PeerStatus[];
@@ -43,6 +46,7 @@ export function memberStatuses(sources: {
       role: member === leader ? "leader" : isVoter(current, member) ? "follower" : "learner",
       isLeaving: isLeaving(current, member),
       state: isSelf || isReachable ? "up" : "down",
+      problems: sources.problemsOf(member),
       matchIndex: isSelf ? durableIndex : follower?.matchIndex,
       fetchedBytes: follower?.fetchedBytes,
       inflightAppends: follower?.inflightAppends,

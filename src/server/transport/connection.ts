@@ -1,14 +1,19 @@
 /**
  * The protocol for one peer connection: a HELLO in each direction, then Raft messages, pings and a goodbye.
  * The dialing side sends its HELLO first, and the accepting side replies with its own HELLO or a rejection.
- * Only the dialing side sends Raft messages, so each pair of members has two connections, one per direction.
- * No message is delivered until both sides have accepted. The owner decides which peers to accept (`admit`).
+ * No message is sent or delivered until both sides have accepted: the dialing side confirms with a ping. A
+ * peer with protocol minor version 0 receives messages only on connections that it accepted. The owner decides which peers to accept (`admit`).
  */
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { memberName } from "../../base/identity.ts";
 import { DecodeError } from "../../core/codec/entry.ts";
-import { decodeMessage, encodeMessage, type PeerMessage } from "../../core/codec/message.ts";
+import {
+  decodeMessage,
+  encodeMessage,
+  forMinorVersion0,
+  type PeerMessage,
+} from "../../core/codec/message.ts";
 import type { PeerVerification } from "../certs/verify-peer.ts";
 import type { HelloVerdict } from "./checks.ts";
 import type { TransportRejection } from "./contract.ts";
@@ -90,6 +95,8 @@ export class Connection {
   #hello: Hello | undefined;
   /** True once the handshake has completed. */
   #isOpen = false;
+  /** True once the peer has pinged an open connection, which proves that it has accepted this node. */
+  #isConfirmed = false;
   #isClosed = false;
   #openedAtMs = 0;
   #lastFrameAtMs = performance.now();
@@ -162,16 +169,27 @@ export class Connection {
     return this.#silentTicks;
   }
 
+  /** True if the peer accepts messages on this connection. */
+  get canSend(): boolean {
+    return this.#isOpen && (this.direction === "out" || (this.#isConfirmed && this.#isDuplex));
+  }
+
+  get #isDuplex(): boolean {
+    return (this.#hello?.protocolMinor ?? 0) >= 1;
+  }
+
   /** Sends a Raft message. Returns false if it was dropped. */
   send(message: PeerMessage): boolean {
-    return this.#isOpen && this.#link.send("raft", encodeMessage(message));
+    if (!this.canSend) return false;
+    const supported = this.#hello?.protocolMinor === 0 ? forMinorVersion0(message) : message;
+    return supported === undefined || this.#link.send("raft", encodeMessage(supported));
   }
 
   /**
    * Sends proxied client traffic, leaving queue capacity for Raft messages. Returns false if it was dropped.
    */
   sendProxied(text: string): boolean {
-    const hasCapacity = this.#isOpen && this.#link.waitingBytes < proxiedBytesMax;
+    const hasCapacity = this.canSend && this.#link.waitingBytes < proxiedBytesMax;
     return hasCapacity && this.#link.send("clients", Buffer.from(text));
   }
 
@@ -237,22 +255,28 @@ export class Connection {
         if (this.#isOpen) this.#owner.goodbye(this);
         return this.destroy();
       case "raft": {
-        if (!this.#isOpen || this.direction === "out") return this.#link.destroy("unexpected Raft message");
+        if (!this.#canReceive) return this.#link.destroy("unexpected Raft message");
         const message = this.#decode(() => decodeMessage(body));
         if (message !== undefined) this.#owner.message(this, message);
         return;
       }
       case "clients":
-        if (!this.#isOpen || this.direction === "out") return this.#link.destroy("unexpected client traffic");
+        if (!this.#canReceive) return this.#link.destroy("unexpected client traffic");
         return this.#owner.clients(this, Buffer.from(body.buffer, body.byteOffset, body.length).toString());
     }
+  }
+
+  get #canReceive(): boolean {
+    return this.#isOpen && (this.direction === "in" || this.#isDuplex);
   }
 
   #handlePing(body: Uint8Array): void {
     const step = body.length === pingBytes ? new DataView(body.buffer, body.byteOffset).getFloat64(4) : -1;
     if (!Number.isSafeInteger(step) || step < 0) return this.#link.destroy("malformed ping");
     this.#link.send("pong", body.subarray(0, nonceBytes));
-    if (this.#isOpen) this.#owner.noteStep(this, step);
+    if (!this.#isOpen) return;
+    this.#isConfirmed = true;
+    this.#owner.noteStep(this, step);
   }
 
   #handleHello(body: Uint8Array): void {
@@ -284,6 +308,7 @@ export class Connection {
     this.#link.trust();
     this.#isOpen = true;
     this.#openedAtMs = performance.now();
+    if (this.direction === "out" && this.#isDuplex) this.ping();
     this.#owner.opened(this);
   }
 

@@ -20,6 +20,11 @@ import {
 /** The inclusive range of peer protocol versions that this build supports. */
 export const protocolMin = 3;
 export const protocolMax = 3;
+/**
+ * Counts the compatible additions to the protocol. Each is used only toward a peer that supports it. Version
+ * 1: messages in both directions of a connection, health reports, and the uncapped commit index.
+ */
+export const protocolMinor = 1;
 
 /** The members of the latest configuration known to be committed, with their addresses where known. */
 export interface KnownMembers {
@@ -82,6 +87,8 @@ export interface Hello {
    * True if the sender, as leader, serves requests proxied by other members. False if the field is absent.
    */
   readonly takesClients: boolean;
+  /** The sender's `protocolMinor`. 0 if the field is absent. */
+  readonly protocolMinor: number;
 }
 
 /**
@@ -212,6 +219,7 @@ const body = record<Omit<Hello, keyof IncompatibleHello>>({
   revision: trailing(count, 0),
   speaksTls: trailing(oneOrZero, false),
   takesClients: trailing(oneOrZero, false),
+  protocolMinor: trailing(count, 0),
 });
 
 export function encodeHello(hello: Hello): Uint8Array {

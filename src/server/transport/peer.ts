@@ -10,6 +10,7 @@
  */
 import { isIP, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
+import { formatAddress } from "../../base/host-port.ts";
 import { memberName } from "../../base/identity.ts";
 import { type Address, parseAddress } from "./address.ts";
 import type { Connection } from "./connection.ts";
@@ -54,10 +55,12 @@ export class Peer {
   readonly #owner: PeerOwner;
   readonly #connections = new Set<Connection>();
   #outbound: Connection | undefined;
+  #orderedSender: Connection | undefined;
   /** The dial or handshake in progress. */
   #attempt: Attempt | undefined;
   #retry: NodeJS.Timeout | undefined;
   #failures = 0;
+  #inboundOnlyTicks = 0;
   /**
    * The number of established connections that have closed. Used to check whether a dial started after the
    * most recent disconnect.
@@ -82,9 +85,18 @@ export class Peer {
     return this.#addresses.length > 0;
   }
 
-  /** The outbound connection that messages are sent on, if there is one. */
-  get outbound(): Connection | undefined {
-    return this.#outbound;
+  /**
+   * The connection that messages are sent on: the outbound one or, if this node cannot dial the peer, the one
+   * that the peer dialed.
+   */
+  get sender(): Connection | undefined {
+    return this.#outbound ?? this.connections.find(({ canSend }) => canSend);
+  }
+
+  /** Like `sender`, but stays the same until it closes, because proxied traffic must not be reordered. */
+  get orderedSender(): Connection | undefined {
+    if (this.#orderedSender?.canSend !== true) this.#orderedSender = this.sender;
+    return this.#orderedSender;
   }
 
   /** All established connections with the peer, in both directions. */
@@ -96,10 +108,11 @@ export class Peer {
     let last = this.#lastFrameAtMs;
     for (const { lastFrameAtMs } of this.#connections) last = Math.max(last ?? 0, lastFrameAtMs);
     const lastContactMs = last === undefined ? undefined : Math.max(0, performance.now() - last);
-    const member = this.member ?? this.#outbound?.member;
-    const knownVersion = this.#outbound?.hello?.knownVersion;
-    const connected = this.#outbound !== undefined;
-    const certificateExpiresAt = this.#outbound?.certificateExpiresAt;
+    const { sender } = this;
+    const member = this.member ?? sender?.member;
+    const knownVersion = sender?.hello?.knownVersion;
+    const connected = sender !== undefined;
+    const certificateExpiresAt = sender?.certificateExpiresAt;
     const { name } = this;
     return {
       name,
@@ -110,6 +123,20 @@ export class Peer {
       revision: this.#revision,
       certificateExpiresAt,
     };
+  }
+
+  /**
+   * Counts one tick, and returns the number of consecutive ticks for which only the peer's own connection has
+   * worked.
+   */
+  countInboundOnly(): number {
+    this.#inboundOnlyTicks = this.sender?.direction === "in" ? this.#inboundOnlyTicks + 1 : 0;
+    return this.#inboundOnlyTicks;
+  }
+
+  /** The addresses that are dialed, for log messages. */
+  get addresses(): string {
+    return this.#addresses.map(formatAddress).join(", ");
   }
 
   /** Sets the addresses to dial, in order of preference. With no addresses, the peer is not dialed. */

@@ -1,7 +1,7 @@
 /**
  * The TCP implementation of `contract.ts`. It listens, dials every other member, admits peers through the
- * HELLO checks, and bootstraps or joins a cluster. Each pair of members has two connections, and each side
- * sends on the one that it dialed. The leader-lost check counts both as established connections. While the
+ * HELLO checks, and bootstraps or joins a cluster. Each pair of members has two connections. Each side sends
+ * on the one that it dialed or, failing that, on the other. The leader-lost check counts both. While the
  * identity is `new` or `joining`, no Raft messages are sent or delivered; the host calls `enterCluster` once
  * the store, the anchor and the identity are written.
  *
@@ -32,7 +32,14 @@ import type {
   TransportMembers,
   TransportRejection,
 } from "./contract.ts";
-import { type Hello, helloMember, type KnownMembers, protocolMax, protocolMin } from "./hello.ts";
+import {
+  type Hello,
+  helloMember,
+  type KnownMembers,
+  protocolMax,
+  protocolMin,
+  protocolMinor,
+} from "./hello.ts";
 import {
   defaultLimits,
   defaultTiming,
@@ -46,7 +53,8 @@ import { RejectionPolicy } from "./rejection-policy.ts";
 import { SecureLayer } from "./secure.ts";
 
 export interface TcpTransport extends Transport {
-  /** The bound port. */
+  /** The bound IP address and port. */
+  readonly host: string;
   readonly port: number;
   /**
    * Resolves with the cluster that this node must record. For a `new` node, resolves once all initial members
@@ -284,13 +292,18 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return [...found.values()].sort((a, b) => compareStrings(a.member, b.member));
   }
 
+  get host(): string {
+    const address = this.#server.address();
+    return typeof address === "object" && address !== null ? address.address : "";
+  }
+
   get port(): number {
     const address = this.#server.address();
     return typeof address === "object" && address !== null ? address.port : 0;
   }
 
   send(to: MemberId, message: PeerMessage): void {
-    const connection = this.#peers.get(to)?.outbound;
+    const connection = this.#peers.get(to)?.sender;
     if (connection === undefined || connection.member !== to || !this.#carriesRaft(connection)) return;
     if (connection.send(message)) return;
     this.notice(
@@ -301,11 +314,11 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   }
 
   takesClients(member: MemberId): boolean | undefined {
-    return this.#peers.get(member)?.outbound?.hello?.takesClients;
+    return this.#peers.get(member)?.sender?.hello?.takesClients;
   }
 
   sendProxied(to: MemberId, text: string): boolean {
-    const connection = this.#peers.get(to)?.outbound;
+    const connection = this.#peers.get(to)?.orderedSender;
     return connection?.member === to && this.#carriesRaft(connection) && connection.sendProxied(text);
   }
 
@@ -444,6 +457,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       revision: this.#options.revision(),
       speaksTls: this.#secure !== undefined,
       takesClients: true,
+      protocolMinor,
     };
   }
 
@@ -512,7 +526,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
   /**
    * Returns the peer for an inbound connection, creating it if needed. The sender may be unknown here because
    * it has a newer configuration or is waiting to join. If it is a member, it is dialed back at its
-   * advertised address, because messages are sent only on outbound connections.
+   * advertised address.
    */
   #inboundPeer(hello: Hello): Peer {
     const member = helloMember(hello);
@@ -676,7 +690,14 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
       if (isOutdated || isOverdue || isSilent) connection.destroy();
       else if (connection.direction === "out" && this.#ticks % 2 === 0) connection.ping();
     }
+    for (const peer of this.#peers.values()) this.#maybeWarnInboundOnly(peer);
     this.#maybeEnter();
+  }
+
+  #maybeWarnInboundOnly(peer: Peer): void {
+    if (peer.countInboundOnly() !== this.#timing.noticeTicks || !peer.isDialed) return;
+    const text = `cannot connect to ${peer.name} at ${peer.addresses}, so only the connection that ${peer.name} opened is used. Check that address, its DNS entry and the firewall`;
+    this.#events.notice("warn", text);
   }
 
   #connections(): Connection[] {

@@ -114,13 +114,33 @@ const messages: fc.Arbitrary<PeerMessage> = fc.oneof(
   ),
   fc
     .tuple(number, number, echo)
-    .map(([term, leaderCommit, e]): Message => ({ kind: "heartbeat", term, leaderCommit, echo: e })),
+    .map(
+      ([term, leaderCommit, e]): Message => ({
+        kind: "heartbeat",
+        term,
+        leaderCommit,
+        echo: e,
+        uncappedCommit: undefined,
+      }),
+    ),
   number.map((term): Message => ({ kind: "term-over", term })),
   fc.tuple(number, echo).map(([term, e]): Message => ({ kind: "heartbeat-response", term, echo: e })),
   number.map((term): Message => ({ kind: "timeout-now", term })),
   fc
     .tuple(number, number)
     .map(([index, offset]): PeerMessage => ({ kind: "snapshot-request", index: index + 1, offset })),
+  fc.tuple(number, number, number, echo).map(
+    ([term, leaderCommit, uncappedCommit, e]): Message => ({
+      kind: "heartbeat",
+      term,
+      leaderCommit,
+      echo: e,
+      uncappedCommit,
+    }),
+  ),
+  fc
+    .array(fc.constantFrom("behind", "later"), { maxLength: 4 })
+    .map((problems): PeerMessage => ({ kind: "health", problems })),
   fc.tuple(number, number).map(([index, hash]): PeerMessage => ({ kind: "tally", index: index + 1, hash })),
   fc.tuple(number, number, number, fc.uint8Array({ maxLength: 60 })).map(
     ([index, offset, more, bytes]): PeerMessage => ({

@@ -36,6 +36,8 @@ function gaugesOf(members: Gauges["status"]["members"], role: "leader" | "follow
       appliedIndex: 80,
       lastIndex: 100,
       missing: 10,
+      problems: ["behind"],
+      stalenessMs: 1_500,
       fetching: undefined,
       logBytes: 4_096,
       isFounded: true,

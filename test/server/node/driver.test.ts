@@ -156,6 +156,8 @@ describe("cluster time", () => {
 
   it("is written to the log four times per TTL while a session is alive, and the session expires on time", () => {
     const fixture = new DriverFixture().lead();
+    // Early in a term, time is written more often.
+    fixture.pass(5_000);
     fixture.open("s", 8_000);
     fixture.settle();
     fixture.pass(8_100);

@@ -57,3 +57,19 @@ it("a member that is removed while down is not logged as reachable again", () =>
 
   expect(during([], "n1", unreachableAfterMs, ["n1", "n2"])).toEqual([]);
 });
+
+it("a node logs once when a member has had a problem for five seconds, and again when it has recovered", () => {
+  let nowMs = 0;
+  const lines: string[] = [];
+  const reachability = new ReachabilityLog({
+    log: (_level, event, { member, problem }) => lines.push(`${nowMs} ${event} ${member} ${problem}`),
+    monotonicMs: () => nowMs,
+  });
+
+  for (; nowMs < 20_000; nowMs += 1_000) {
+    const problems = nowMs < 10_000 ? (["disk-stalled"] as const) : [];
+    reachability.check({ members: [{ name: "n2", state: "up", problems }], leader: "n1" });
+  }
+
+  expect(lines).toEqual(["5000 member-unhealthy n2 disk-stalled", "10000 member-healthy n2 disk-stalled"]);
+});

@@ -391,7 +391,7 @@ describe("HELLO encoding", () => {
   });
 
   it("ignores extra fields from a newer build with the same protocol", () => {
-    expect(decodeHello(packr.pack([...fields, 0, 0, "more"]))).toEqual(decodeHello(packr.pack(fields)));
+    expect(decodeHello(packr.pack([...fields, 0, 0, 0, "more"]))).toEqual(decodeHello(packr.pack(fields)));
   });
 
   it("defaults the revision to 0 for an older build that omits it", () => {

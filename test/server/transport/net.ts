@@ -87,6 +87,7 @@ export function helloOf(identity: Identity, more: Partial<Hello> = {}): Hello {
     revision: 0,
     speaksTls: false,
     takesClients: false,
+    protocolMinor: 0,
     ...more,
   };
 }

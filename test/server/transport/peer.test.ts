@@ -197,7 +197,7 @@ describe("a peer with several addresses", () => {
     establish(last());
     peer.setAddresses([]);
     expect(peer.isDialed).toBe(false);
-    expect(peer.outbound).toBeDefined();
+    expect(peer.sender).toBeDefined();
     for (const one of peer.connections) peer.closed(one);
     vi.advanceTimersByTime(10_000);
 

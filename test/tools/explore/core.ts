@@ -124,7 +124,7 @@ export function normalizeMember(member: Member, { budget }: Scope): void {
   state.electionElapsed = 0;
   state.electionTimeout = state.config.electionTicks;
   state.nextJobId = state.job === undefined ? 1 : 2;
-  if (state.job !== undefined) state.job = { ...state.job, jobId: 1, startedTick: now };
+  if (state.job !== undefined) state.job = { ...state.job, jobId: 1, startedTick: now, lateTicks: 0 };
   // Each receiver has its own queue, so only the order of messages per receiver matters.
   const byReceiver = (envelopes: readonly Envelope[]): Envelope[] =>
     envelopes.toSorted((a, b) => (a.to < b.to ? -1 : a.to > b.to ? 1 : 0));
@@ -148,6 +148,8 @@ export function normalizeMember(member: Member, { budget }: Scope): void {
     // These fields affect only the time of the next heartbeat.
     heartbeatElapsed: 0,
     heartbeatCommitIndex: 0,
+    // This field affects only the time of a transfer from a slow disk.
+    slowWriteTicks: 0,
     transfer: transfer && { ...transfer, startedTick: now },
   });
   for (const id of leading.departing.keys()) leading.departing.set(id, now);

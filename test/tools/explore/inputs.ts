@@ -82,6 +82,18 @@ const take = {
    */
   read: (member, { detail }) => void raftOf(member).readIndex(Number(detail)),
   transfer: (member, { detail }) => void raftOf(member).transferLeadership(detail),
+  /** The leader's writes have been much slower than a quorum's for a long time. */
+  slowDisk: (member) => {
+    const { job, config } = member.core;
+    if (job === undefined) throw new Error("no write is in flight");
+    leadershipOf(member).slowWriteTicks = 1e6;
+    member.core.job = {
+      ...job,
+      startedTick: now - config.electionTicks,
+      lateTicks: config.electionTicks - 1,
+    };
+    tick(member);
+  },
   /** A leadership transfer times out, or the leader stops notifying a removed member. */
   giveUp: (member) => {
     const leading = leadershipOf(member);
@@ -174,6 +186,7 @@ export function inputsOf(
     enable("propose", "proposals");
     enable("read", "reads");
     for (const target of ids) if (target !== id) enable("transfer", "transfers", target);
+    if (job !== undefined) enable("slowDisk", "transfers");
     // Hosts add only nodes that are waiting to join, and never add a removed node
     // (src/server/node/membership-plan.ts).
     const mayBeNamed = (one: MemberId): boolean =>

@@ -23,6 +23,7 @@ const byClock = new Set<EventName>([
   "silence",
   "heartbeat",
   "giveUp",
+  "slowDisk",
   "suspect",
   "turn",
   "respond",

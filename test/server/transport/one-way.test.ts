@@ -1,0 +1,129 @@
+/** Two members can talk as long as either of them can dial the other, also across releases. */
+import { connect } from "node:net";
+import { afterEach, describe, expect, it } from "vitest";
+import { decodeMessage, type PeerMessage } from "../../../src/core/codec/message.ts";
+import { encodePing } from "../../../src/server/transport/connection.ts";
+import { encodeHello } from "../../../src/server/transport/hello.ts";
+import { Link } from "../../../src/server/transport/link.ts";
+import { defaultLimits } from "../../../src/server/transport/options.ts";
+import { until } from "../../support/wait.ts";
+import {
+  bootstrappedIdentity,
+  closeAll,
+  freeAddresses,
+  heartbeat,
+  helloOf,
+  isConnected,
+  listenOn,
+  startMember,
+} from "./net.ts";
+
+afterEach(closeAll);
+
+const names = ["n1", "n2"];
+const identityOf = (name: string) => bootstrappedIdentity(name, names);
+
+/** Starts two members. n1 has a wrong address for n2, at which connections are accepted and closed. */
+async function startOneWay() {
+  const members = await freeAddresses([...names, "stale"]);
+  const [a, b, stale] = members as [(typeof members)[0], (typeof members)[0], (typeof members)[0]];
+  const blackHole = await listenOn(stale.port, (socket) => socket.destroy());
+  const n1 = await startMember(identityOf("n1"), [a, { ...b, port: stale.port }], {
+    timing: { tickMs: 20, silentTicksMax: 1_000 },
+  });
+  const n2 = await startMember(identityOf("n2"), [a, b]);
+  await until(() => isConnected(n1, "n2") && isConnected(n2, "n1"));
+  return { n1, n2, blackHole, right: `127.0.0.1:${b.port}` };
+}
+
+describe("a member that cannot dial its peer", () => {
+  it("sends on the connection that the peer dialed, and warns once", async () => {
+    const { n1, n2, blackHole } = await startOneWay();
+    const large = {
+      kind: "snapshot-part",
+      index: 1,
+      offset: 0,
+      total: 1e5,
+      bytes: new Uint8Array(1e5),
+    } as const;
+
+    n1.transport.send(n2.id, large);
+    n2.transport.send(n1.id, heartbeat(2));
+    n1.transport.sendProxied(n2.id, "request");
+    await until(
+      () => n2.received.length + n1.received.length + n2.ofClients.length === 3 && n1.notices.length > 0,
+    );
+    blackHole.close();
+
+    expect(n2.received[0]?.message.kind).toBe("snapshot-part");
+    expect(n1.notices).toEqual([expect.stringMatching(/^cannot connect to n2 at 127\.0\.0\.1:\d+, so only/)]);
+  });
+
+  it("keeps proxied traffic in order when its own dial starts to work", async () => {
+    const { n1, n2, blackHole, right } = await startOneWay();
+    const sent: string[] = [];
+    const send = () => {
+      for (let i = 0; i < 20; i++)
+        if (n1.transport.sendProxied(n2.id, `${sent.length}`.padEnd(999))) sent.push(`${sent.length}`);
+    };
+    const ids = [n1.id, n2.id];
+
+    send();
+    n1.transport.setMembers({
+      members: ids.map((id) => ({ id, addresses: id === n2.id ? [right] : [] })),
+      committed: { index: 0, ids },
+    });
+    await until(() => {
+      send();
+      return sent.length >= 1_000;
+    });
+    await until(() => n2.ofClients.length === sent.length);
+    blackHole.close();
+
+    expect(n2.ofClients.map((text) => text.trim())).toEqual(sent);
+  });
+});
+
+describe("a peer with protocol minor version 0", () => {
+  const oldHello = encodeHello(helloOf(identityOf("n2"), { protocolMinor: 0 }));
+
+  it("receives neither health reports nor the uncapped commit index", async () => {
+    const members = await freeAddresses(names);
+    const received: PeerMessage[] = [];
+    const server = await listenOn(members[1]?.port as number, (socket) => {
+      const link: Link = new Link(socket, defaultLimits, {
+        frame: (kind, body) => {
+          if (kind === "hello") link.send("hello", oldHello);
+          if (kind === "raft") received.push(decodeMessage(body));
+        },
+        closed: () => {},
+      });
+    });
+    const n1 = await startMember(identityOf("n1"), members);
+    await until(() => isConnected(n1, "n2"));
+    const to = n1.transport.peers()[0]?.member as string;
+
+    n1.transport.send(to, { kind: "health", problems: ["behind"] });
+    n1.transport.send(to, { ...heartbeat(1), uncappedCommit: 9 } as PeerMessage);
+    await until(() => received.length > 0);
+    server.close();
+
+    expect(received).toEqual([heartbeat(1)]);
+  });
+
+  it("is not sent to on the connection that it dialed", async () => {
+    const members = await freeAddresses(names);
+    const n1 = await startMember(identityOf("n1"), members);
+    const frames: string[] = [];
+    const link: Link = new Link(connect(n1.transport.port, "127.0.0.1"), defaultLimits, {
+      frame: (kind) => frames.push(kind) === 1 && link.send("ping", encodePing(1, 1)),
+      closed: () => {},
+    });
+
+    link.send("hello", oldHello);
+    await until(() => frames.includes("pong"));
+
+    expect(isConnected(n1, "n2")).toBe(false);
+    link.destroy();
+  });
+});
