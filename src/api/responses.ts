@@ -3,6 +3,7 @@
  * tests validate every response against them. Unknown fields are allowed, because later versions may add
  * fields. Pure.
  */
+import { memberProblemCodes } from "../base/member-problems.ts";
 import { roles } from "./access.ts";
 import { errorCodes } from "./errors.ts";
 import type { Schema, SchemaFields } from "./schema.ts";
@@ -379,6 +380,10 @@ export const responseSchemas = {
     },
     {
       http: text,
+      problems: {
+        ...listOf(shape({ code: text, detail: text })),
+        description: `What is wrong with a running member. \`code\` is one of ${memberProblemCodes.map((code) => `\`${code}\``).join(", ")}; later releases may add more.`,
+      },
       leaving: { type: "boolean", description: "The membership change in progress removes this member." },
       match: count,
       lagEntries: count,

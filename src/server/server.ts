@@ -17,7 +17,6 @@ import type { Logger } from "../base/logger.ts";
 import { createPrng } from "../base/prng.ts";
 import { snapshotPartBytesMax } from "../core/codec/message.ts";
 import { NewerVersionError, newestVersion } from "../core/locks/machine.ts";
-import { oldestHolds, oldestWaits, sinceOf } from "../core/locks/oldest.ts";
 import { countSessions } from "../core/locks/records.ts";
 import { grantedTtlMs } from "../core/locks/settings.ts";
 import { addressOf, replicasOf } from "../core/raft/configuration.ts";
@@ -39,7 +38,9 @@ import type { AuditEntry, HttpServer, HttpServerOptions } from "./frontend/handl
 import type { createHttpServer } from "./frontend/http/server.ts";
 import type { AccessOptions } from "./frontend/listener/authenticate.ts";
 import type { RedisServer } from "./frontend/redis/server.ts";
+import { checkNotLoopback } from "./loopback-check.ts";
 import type { createMetrics, Gauges, Metrics } from "./metrics/metrics.ts";
+import { OldestClaims } from "./metrics/oldest-claims.ts";
 import { createNode } from "./node/driver.ts";
 import { EventLog } from "./node/event-log.ts";
 import type { NodeDriver } from "./node/host.ts";
@@ -147,7 +148,8 @@ export async function startServer(options: ServerOptions): Promise<Server> {
     else await directory.storage.close();
     throw error;
   }
-  log("info", "listening", { http: server.httpPort, peer: server.peerPort, data: directory.path });
+  const ports = { http: server.httpPort, peer: server.peerPort };
+  log("info", "listening", { ...ports, ...server.boundAddresses, data: directory.path });
   return server;
 }
 
@@ -159,19 +161,6 @@ function certificatesOf({ config, id, log }: ServerOptions, host: string): Certi
   const { clusterName, security } = config;
   if (security.tls === undefined) return undefined;
   return new CertificateReloader({ folder: join(security.tls, id), self: { clusterName, id }, host, log });
-}
-
-const firstOnly = { count: 1, isWanted: () => true };
-const oldestCacheMs = 5_000;
-
-/**
- * A cached scan result. `hold` and `wait` are the cluster times at which the oldest hold and the longest wait
- * began. `atMs` is the time of the scan.
- */
-interface Oldest {
-  readonly atMs: number;
-  readonly hold: number | undefined;
-  readonly wait: number | undefined;
 }
 
 class RunningServer implements Server {
@@ -220,6 +209,13 @@ class RunningServer implements Server {
 
   get peerPort(): number {
     return this.#transport?.port ?? 0;
+  }
+
+  get boundAddresses(): { readonly httpAddress: string; readonly peerAddress: string } {
+    return {
+      httpAddress: formatAddress(present(this.#http, "the HTTP server")),
+      peerAddress: formatAddress(present(this.#transport, "the transport")),
+    };
   }
 
   /** The TLS settings for both ports. */
@@ -346,6 +342,8 @@ class RunningServer implements Server {
     const { createHttpServer, RedisServer } = this.#modules;
     const others = new RedisServer(redisOptions(clients, log));
     this.#http = await createHttpServer({ ...clients, others });
+    await checkNotLoopback(config, this.#self, { port: "peer", boundHost: this.#transport.host });
+    await checkNotLoopback(config, this.#self, { port: "http", boundHost: this.#http.host });
     void this.#openThenDrive(directory);
   }
 
@@ -453,6 +451,7 @@ class RunningServer implements Server {
         probe: (member) => transport.probe(member),
         peers: () => transport.peers(),
         joiners: () => transport.joiners(),
+        problems: () => this.#certificates?.problems() ?? [],
         timings: this.#metrics,
         trace: (event) => {
           this.#metrics.noteEvent(event);
@@ -558,28 +557,21 @@ class RunningServer implements Server {
     return Math.min(Math.ceil(Math.max(0, ...ttls) / 3) + 1_000, redirectMsMax);
   }
 
-  #oldest: Oldest = { atMs: -Infinity, hold: undefined, wait: undefined };
+  readonly #oldestClaims = new OldestClaims();
 
-  #readGauges(): Gauges | undefined {
+  async #readGauges(): Promise<Gauges | undefined> {
     const driver = this.#driver;
     if (driver === undefined) return undefined;
+    const oldest = await this.#oldestClaims.read(driver.staleView().state);
     const { state, clusterTimeMs } = driver.leaderView() ?? driver.staleView();
-    // Cache the result: the scan is slow with a very large number of locks, and a second scraper may follow
-    // right after the first.
-    if (performance.now() - this.#oldest.atMs > oldestCacheMs)
-      this.#oldest = {
-        atMs: performance.now(),
-        hold: oldestHolds(state, firstOnly).map(sinceOf)[0],
-        wait: oldestWaits(state, firstOnly).map(sinceOf)[0],
-      };
     const ageOf = (since = clusterTimeMs): number => Math.max(0, clusterTimeMs - since);
     return {
       status: driver.status(),
       sessions: countSessions(state),
       claimsHeld: state.heldCount,
       claimsWaiting: state.waitingCount,
-      oldestHoldMs: ageOf(this.#oldest.hold),
-      longestWaitMs: ageOf(this.#oldest.wait),
+      oldestHoldMs: ageOf(oldest.hold),
+      longestWaitMs: ageOf(oldest.wait),
       locks: state.resources.size - state.semaphoreCount,
       semaphores: state.semaphoreCount,
       notes: state.notes.size,

@@ -117,6 +117,7 @@ const layers: Readonly<Record<string, Layer>> = {
       "api/errors.ts",
       "server/certs/folder.ts",
       "core/locks/commands.ts",
+      "core/locks/oldest.ts",
       "core/locks/outcomes.ts",
       "core/locks/records.ts",
     ],

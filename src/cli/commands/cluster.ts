@@ -37,9 +37,19 @@ export async function status({ options, output }: Online): Promise<number> {
     const { id, role, state, http } = member;
     const until = member.certificateExpiresAt?.slice(0, 10);
     const secured = members.some(({ certificateExpiresAt }) => certificateExpiresAt !== undefined);
-    return { node: id, role, state, http, ...lagOf(member), ...(secured ? { certificate: until } : {}) };
+    const shownState = [state, ...(member.problems ?? []).map(({ code }) => code)].join(", ");
+    return {
+      node: id,
+      role,
+      state: shownState,
+      http,
+      ...lagOf(member),
+      ...(secured ? { certificate: until } : {}),
+    };
   });
   output.data(response, [properties(fields), "", table(rows)].join("\n"));
+  for (const { detail } of members.flatMap(({ problems = [] }) => problems))
+    output.note("member-unhealthy", detail);
   if (leader !== undefined) return exitCodes.ok;
   output.note(
     "no-leader",

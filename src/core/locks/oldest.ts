@@ -2,6 +2,7 @@
  * Finds the longest holds and waits, to help operators locate stuck clients. Each resource contributes only
  * its first holder and its first waiter. Results are sorted longest first.
  */
+import { type Scan, scanEach } from "../../base/scan.ts";
 import { TopK } from "../../base/top-k.ts";
 import { barrierEnd } from "./barriers.ts";
 import {
@@ -13,35 +14,45 @@ import {
   type Resource,
 } from "./records.ts";
 
-export function oldestHolds({ claims, idleHolds }: ReadableState, wanted: ClaimSelector): readonly Claim[] {
-  const found = new TopK<Claim>(wanted.count);
-  collect(claims.busy(), "held", wanted, found);
-  for (const claim of idleHolds.oldest(wanted)) found.add(sinceOf(claim), claim);
-  return found.items();
+export function* oldestHolds(state: ReadableState, wanted: ClaimSelector): Scan<readonly Claim[]> {
+  const { claims, idleHolds, resources } = state;
+  const found = new OldestClaims("held", wanted);
+  const addHolderOf = (name: string): void => {
+    const holder = resources.get(name)?.holders.first();
+    if (holder !== undefined) found.add(holder);
+  };
+  function* scanAll(): Scan {
+    for (const name of yield* idleHolds.scanOldest(wanted)) addHolderOf(name);
+    yield* scanEach(claims.busy(), (claim) => found.add(claim));
+  }
+  yield* idleHolds.scanWithMoves(scanAll(), addHolderOf);
+  return found.current(state);
 }
 
-export function oldestWaits({ claims }: ReadableState, wanted: ClaimSelector): readonly Claim[] {
-  const found = new TopK<Claim>(wanted.count);
-  collect(claims.busy(), "waiting", wanted, found);
-  return found.items();
+export function* oldestWaits(state: ReadableState, wanted: ClaimSelector): Scan<readonly Claim[]> {
+  const found = new OldestClaims("waiting", wanted);
+  if (state.waitingCount > 0) yield* scanEach(state.claims.busy(), (claim) => found.add(claim));
+  return found.current(state);
 }
 
 /**
- * Returns the resources that are not held but are unavailable, because their previous holder may still be
+ * Finds the resources that are not held but are unavailable, because their previous holder may still be
  * active.
  */
-export function delayedResources(
-  { barriers, claims, now }: ReadableState,
+export function* delayedResources(
+  state: ReadableState,
   { count, isWanted }: ClaimSelector,
-): readonly Resource[] {
+): Scan<readonly Resource[]> {
   const found = new Set<Resource>();
-  for (const barrier of barriers.values()) {
-    if (barrierEnd(barrier) <= now || wasReleased(barrier, claims)) continue;
+  yield* scanEach(state.barriers.values(), (barrier) => {
+    if (barrierEnd(barrier) <= state.now || wasReleased(barrier, state.claims)) return undefined;
     for (const { resource } of barrier.resources)
       if (resource.holders.size === 0 && isWanted(resource.name)) found.add(resource);
-    if (found.size >= count) break;
-  }
-  return [...found].slice(0, count);
+    return found.size >= count ? "stop" : undefined;
+  });
+  return [...found]
+    .filter(({ holders, barriers }) => holders.size === 0 && barriers.size > 0)
+    .slice(0, count);
 }
 
 /**
@@ -53,15 +64,27 @@ function wasReleased({ claimId, fence }: Barrier, claims: ReadableState["claims"
   return grant?.fence === fence && (end?.reason === "released" || end?.reason === "session-closed");
 }
 
-function collect(
-  claims: Iterable<Claim>,
-  state: Claim["state"],
-  { isWanted }: ClaimSelector,
-  found: TopK<Claim>,
-): void {
-  for (const claim of claims) {
-    if (claim.state !== state || sinceOf(claim) >= found.limit || isSortedSet(claim)) continue;
-    if (isFirst(claim, isWanted)) found.add(sinceOf(claim), claim);
+/** Collects the oldest claims in one state. Keeps only their IDs, because records change between steps. */
+class OldestClaims {
+  readonly #state: Claim["state"];
+  readonly #wanted: ClaimSelector;
+  readonly #found: TopK<string>;
+
+  constructor(state: Claim["state"], wanted: ClaimSelector) {
+    this.#state = state;
+    this.#wanted = wanted;
+    this.#found = new TopK(wanted.count);
+  }
+
+  add(claim: Claim): void {
+    if (claim.state !== this.#state || sinceOf(claim) >= this.#found.limit || isSortedSet(claim)) return;
+    if (isFirst(claim, this.#wanted.isWanted)) this.#found.add(sinceOf(claim), claim.id);
+  }
+
+  /** Returns the collected claims that are still in that state. */
+  current({ claims }: ReadableState): readonly Claim[] {
+    const found = [...new Set(this.#found.items())].flatMap((id) => claims.get(id) ?? []);
+    return found.filter(({ state }) => state === this.#state);
   }
 }
 

@@ -3,6 +3,7 @@
  * folder, and only `machine.ts` and its callees modify them. All state is reachable from `LockState`.
  */
 
+import type { Scan } from "../../base/scan.ts";
 import type { ClaimTerms, LockMode, Metadata, ResourceRequest } from "./commands.ts";
 import type { DeadlineQueue } from "./deadlines.ts";
 import type { FreeSlots } from "./free-slots.ts";
@@ -476,6 +477,18 @@ export interface Records<V> {
   values(isWanted?: (key: string) => boolean): Iterable<V>;
 }
 
+/** Scans the packed holds. Each is the only claim on one lock, and is identified here by that lock's name. */
+export interface IdleHolds {
+  scanNames(visit: (name: string) => void): Scan;
+  /** Finds the oldest matching holds. */
+  scanOldest(wanted: ClaimSelector): Scan<readonly string[]>;
+  /**
+   * Runs `scan`, and then visits the holds that it may have missed because they were packed or moved between
+   * its steps. `scan` must cover the packed holds first, so that it finds those that are unpacked meanwhile.
+   */
+  scanWithMoves(scan: Scan, visit: (name: string) => void): Scan;
+}
+
 /** Read-only view of one session's claims. */
 export interface SessionClaims {
   /** Number of live claims. */
@@ -487,6 +500,8 @@ export interface SessionClaims {
    * modified during iteration.
    */
   values(since?: number): Iterable<Claim>;
+  /** Returns up to `count` live claims: the oldest, or any if the session has too many to sort. */
+  some(count: number): Iterable<Claim>;
   /** Returns the remembered claims that ended after a revision, in the order in which they ended. */
   ended(since?: number): Iterable<Claim>;
 }
@@ -610,7 +625,7 @@ export interface LockState {
   /** Live and remembered claims, by ID. */
   readonly claims: Records<Claim>;
   /** Holds that were packed after being idle. Returned as copies. */
-  readonly idleHolds: { oldest(wanted: ClaimSelector): readonly Claim[] };
+  readonly idleHolds: IdleHolds;
   /** Locks and semaphores, which share one namespace. */
   readonly resources: Records<Resource>;
   /** The count and IDs of the remembered claims, in the order in which the claims ended. */

@@ -125,11 +125,10 @@ export function firstToExpire({ caExpiresAt, member, http }: NodeCertificates): 
 }
 
 /**
- * Returns the names listed in `http.crt` if none of them matches `host`. Clients that connect to `host` would
- * reject such a certificate.
+ * Returns the names in the certificate that is presented to clients, if none of them matches `host`. Clients
+ * that connect to `host` would reject such a certificate.
  */
-export function mismatchedNames({ member, http }: NodeCertificates, host: string): string | undefined {
-  if (http === member) return undefined;
+export function mismatchedNames({ http }: NodeCertificates, host: string): string | undefined {
   const certificate = new X509Certificate(http.certificate);
   if (coversHost(certificate, host)) return undefined;
   return certificate.subjectAltName ?? certificate.subject.replaceAll("\n", ", ");

@@ -7,8 +7,10 @@
 
 import { join } from "node:path";
 import type { Logger } from "../../base/logger.ts";
+import type { MemberProblem } from "../../base/member-problems.ts";
 import {
   CertificateError,
+  certificateBlock,
   firstToExpire,
   mismatchedNames,
   type NodeCertificates,
@@ -43,18 +45,32 @@ export class CertificateReloader {
   readonly #subscribers: ((certificates: NodeCertificates) => void)[] = [];
   /** The most recent reload error, kept so that it is logged only once. */
   #lastError = "";
+  #coversHost = true;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Throws CertificateError if the initial load fails. */
   constructor(options: ReloaderOptions) {
     this.#options = options;
     this.#current = this.#read();
-    this.#maybeWarnNames();
+    this.#checkHost();
     this.#maybeWarnExpiry();
   }
 
   get current(): NodeCertificates {
     return this.#current;
+  }
+
+  /** Returns the reasons why clients or peers would reject the current certificates. */
+  problems(): readonly MemberProblem[] {
+    const { ca, caExpiresAt, member, http } = this.#current;
+    // During a CA rotation, the CA that expires first may no longer sign any certificate in use.
+    const isOnlyCa = ca.match(certificateBlock)?.length === 1;
+    const expiries = [member.expiresAt, http.expiresAt, ...(isOnlyCa ? [caExpiresAt] : [])];
+    const isExpired = expiries.some((at) => at.getTime() <= Date.now());
+    return [
+      ...(isExpired ? ["certificate-expired" as const] : []),
+      ...(this.#coversHost ? [] : ["certificate-name" as const]),
+    ];
   }
 
   #read(): NodeCertificates {
@@ -89,31 +105,33 @@ export class CertificateReloader {
     for (const use of this.#subscribers) use(loaded);
     const { file, at } = firstToExpire(loaded);
     this.#options.log("info", "tls-renewed", { expiresAt: at.toISOString(), file });
-    this.#maybeWarnNames();
+    this.#checkHost();
   }
 
   /** Throws CertificateError if the current certificate covers this node's host but the new one does not. */
   #checkNames(loaded: NodeCertificates): void {
-    const { folder, host } = this.#options;
+    const { host } = this.#options;
     const names = mismatchedNames(loaded, host);
     if (names === undefined || mismatchedNames(this.#current, host) !== undefined) return;
     throw new CertificateError(
-      join(folder, "http.crt"),
+      this.#clientFileOf(loaded),
       `is valid for ${names}, but clients connect to ${host}`,
-      `Get a certificate that also covers ${host}. If no client connects by that name, restart the node to load the new certificate anyway`,
+      `Get a certificate that also covers ${host}, or change this node's http address in the cluster file and restart the node`,
     );
   }
 
-  /**
-   * Logs a warning instead of failing, because a node behind a proxy may not need its own name in the
-   * certificate.
-   */
-  #maybeWarnNames(): void {
-    const { folder, host } = this.#options;
+  /** A certificate for other names does not stop the node, which can still vote and replicate. */
+  #checkHost(): void {
+    const { host } = this.#options;
     const names = mismatchedNames(this.#current, host);
+    this.#coversHost = names === undefined;
     if (names === undefined) return;
-    const text = `${join(folder, "http.crt")} is valid for ${names}: clients that connect to ${host}, the address in the cluster file, will reject it. Get a certificate that also covers ${host}`;
+    const text = `${this.#clientFileOf(this.#current)} is valid for ${names}: clients that connect to ${host}, the address in the cluster file, will reject it. This node is not ready until it has a certificate that also covers ${host}`;
     this.#options.log("warn", "tls-names", { text });
+  }
+
+  #clientFileOf({ http, member }: NodeCertificates): string {
+    return join(this.#options.folder, http === member ? "node.crt" : "http.crt");
   }
 
   #maybeWarnExpiry(): void {

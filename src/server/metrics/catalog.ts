@@ -2,6 +2,7 @@
  * The name, type, labels and help text of every metric. Only metrics in this table are exported. A test
  * compares the names with `docs/reference/metrics.md`.
  */
+import { memberProblemCodes } from "../../base/member-problems.ts";
 
 export interface MetricEntry {
   readonly kind: "counter" | "gauge" | "histogram" | "summary";
@@ -74,6 +75,10 @@ export const metricCatalog = {
   raft_members: gauge(
     "members in the latest configuration, by part: `voter`, `leaving` (being removed) or `learner`",
     "part",
+  ),
+  member_problem: gauge(
+    `1 while this node has the problem: ${memberProblemCodes.map((code) => `\`${code}\``).join(", ")}`,
+    "problem",
   ),
   raft_joiners: gauge("nodes that are connected to this node and waiting to join"),
   raft_last_index: gauge("index of the last log entry"),

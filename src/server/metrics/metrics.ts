@@ -6,6 +6,7 @@
 import { type PerformanceEntry, PerformanceObserver, performance } from "node:perf_hooks";
 import { Counter, Gauge, type Metric, Registry } from "prom-client";
 import { errorCodes } from "../../api/errors.ts";
+import { memberProblemCodes } from "../../base/member-problems.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
 import type { ClaimChange, LockState } from "../../core/locks/records.ts";
 import type { NodeCertificates } from "../certs/folder.ts";
@@ -40,7 +41,7 @@ export interface Gauges {
 export interface MetricsOptions {
   readonly version: string;
   /** Returns the current gauge values, or undefined until the node has joined a cluster. */
-  readGauges(): Gauges | undefined;
+  readGauges(): Gauges | undefined | Promise<Gauges | undefined>;
 }
 
 export function createMetrics(options: MetricsOptions): Metrics {
@@ -186,10 +187,10 @@ export class Metrics implements Timings {
 
   /** Returns all metrics in the Prometheus text format. */
   async text(): Promise<string> {
+    const gauges = await this.#options.readGauges();
     this.#collectProcess();
     this.#collectResponses();
     this.#collectApplied();
-    const gauges = this.#options.readGauges();
     if (gauges !== undefined) this.#collectNode(gauges);
     return this.#registry.metrics();
   }
@@ -249,6 +250,8 @@ export class Metrics implements Timings {
     this.#set("raft_applied_index", status.appliedIndex);
     this.#set("raft_log_bytes", status.logBytes);
     this.#set("raft_quiet_seconds", secondsOf(status.quietMs));
+    for (const problem of memberProblemCodes)
+      this.#set("member_problem", Number(status.problems.includes(problem)), { problem });
     // The set of members can change, so remove the old per-member series before setting the current ones.
     for (const [name, gauge] of this.#gauges) if (name.startsWith("raft_peer_")) gauge.reset();
     for (const member of members) if (member.name !== status.name) this.#collectPeer(member, status);

@@ -3,9 +3,10 @@ import { expect, it } from "vitest";
 import { barrierEnd } from "../../../src/core/locks/barriers.ts";
 import { apply } from "../../../src/core/locks/machine.ts";
 import { delayedResources, oldestHolds, oldestWaits, sinceOf } from "../../../src/core/locks/oldest.ts";
-import { createLockState } from "../../../src/core/locks/packed/state.ts";
+import { createLockState, tableOf } from "../../../src/core/locks/packed/state.ts";
 import { type Barrier, type Claim, type Resource, turnOf } from "../../../src/core/locks/records.ts";
 import { check } from "../../support/prop.ts";
+import { finishScan } from "../../support/scan.ts";
 import { Bench } from "./bench.ts";
 import { history, play } from "./histories.ts";
 
@@ -25,10 +26,12 @@ it("the list of resources blocked by a lost hold matches a full scan", () => {
         [...barriers].some((barrier) => barrierEnd(barrier) > state.now && isLost(barrier));
       const expected = [...state.resources.values()].filter(isBlocked).map(({ name }) => name);
 
-      const found = delayedResources(state, { count: 100, isWanted: () => true }).map(({ name }) => name);
+      const found = finishScan(delayedResources(state, { count: 100, isWanted: () => true })).map(
+        ({ name }) => name,
+      );
 
       expect(found.toSorted()).toEqual(expected.toSorted());
-      expect(delayedResources(state, { count: 100, isWanted: () => false })).toEqual([]);
+      expect(finishScan(delayedResources(state, { count: 100, isWanted: () => false }))).toEqual([]);
       compared += found.length;
     }),
     300,
@@ -52,8 +55,8 @@ it("the oldest holds and waiters match a full scan of all claims, packed or not"
       const all = [...state.claims.values()].filter(({ asked }) => asked.some(({ name }) => isWanted(name)));
       const since = (claims: readonly Claim[]): readonly number[] => claims.map(sinceOf);
       for (const [kind, found] of [
-        ["held", oldestHolds(state, { count, isWanted })],
-        ["waiting", oldestWaits(state, { count, isWanted })],
+        ["held", finishScan(oldestHolds(state, { count, isWanted }))],
+        ["waiting", finishScan(oldestWaits(state, { count, isWanted }))],
       ] as const) {
         // A claim may have taken over an earlier claim's queue position.
         const positionOf = kind === "waiting" ? turnOf : sinceOf;
@@ -86,8 +89,32 @@ it.each([0, 1_000])(
     const state = createLockState({ idleEntries });
     for (const entry of bench.log) apply(state, entry);
 
-    const found = oldestHolds(state, { count: 9, isWanted: () => true });
+    const found = finishScan(oldestHolds(state, { count: 9, isWanted: () => true }));
 
     expect(found.map(({ asked }) => asked[0]?.name)).toEqual(["lock"]);
   },
 );
+
+it("the oldest hold is found although it is packed or moved while the scan pauses", () => {
+  const bench = new Bench({}, true, { idleEntries: Infinity });
+  bench.checksEach = false;
+  bench.open("s");
+  for (let i = 0; i < 3_000; i++) {
+    bench.time++;
+    bench.acquire("s", `c${i}`, { lock: `l${i}` });
+  }
+  const table = tableOf(bench.state);
+  const pack = (i: number) => table.pack(table.claim(`c${i}`) as Claim);
+  const oldest = (disturb: () => unknown) => {
+    let steps = 0;
+    const scan = oldestHolds(bench.state, { count: 1, isWanted: () => true });
+    return finishScan(scan, () => steps++ === 0 && disturb())[0]?.id;
+  };
+  for (let i = 2_999; i >= 1; i--) pack(i);
+  pack(0);
+
+  // The last row, which is the oldest hold, moves to the first position, which has been scanned.
+  expect(oldest(() => bench.release("s", "c2999"))).toBe("c0");
+  for (let i = 2_998; i >= 0; i--) table.claim(`c${i}`);
+  expect(oldest(() => pack(0))).toBe("c0");
+});

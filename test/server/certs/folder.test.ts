@@ -6,7 +6,7 @@ import { X509Certificate } from "node:crypto";
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { encodeSequencer } from "../../../src/api/sequencer.ts";
 import { createVerifier, signSequencer } from "../../../src/fencing/signature.ts";
 import { renewCertificates } from "../../../src/server/certs/authority.ts";
@@ -307,7 +307,7 @@ describe("certificate reloading", () => {
   });
 
   it("rejects a client-facing certificate that does not cover the node's host", () => {
-    renewCertificates(folder, members, { now });
+    renewCertificates(folder, [{ ...self, hosts: ["n1.locks.example"] }], { now });
     const reloader = startReloader("n1.locks.example");
     const first = reloader.current;
     writeHttp(["locks.example", "10.0.0.1"]);
@@ -328,7 +328,31 @@ describe("certificate reloading", () => {
     ]);
   });
 
-  it("allows a host mismatch that existed at startup (as behind a proxy) and warns on each load", () => {
+  it("reports a node.crt that does not cover the node's host, until one that does is installed", () => {
+    renewCertificates(folder, members, { now });
+    const reloader = startReloader("n1.locks.example");
+    expect(reloader.problems()).toEqual(["certificate-name"]);
+    expect(logged[0]?.["text"]).toMatch(/node\.crt is valid for .*This node is not ready until/);
+
+    renewCertificates(folder, [{ ...self, hosts: ["n1.locks.example"] }], { now });
+    reloader.reload();
+
+    expect(reloader.problems()).toEqual([]);
+  });
+
+  it("reports a certificate that expires while the node runs", () => {
+    renewCertificates(folder, members, { now });
+    const reloader = startReloader();
+    expect(reloader.problems()).toEqual([]);
+
+    const clock = vi.spyOn(Date, "now").mockReturnValue(reloader.current.member.expiresAt.getTime());
+    const problems = reloader.problems();
+    clock.mockRestore();
+
+    expect(problems).toEqual(["certificate-expired"]);
+  });
+
+  it("loads certificates despite a host mismatch that existed at startup, and warns on each load", () => {
     renewCertificates(folder, members, { now });
     writeHttp(["locks.example"]);
     const reloader = startReloader("10.0.0.1");

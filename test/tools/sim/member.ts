@@ -15,9 +15,10 @@ import { createContext } from "../../../src/server/frontend/handlers/context.ts"
 import type { HttpServerOptions } from "../../../src/server/frontend/handlers/contract.ts";
 import type { HttpContext, HttpHost } from "../../../src/server/frontend/handlers/exchange.ts";
 import { type FrameCarrier, Frames } from "../../../src/server/frontend/handlers/frames.ts";
-import { immediateInbox } from "../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
+import { immediateQueue } from "../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
 import { dispatchLocal } from "../../../src/server/frontend/handlers/local.ts";
 import { commonHeaders } from "../../../src/server/frontend/handlers/render/problems.ts";
+import { unreadyReasons } from "../../../src/server/frontend/handlers/routes/cluster.ts";
 import {
   type AccessOptions,
   type Identified,
@@ -158,6 +159,11 @@ export class SimMember {
   /** Returns true if the process was running at any point since `time`. */
   wasAliveSince(time: number): boolean {
     return this.#driver !== undefined || this.#aliveUntil >= time;
+  }
+
+  /** True if `/readyz` would succeed. */
+  get isReady(): boolean {
+    return this.#http !== undefined && unreadyReasons(this.#http.options, false).length === 0;
   }
 
   get isPaused(): boolean {
@@ -422,7 +428,7 @@ export class SimMember {
         throw error;
       },
     };
-    return createContext(options, defaultLimits, host, immediateInbox);
+    return createContext(options, defaultLimits, host, immediateQueue);
   }
 
   /**

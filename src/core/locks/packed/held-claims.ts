@@ -4,12 +4,14 @@
  * and its lock. `table.ts` decides which holds to pack.
  */
 import { assert } from "../../../base/assert.ts";
+import { type Scan, scanEach, stepItems } from "../../../base/scan.ts";
 import { TopK } from "../../../base/top-k.ts";
 import type { LockRequest } from "../commands.ts";
 import {
   type Claim,
   type ClaimSelector,
   createClaim,
+  type IdleHolds,
   isSortedSet,
   type LockMarks,
   type PlainClaim,
@@ -26,9 +28,11 @@ export interface PackedHold {
   readonly lock: LockMarks;
 }
 
-export class HeldClaims extends ClaimRows {
+export class HeldClaims extends ClaimRows implements IdleHolds {
   /** Index by lock name. A hold has the same position here as in `byId`. */
   readonly byName: KeyIndex;
+  /** For each running scan, the names of the holds that got a new position since it started. */
+  readonly #moved = new Set<string[]>();
 
   constructor(listOf: (session: Session) => RowListEnds) {
     super(columns, listOf);
@@ -59,10 +63,13 @@ export class HeldClaims extends ClaimRows {
     assert(position !== 0 && this.byName.add(name) === position, "a hold must be packed only once", {
       claim: claim.id,
     });
+    for (const names of this.#moved) names.push(name);
     return true;
   }
 
   override remove(position: number): number {
+    // The last row takes the position of the removed one.
+    for (const names of this.#moved) names.push(this.byName.keyAt(this.size));
     this.byName.remove(position);
     return super.remove(position);
   }
@@ -83,19 +90,37 @@ export class HeldClaims extends ClaimRows {
     };
   }
 
-  /**
-   * Returns copies of the oldest matching holds. Reads the grant time of every row, but the lock name of only
-   * a few.
-   */
-  oldest({ count, isWanted }: ClaimSelector): readonly Claim[] {
+  *scanNames(visit: (name: string) => void): Scan {
+    for (let position = 1; position <= this.size; position++) {
+      visit(this.rows.secondString(position));
+      if (position % stepItems === 0) yield;
+    }
+  }
+
+  /** Reads the grant time of every row, but the lock name of only a few. */
+  *scanOldest({ count, isWanted }: ClaimSelector): Scan<readonly string[]> {
     const { rows } = this;
-    const found = new TopK<number>(count);
+    const found = new TopK<string>(count);
     for (let position = 1; position <= this.size; position++) {
       const at = rows.number(position, grantedAt);
-      if (at >= found.limit || isSortedSet(rows.record(position))) continue;
-      if (isWanted(rows.secondString(position))) found.add(at, position);
+      if (at < found.limit && !isSortedSet(rows.record(position))) {
+        const name = rows.secondString(position);
+        if (isWanted(name)) found.add(at, name);
+      }
+      if (position % stepItems === 0) yield;
     }
-    return found.items().map((position) => this.copyAt(position));
+    return found.items();
+  }
+
+  *scanWithMoves(scan: Scan, visit: (name: string) => void): Scan {
+    const names: string[] = [];
+    this.#moved.add(names);
+    try {
+      yield* scan;
+      yield* scanEach(names, visit);
+    } finally {
+      this.#moved.delete(names);
+    }
   }
 
   /** Returns a copy of the claim and its lock. */

@@ -5,6 +5,9 @@ import type { EndedClaims } from "./ended-claims.ts";
 import type { HeldClaims, PackedHold } from "./held-claims.ts";
 import { emptyRowList } from "./rows.ts";
 
+/** Sorting this many claims takes a few milliseconds. */
+const sortedMax = 20_000;
+
 export class PackedSessionClaims implements SessionClaims {
   readonly #held: HeldClaims;
   readonly #ended: EndedClaims;
@@ -35,6 +38,21 @@ export class PackedSessionClaims implements SessionClaims {
    */
   values(since = 0): Generator<Claim, void, undefined> {
     return this.#byAge(since, (position) => this.#held.copyAt(position));
+  }
+
+  *some(count: number): Generator<Claim, void, undefined> {
+    let left = count;
+    for (const claim of this.size <= sortedMax ? this.values() : this.#unsorted()) {
+      if (left-- === 0) return;
+      yield claim;
+    }
+  }
+
+  *#unsorted(): Generator<Claim, void, undefined> {
+    const held = this.#held;
+    for (let position = this.heldRows.oldest; position !== 0; position = held.inSession.newerThan(position))
+      yield held.copyAt(position);
+    yield* this.unpacked.values();
   }
 
   /** Yields all live claims, oldest first. Each packed claim is yielded as a `PackedHold`. */

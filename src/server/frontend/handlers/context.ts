@@ -7,7 +7,7 @@ import { FairShare } from "../listener/fair-share.ts";
 import { defaultLimits, type ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
 import type { HttpContext, HttpHost } from "./exchange.ts";
-import { Inbox } from "./load-shedding/request-queue.ts";
+import { RequestQueue } from "./load-shedding/request-queue.ts";
 import { FailoverPolls } from "./watch/failover-polls.ts";
 
 const realHost: HttpHost = {
@@ -22,13 +22,13 @@ export function createContext(
   options: HttpServerOptions,
   limits: ListenerLimits = defaultLimits,
   host: HttpHost = realHost,
-  inbox: HttpContext["inbox"] = new Inbox(),
+  requestQueue: HttpContext["requestQueue"] = new RequestQueue(),
 ): HttpContext {
   const context: HttpContext = {
     options,
     limits,
     host,
-    inbox,
+    requestQueue,
     inFlight: new LinkedList(),
     requestSlots: new FairShare(limits.requests),
     failoverPolls: new FailoverPolls((ms, run) => host.after(ms, run), options.connections),

@@ -88,6 +88,8 @@ export interface HttpServerOptions extends GateOptions {
 }
 
 export interface HttpServer {
+  /** The bound IP address and port. */
+  readonly host: string;
   readonly port: number;
   /** Number of connected clients. */
   readonly connections: number;

@@ -10,10 +10,10 @@ import { LinkedList, type ListNode } from "../../../base/linked-list.ts";
 import type { Outcome } from "../../../core/locks/outcomes.ts";
 import type { Settings } from "../../../core/locks/settings.ts";
 import type { HoldfastNode, NotLeading, Proposal, View } from "../../node/contract.ts";
-import type { FairShare } from "../listener/fair-share.ts";
+import { type FairShare, ownerOf } from "../listener/fair-share.ts";
 import type { ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
-import type { Inbox } from "./load-shedding/request-queue.ts";
+import type { RequestQueue } from "./load-shedding/request-queue.ts";
 import { ResponseBudget } from "./load-shedding/response-budget.ts";
 import { leaderUrl, type Unapplied, unappliedProblem } from "./render/outcomes.ts";
 import {
@@ -93,7 +93,7 @@ export interface HttpContext {
   readonly limits: ListenerLimits;
   readonly host: HttpHost;
   /** Schedules incoming requests, as well as the responses to confirmed reads. */
-  readonly inbox: Pick<Inbox, "take">;
+  readonly requestQueue: Pick<RequestQueue, "submit">;
   readonly inFlight: LinkedList<Exchange>;
   /** Slots for in-flight requests, shared fairly between callers. */
   readonly requestSlots: FairShare;
@@ -266,16 +266,28 @@ export class Exchange {
   read(render: (view: View) => void, isEnough: (view: View) => boolean): void {
     const { node, request } = this;
     if ((request.query as ReadQuery).consistency === "stale") {
-      const { quietMs } = node.status();
+      const { stalenessMs } = node.status();
       const view = node.leaderView() ?? node.staleView();
-      // A node that has never been in contact with a leader cannot report how stale its state is.
-      if (quietMs !== undefined && isEnough(view)) {
-        this.setHeader("holdfast-staleness-ms", String(Math.round(quietMs)));
+      // A node that has never caught up with a leader cannot report how stale its state is.
+      if (stalenessMs !== undefined && isEnough(view)) {
+        this.setHeader("holdfast-staleness-ms", String(Math.round(stalenessMs)));
         render(view);
         return;
       }
     }
     this.readConfirmed(render);
+  }
+
+  /**
+   * Returns the current state, for a read that continues after `read` called back. For a stale read, also
+   * updates the reported staleness.
+   */
+  latestView(): View {
+    const { node, request } = this;
+    const isStale = (request.query as ReadQuery).consistency === "stale";
+    const stalenessMs = isStale ? node.status().stalenessMs : undefined;
+    if (stalenessMs !== undefined) this.setHeader("holdfast-staleness-ms", String(Math.round(stalenessMs)));
+    return node.leaderView() ?? node.staleView();
   }
 
   /**
@@ -296,7 +308,8 @@ export class Exchange {
         else if (notLeading !== undefined) this.sendToLeader(notLeading);
         else render(confirmed ?? node.leaderView() ?? node.staleView());
       };
-      context.inbox.take(false, {
+      context.requestQueue.submit(false, {
+        owner: () => ownerOf(this.request.caller),
         handle: () => this.guard(finishRead),
         reject: () => this.problem(tooManyRequests),
       });

@@ -48,7 +48,7 @@ import { type Authorization, authorize } from "../handlers/request/authorize.ts"
 import { unmatched, validateTarget } from "../handlers/request/targets.ts";
 import { compileAhead, validateRequest } from "../handlers/request/validate.ts";
 import { handlers } from "../handlers/routes/table.ts";
-import { identifyCaller, identifyWithoutSlot, isSecure } from "../listener/authenticate.ts";
+import { identifyCaller, identifyWithoutSlot, isSecure, ownerOfSender } from "../listener/authenticate.ts";
 import { wasDeniedSlot } from "../listener/connection-slots.ts";
 import { handleClientError, heldBytes, noteRequest } from "./client-error.ts";
 import { type LeaderProxy, proxyToLeader } from "./leader-proxy.ts";
@@ -112,7 +112,8 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
     // Health checks have priority, so that a supervisor does not time out and kill a node that is merely
     // overloaded.
     const isUrgent = isHealthCheck(match) || (match.kind === "route" && match.id === "keep-alive");
-    context.inbox.take(isUrgent, {
+    context.requestQueue.submit(isUrgent, {
+      owner: () => ownerOfSender(context.options, request.raw),
       handle() {
         const problem = problemBeforeBody(context, request) ?? reserveBody(context, request, reply);
         if (problem === undefined) done();

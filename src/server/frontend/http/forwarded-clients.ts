@@ -7,7 +7,7 @@ import type { OtherMembers } from "../handlers/contract.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import { type FrameCarrier, Frames, isRenewal } from "../handlers/frames.ts";
 import { runGuarded } from "../handlers/render/problems.ts";
-import { identifyCaller, VouchedFor } from "../listener/authenticate.ts";
+import { identifyCaller, ownerOfSender, VouchedFor } from "../listener/authenticate.ts";
 import type { ForwardedCaller, ForwardedFrames, ForwardedResponses } from "./forwarding.ts";
 import type { SocketsParts } from "./websockets.ts";
 
@@ -18,6 +18,8 @@ type ForwardedResponse = ForwardedResponses["answers"][number];
 
 interface RemoteClient {
   readonly frames: Frames;
+  /** The fairness key. It never changes, so that the client's frames stay in order. */
+  readonly owner: string;
   /** Number of frames received from this client. */
   received: number;
   /** Responses that have not been sent yet. */
@@ -124,7 +126,11 @@ class LinkFrom {
         client.received++;
         this.#guard(id, () => client.frames.handleFrame(text, isOverloaded));
       };
-      this.#context.inbox.take(isRenewal(text), { handle: () => take(false), reject: () => take(true) });
+      this.#context.requestQueue.submit(isRenewal(text), {
+        owner: () => client.owner,
+        handle: () => take(false),
+        reject: () => take(true),
+      });
     }
   }
 
@@ -154,7 +160,8 @@ class LinkFrom {
     };
     const identify = () => identifyCaller(this.#context.options, { headers, socket });
     const frames = new Frames(this.#context, carrier, this.#newId(), { identify, address });
-    const client: RemoteClient = { frames, received: 0, responses: [], produced: 0, read: 0 };
+    const owner = ownerOfSender(this.#context.options, { headers, socket });
+    const client: RemoteClient = { frames, owner, received: 0, responses: [], produced: 0, read: 0 };
     this.#clients.set(id, client);
     return client;
   }

@@ -6,6 +6,7 @@ import { formatAddress } from "../../../base/host-port.ts";
 import { createContext } from "../handlers/context.ts";
 import type { HttpServer, HttpServerOptions } from "../handlers/contract.ts";
 import type { HttpContext, HttpHost } from "../handlers/exchange.ts";
+import { RequestQueue } from "../handlers/load-shedding/request-queue.ts";
 import { runGuarded } from "../handlers/render/problems.ts";
 import { countWatchers } from "../handlers/watch/watchers.ts";
 import { type ListenerLimits, limitsFor } from "../listener/limits.ts";
@@ -37,7 +38,8 @@ export async function createHttpServer(
   options: HttpServerOptions,
   limits: ListenerLimits = limitsFor(),
 ): Promise<HttpServer> {
-  const context = createContext(options, limits);
+  const requestQueue = new RequestQueue();
+  const context = createContext(options, limits, undefined, requestQueue);
   const parts = { newId: idsOf(context.host) };
   const { otherMembers } = options;
   const forwarding = otherMembers && {
@@ -47,6 +49,7 @@ export async function createHttpServer(
   const app = createApp(context, forwarding && new LeaderProxy(options, forwarding.outbound));
   await app.ready();
   const listener = createListener(app.server, options, limits, heldBytes);
+  listener.server.on("connection", () => requestQueue.recordAccepted());
   // Do not limit the header count, because Node.js would silently drop the excess headers, possibly including
   // Content-Length. Total header size is already limited.
   app.server.maxHeadersCount = 0;
@@ -104,6 +107,7 @@ function reasonOf(error: NodeJS.ErrnoException): string {
 }
 
 class RunningServer implements HttpServer {
+  readonly host: string;
   readonly port: number;
   readonly #context: HttpContext;
   readonly #app: FastifyInstance;
@@ -130,7 +134,9 @@ class RunningServer implements HttpServer {
     this.#forwarding = forwarding;
     this.#listener = listener;
     this.#sockets = sockets;
-    this.port = (listener.server.address() as AddressInfo).port;
+    const { address, port } = listener.server.address() as AddressInfo;
+    this.host = address;
+    this.port = port;
   }
 
   get connections(): number {

@@ -17,6 +17,8 @@ export interface OpenedSocket {
   readonly headers: IncomingHttpHeaders;
   readonly id: string;
   readonly pings: Pings;
+  /** The fairness key. It never changes, so that the client's frames stay in order. */
+  readonly owner: string;
   readonly forwarding: Forwarding | undefined;
 }
 
@@ -97,7 +99,8 @@ export function serveWebSocket(context: HttpContext, socket: WebSocket, opened: 
     pings.recordMessage(socket);
     if (isBinary) return socket.close(1003, "only text frames are supported");
     const text = bytes.toString();
-    context.inbox.take(isRenewal(text), {
+    context.requestQueue.submit(isRenewal(text), {
+      owner: () => opened.owner,
       handle: () => guard(() => take(text)),
       reject: () => guard(() => handleLocally(text, true)),
     });

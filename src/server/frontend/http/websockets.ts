@@ -10,7 +10,7 @@ import { frameProtocol, passOnHeader } from "../../../api/frames.ts";
 import { contextFor } from "../handlers/context.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import type { FrameCaller } from "../handlers/frames.ts";
-import { type Identified, identifyCaller } from "../listener/authenticate.ts";
+import { type Identified, identifyCaller, ownerOfSender } from "../listener/authenticate.ts";
 import { isConnecting } from "./app.ts";
 import { afterPendingResponses } from "./client-error.ts";
 import type { Forwarding } from "./forwarding.ts";
@@ -66,6 +66,7 @@ export function serveSockets(
         from,
         headers: request.headers,
         id: newId(),
+        owner: ownerOfSender(context.options, request),
         pings,
         forwarding,
       });

@@ -19,6 +19,7 @@ import { realmOf, type Token } from "../../../core/locks/records.ts";
 import type { PortTls } from "../../certs/reloader.ts";
 import type { HoldfastNode } from "../../node/contract.ts";
 import { noteRequestOf } from "./connection-slots.ts";
+import { ownerOf } from "./fair-share.ts";
 
 /** This node's access control configuration. */
 export interface AccessOptions {
@@ -117,6 +118,15 @@ export function identifyCaller(options: GateOptions, sender: Sender): Identified
 export function identifyWithoutSlot(options: GateOptions, sender: Sender): Identified {
   noteRequestOf(sender.socket, false);
   return identifyCached(options, sender);
+}
+
+/**
+ * Returns the sender's fairness key before its request is handled. Rejected senders share the key of
+ * anonymous callers, so that inventing tokens gains no share.
+ */
+export function ownerOfSender(options: GateOptions, sender: Sender): string {
+  const identified = identifyCached(options, sender);
+  return "caller" in identified ? ownerOf(identified.caller) : "";
 }
 
 /**

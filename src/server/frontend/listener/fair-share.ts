@@ -63,17 +63,21 @@ export class RoundRobinQueue<T> {
     if (items.size === 0) this.#waiting.delete(caller);
   }
 
-  /** Removes and returns the next item. */
-  next(): T | undefined {
+  /** Returns the next item without removing it, and moves its caller to the back of the queue. */
+  rotate(): { readonly caller: string; readonly item: T } | undefined {
     const [first] = this.#waiting;
     if (first === undefined) return undefined;
     const [caller, items] = first;
-    const [item] = items;
-    items.delete(item as T);
-    this.#size--;
-    // Move this caller to the back of the queue.
     this.#waiting.delete(caller);
-    if (items.size > 0) this.#waiting.set(caller, items);
-    return item;
+    this.#waiting.set(caller, items);
+    const [item] = items;
+    return { caller, item: item as T };
+  }
+
+  /** Removes and returns the next item. */
+  next(): T | undefined {
+    const next = this.rotate();
+    if (next !== undefined) this.remove(next.caller, next.item);
+    return next?.item;
   }
 }

@@ -12,7 +12,21 @@ export interface ClusterHealth {
   readonly advice: readonly string[];
 }
 
-export function healthOf({ node, leader, members, configuration }: ClusterView): ClusterHealth {
+export function healthOf(cluster: ClusterView): ClusterHealth {
+  const health = reachabilityOf(cluster);
+  const unhealthy = cluster.members.filter(({ problems = [] }) => problems.length > 0);
+  if (unhealthy.length === 0) return health;
+  const details = unhealthy.flatMap(({ problems = [] }) => problems.map(({ detail }) => detail));
+  if (health.level !== "good") return { ...health, advice: [...health.advice, ...details] };
+  const names = listed(unhealthy.map(({ id }) => id));
+  return {
+    level: "weak",
+    title: `Degraded: ${names} unhealthy. Leader: ${cluster.leader}.`,
+    advice: details,
+  };
+}
+
+function reachabilityOf({ node, leader, members, configuration }: ClusterView): ClusterHealth {
   const { quorum, phase } = configuration;
   const isJoint = phase === "joint";
   const all = members.filter(({ role }) => role !== "learner");

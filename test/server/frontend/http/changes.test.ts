@@ -8,6 +8,7 @@ import {
   firstToken as first,
   followerOf,
   type Json,
+  memberOf,
   rawConnection,
   type ServerFixture,
   securedAccess,
@@ -249,6 +250,27 @@ describe("a node serving the change feed", () => {
   });
 
   const shortHistory = new Changes(2);
+
+  it.each(["behind", "disk-stalled"] as const)(
+    "redirects new and pending polls to the leader once the node is %s",
+    async (problem) => {
+      let problems: readonly (typeof problem)[] = [];
+      const status = () => ({ ...followerOf("n2"), problems, members: [memberOf("n1", { problems })] });
+      const sick = await serve(
+        stubNode({ notLeading: () => ({ kind: "not-leader", leader: "n2" }), status }),
+      );
+      const poll = () => sick.request("GET", "/v1/changes?since=0&pollMs=25000");
+      const pending = poll();
+      await until(() => sick.server.watchers === 1);
+
+      problems = [problem];
+      const responses = [await pending, await poll()];
+      await sick.server.close();
+
+      for (const { status, headers } of responses)
+        expect([status, headers["holdfast-leader"]]).toEqual([307, "http://127.0.0.1:7401"]);
+    },
+  );
 
   it("responds with no-leader when there is no leader", async () => {
     const cut = { notLeading: () => ({ kind: "not-leader", leader: undefined }) as const };

@@ -261,10 +261,10 @@ describe("a connection that closes before its request is handled", () => {
   it("leaves no claim waiting, and none is granted later", async () => {
     const { lock, mine, second, release } = await arrange();
 
-    rawConnection(
+    await rawConnection(
       server.server.port,
       formatAcquire(lock, { sessionId: mine, claimId: second, waitMs: 60_000 }) + garbage,
-    );
+    ).receive();
     await server.openSession();
     await until(() => claimOf(second) === undefined || claimOf(second)?.state === "ended");
     await release();

@@ -7,7 +7,7 @@ import { lockRecord } from "../../../../src/core/locks/resources.ts";
 import { createContext } from "../../../../src/server/frontend/handlers/context.ts";
 import { dispatch } from "../../../../src/server/frontend/handlers/dispatch.ts";
 import { ClientConnection, Exchange } from "../../../../src/server/frontend/handlers/exchange.ts";
-import { pageOf } from "../../../../src/server/frontend/handlers/render/pagination.ts";
+import { PageKeys } from "../../../../src/server/frontend/handlers/render/pagination.ts";
 import { handlers } from "../../../../src/server/frontend/handlers/routes/table.ts";
 import { defaultLimits } from "../../../../src/server/frontend/listener/limits.ts";
 import { scaled } from "../../../support/scale.ts";
@@ -23,14 +23,12 @@ describe("pagination", () => {
           const shown: string[] = [];
           let after: string | undefined;
           do {
-            const { items, cursor } = pageOf<string>(
-              (visit) => keys.forEach((key) => visit(key)),
-              (key) => key,
-              { after, limit },
-            );
+            const found = new PageKeys({ after, limit });
+            for (const key of [...keys, ...keys.slice(0, 9)]) found.add(key);
+            const { keys: items, hasMore } = found.page();
             expect(items.length).toBeLessThanOrEqual(limit);
             shown.push(...items);
-            after = cursor === undefined ? undefined : items[items.length - 1];
+            after = hasMore ? items.at(-1) : undefined;
           } while (after !== undefined);
 
           expect(shown).toEqual(keys.toSorted(compareStrings));
@@ -85,7 +83,7 @@ function createLister(resources: Partial<ReadableState["resources"]>) {
 describe("a lock list request", () => {
   it("does not scan the table for a caller whose read permission covers only exact names", () => {
     const { responses, list } = createLister({
-      values: () => {
+      busy: () => {
         throw new Error("unexpected full scan");
       },
     });
@@ -100,7 +98,7 @@ describe("a lock list request", () => {
   it("is delayed after a slow scan, and is dropped if its client disconnects", () => {
     let searches = 0;
     const { responses, pauses, list } = createLister({
-      values: () => {
+      busy: () => {
         searches++;
         const startMs = performance.now();
         while (performance.now() - startMs < 5);

@@ -140,7 +140,7 @@ describe("the status page of an unhealthy node", () => {
 
   it("shows the lock count as unknown, not zero, just after startup", async () => {
     const reply = { kind: "not-leader", leader: undefined } as const;
-    const status = () => ({ ...followerOf(undefined), quietMs: undefined });
+    const status = () => ({ ...followerOf(undefined), stalenessMs: undefined });
     const served = await serve(stubNode({ status, read: (respond) => respond(reply) }));
 
     const { html } = await pageOf(served);
@@ -152,7 +152,7 @@ describe("the status page of an unhealthy node", () => {
   });
 
   it("renders without waiting for a quorum read", async () => {
-    const status = () => ({ ...followerOf("n1"), quietMs: undefined });
+    const status = () => ({ ...followerOf("n1"), stalenessMs: undefined });
     const served = await serve(stubNode({ status, read: () => undefined }));
 
     const { status: code, html } = await pageOf(served);

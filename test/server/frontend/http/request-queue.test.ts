@@ -1,13 +1,14 @@
-/** Tests how the inbox queues and prioritizes a burst of requests. */
-import { expect, it } from "vitest";
+/** Tests how the request queue queues and prioritizes a burst of requests. */
+import { setImmediate } from "node:timers/promises";
+import { afterEach, describe, expect, it, vi } from "vitest";
 import {
-  Inbox,
   type IncomingRequest,
+  RequestQueue,
 } from "../../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
 import { until } from "../../../support/wait.ts";
 
-function arrival(handle: () => void, reject: () => void = unexpected): IncomingRequest {
-  return { handle, reject };
+function arrival(handle: () => void, reject: () => void = unexpected, owner = ""): IncomingRequest {
+  return { owner: () => owner, handle, reject };
 }
 
 function unexpected(): never {
@@ -15,8 +16,8 @@ function unexpected(): never {
 }
 
 /** Exhausts the time budget of the current event loop turn. */
-function exhaustBudget(inbox: Inbox): void {
-  inbox.take(
+function exhaustBudget(queue: RequestQueue): void {
+  queue.submit(
     false,
     arrival(() => busyFor(15)),
   );
@@ -27,15 +28,15 @@ function busyFor(ms: number): void {
   while (performance.now() < untilMs);
 }
 
-it("the inbox handles a request immediately if the current event loop turn has time budget left", () => {
-  const inbox = new Inbox();
+it("the request queue handles a request immediately if the current event loop turn has time budget left", () => {
+  const queue = new RequestQueue();
   const handled: string[] = [];
 
-  inbox.take(
+  queue.submit(
     false,
     arrival(() => handled.push("lock")),
   );
-  inbox.take(
+  queue.submit(
     true,
     arrival(() => handled.push("renewal")),
   );
@@ -43,13 +44,13 @@ it("the inbox handles a request immediately if the current event loop turn has t
   expect(handled).toEqual(["lock", "renewal"]);
 });
 
-it("an inbox over its time budget queues requests in order, with renewals first", async () => {
-  const inbox = new Inbox();
+it("a request queue over its time budget queues requests in order, with renewals first", async () => {
+  const queue = new RequestQueue();
   const handled: string[] = [];
-  exhaustBudget(inbox);
+  exhaustBudget(queue);
 
   for (const name of ["lock 1", "renewal 1", "lock 2", "renewal 2"])
-    inbox.take(
+    queue.submit(
       name.startsWith("renewal"),
       arrival(() => handled.push(name)),
     );
@@ -60,17 +61,17 @@ it("an inbox over its time budget queues requests in order, with renewals first"
   expect(handled).toEqual(["renewal 1", "renewal 2", "lock 1", "lock 2"]);
 });
 
-it("a backlogged inbox yields to timers and handles at least one non-renewal request per event loop turn", async () => {
-  const inbox = new Inbox();
+it("a backlogged request queue yields to timers and handles at least one non-renewal request per event loop turn", async () => {
+  const queue = new RequestQueue();
   const done: string[] = [];
-  exhaustBudget(inbox);
+  exhaustBudget(queue);
   for (let i = 0; i < 3; i++) {
     const renewal = (): void => {
       busyFor(15);
       done.push("renewal");
     };
-    inbox.take(true, arrival(renewal));
-    inbox.take(
+    queue.submit(true, arrival(renewal));
+    queue.submit(
       false,
       arrival(() => done.push("lock")),
     );
@@ -87,29 +88,80 @@ it("a backlogged inbox yields to timers and handles at least one non-renewal req
   expect(turns).toEqual(["renewal lock", "renewal lock", "renewal lock"]);
 });
 
-it("the inbox sheds new requests when the queue delay is too long, but never sheds renewals", async () => {
-  const inbox = new Inbox();
+it("the request queue sheds new requests when the queue delay is too long, but never sheds renewals", async () => {
+  const queue = new RequestQueue();
   const done: string[] = [];
-  exhaustBudget(inbox);
-  inbox.take(
+  exhaustBudget(queue);
+  queue.submit(
     false,
     arrival(() => done.push("first")),
   );
   busyFor(1_010);
 
-  inbox.take(
+  queue.submit(
     false,
     arrival(unexpected, () => done.push("refused")),
   );
-  inbox.take(
+  queue.submit(
     true,
     arrival(() => done.push("renewal")),
   );
   await until(() => done.length === 3);
-  inbox.take(
+  queue.submit(
     false,
     arrival(() => done.push("later")),
   );
 
   expect(done).toEqual(["refused", "renewal", "first", "later"]);
+});
+
+it("the request queue serves callers round-robin, and sheds only the caller whose requests waited too long", async () => {
+  const queue = new RequestQueue();
+  const done: string[] = [];
+  const submit = (owner: string) =>
+    queue.submit(
+      false,
+      arrival(
+        () => done.push(owner),
+        () => done.push(`${owner} rejected`),
+        owner,
+      ),
+    );
+  exhaustBudget(queue);
+  for (let i = 0; i < 4; i++) submit("loud");
+  busyFor(1_010);
+
+  submit("loud");
+  submit("quiet");
+  await until(() => done.length === 6);
+
+  expect(done).toEqual(["loud rejected", "loud", "quiet", "loud", "loud", "loud"]);
+});
+
+describe("while connections arrive in every event loop iteration, the request queue", () => {
+  afterEach(() => void vi.restoreAllMocks());
+
+  it("runs only renewals for one time slice, and then serves the other requests", async () => {
+    let nowMs = 0;
+    vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+    const queue = new RequestQueue();
+    const done: string[] = [];
+    queue.recordAccepted();
+    queue.submit(
+      false,
+      arrival(() => done.push(`lock at ${nowMs}`)),
+    );
+    queue.submit(
+      true,
+      arrival(() => done.push(`renewal at ${nowMs}`)),
+    );
+
+    while (done.length < 2 && nowMs < 100) {
+      await setImmediate();
+      nowMs++;
+      queue.recordAccepted();
+    }
+
+    expect(done).toEqual(["renewal at 0", "lock at 10"]);
+  });
 });

@@ -29,14 +29,23 @@ function createScheduler() {
   };
 }
 
+/** Returns a scan that takes a single step. */
+const once = (step: () => void) => () => {
+  step();
+  return false;
+};
+
 it("the scan scheduler runs scans in order, and follows a long scan with an equally long pause", () => {
   const { turns: scheduler, now, spend, pass: advance } = createScheduler();
   const started: (readonly [string, number])[] = [];
   const schedule = (name: string, ms: number): void =>
-    scheduler.take("", () => {
-      started.push([name, now()]);
-      spend(ms);
-    });
+    scheduler.submit(
+      "",
+      once(() => {
+        started.push([name, now()]);
+        spend(ms);
+      }),
+    );
 
   schedule("a", 40);
   schedule("b", 10);
@@ -57,10 +66,13 @@ it("the scan scheduler runs short scans back to back", () => {
   const started: number[] = [];
 
   for (let i = 0; i < 20; i++)
-    scheduler.take("", () => {
-      started.push(now());
-      spend(0.25);
-    });
+    scheduler.submit(
+      "",
+      once(() => {
+        started.push(now());
+        spend(0.25);
+      }),
+    );
 
   expect(started).toEqual(Array.from({ length: 20 }, (_, i) => i / 4));
   expect(advance()).toBe(false);
@@ -70,12 +82,18 @@ it("the scan scheduler spends at most 50% of the time on a backlog of short scan
   const { turns: scheduler, now, spend, pass: advance } = createScheduler();
   let spentMs = 0;
 
-  scheduler.take("", () => spend(10));
+  scheduler.submit(
+    "",
+    once(() => spend(10)),
+  );
   for (let i = 0; i < 100; i++)
-    scheduler.take("", () => {
-      spend(0.25);
-      spentMs += 0.25;
-    });
+    scheduler.submit(
+      "",
+      once(() => {
+        spend(0.25);
+        spentMs += 0.25;
+      }),
+    );
   while (advance());
 
   expect(spentMs).toBe(25);
@@ -87,13 +105,40 @@ it("the scan scheduler serves callers round-robin, regardless of how many scans 
   const started: string[] = [];
   const callers = [...Array.from({ length: 50 }, () => "many"), "one", "another"];
   for (const caller of callers)
-    scheduler.take(caller, () => {
-      started.push(caller);
-      spend(10);
-    });
+    scheduler.submit(
+      caller,
+      once(() => {
+        started.push(caller);
+        spend(10);
+      }),
+    );
 
   while (advance());
 
   expect(started.slice(0, 4)).toEqual(["many", "many", "one", "another"]);
   expect(started).toHaveLength(callers.length);
+});
+
+it("the scan scheduler pauses a long scan after each time slice, and lets other callers in", () => {
+  const { turns: scheduler, now, spend, pass: advance } = createScheduler();
+  const events: string[] = [];
+  let steps = 0;
+
+  scheduler.submit("a", () => {
+    spend(1);
+    if (++steps === 12) events.push(`long ends at ${now()}`);
+    return steps < 12;
+  });
+  events.push(`first slice ends at ${now()}`);
+  scheduler.submit(
+    "a",
+    once(() => events.push("same caller")),
+  );
+  scheduler.submit(
+    "b",
+    once(() => events.push("other caller")),
+  );
+  while (advance());
+
+  expect(events).toEqual(["first slice ends at 5", "other caller", "long ends at 23", "same caller"]);
 });

@@ -68,6 +68,7 @@ describe("fair sharing between callers", () => {
  */
 class WatcherFixture {
   readonly bench = new Bench();
+  scans = 0;
   readonly changes = new Changes(this.bench.state.revision);
   readonly notified = new Map<string, number[]>();
   #timers: { at: number; run: () => void }[] = [];
@@ -97,6 +98,7 @@ class WatcherFixture {
       isEager: about.startsWith("eager"),
       end: () => this.ended++,
       scan: () => {
+        this.scans++;
         const found = this.changes.list
           .slice(this.changes.indexAfter(watcher.since))
           .filter(({ asked: resources }) => resources[0]?.name.startsWith(about));
@@ -170,6 +172,19 @@ describe("watchers", () => {
 
     expect(soon).toEqual(["eager/"]);
     expect(Object.fromEntries(fixture.notified)).toEqual({ "eager/": [revision], e: [revision] });
+  });
+
+  it("are not scanned for changes under other prefixes, even if they are marked eager", () => {
+    const fixture = new WatcherFixture(Array.from({ length: 50 }, (_, i) => `eager/${i}/`));
+    fixture.advance(100);
+    const before = fixture.scans;
+
+    for (let i = 0; i < 20; i++) {
+      fixture.acquire(`other/${i}`);
+      fixture.advance(5);
+    }
+
+    expect(fixture.scans).toBe(before);
   });
 
   it("are notified gradually when there are many of them", () => {

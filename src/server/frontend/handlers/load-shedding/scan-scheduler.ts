@@ -1,22 +1,27 @@
 /**
- * Runs full scans of locks or sessions one at a time. Each scan is followed by a pause of equal length, so
- * listing uses at most half of the leader's time regardless of the number of clients. Callers are served
- * round-robin.
+ * Runs scans of all locks or sessions in short time slices. Each slice is followed by a pause of equal
+ * length, so listing never blocks the event loop for long, and uses at most half of the leader's time
+ * regardless of the number of clients. Callers are served round-robin, and each caller's scans in order.
  */
 
+import type { Scan } from "../../../../base/scan.ts";
 import type { View } from "../../../node/contract.ts";
 import { ownerOf, RoundRobinQueue } from "../../listener/fair-share.ts";
-import type { Exchange, HttpContext, HttpHost, ReadQuery } from "../exchange.ts";
+import type { Exchange, HttpContext, HttpHost } from "../exchange.ts";
 import { tooManyPending } from "../render/problems.ts";
 
 /** Scans shorter than this need no pause, so listing a small number of locks is never delayed. */
 const shortMs = 0.5;
+const sliceMs = 4;
+
+/** Runs one step of a scan, and returns true if more steps remain. Must not throw. */
+type Step = () => boolean;
 
 export class ScanScheduler {
   readonly #nowMs: () => number;
   readonly #after: HttpHost["after"];
-  readonly #waiting = new RoundRobinQueue<() => void>();
-  /** True during a scan and the pause that follows it. */
+  readonly #waiting = new RoundRobinQueue<Step>();
+  /** True during a slice and the pause that follows it. */
   #isBusy = false;
 
   /** `nowMs` must be monotonic. */
@@ -25,22 +30,20 @@ export class ScanScheduler {
     this.#after = after;
   }
 
-  /** Runs the scan immediately, or queues it until the caller's turn. `scan` must not throw. */
-  take(caller: string, scan: () => void): void {
-    this.#waiting.add(caller, scan);
-    if (!this.#isBusy) this.#runQueued();
+  /** Starts the scan immediately, or queues it until the caller's turn. */
+  submit(caller: string, step: Step): void {
+    this.#waiting.add(caller, step);
+    if (!this.#isBusy) this.#runSlice();
   }
 
-  #runQueued(): void {
+  #runSlice(): void {
     this.#isBusy = true;
     const beganMs = this.#nowMs();
-    while (this.#waiting.size > 0) {
-      this.#waiting.next()?.();
+    for (let next = this.#waiting.rotate(); next !== undefined; next = this.#waiting.rotate()) {
+      const hasMore = next.item();
+      if (!hasMore) this.#waiting.remove(next.caller, next.item);
       const tookMs = this.#nowMs() - beganMs;
-      if (tookMs > shortMs) {
-        this.#after(tookMs, () => this.#runQueued());
-        return;
-      }
+      if (tookMs > (hasMore ? sliceMs : shortMs)) return void this.#after(tookMs, () => this.#runSlice());
     }
     this.#isBusy = false;
   }
@@ -50,28 +53,46 @@ export class ScanScheduler {
 const schedulers = new WeakMap<HttpContext["connections"], ScanScheduler>();
 
 /**
- * Schedules `scan` after a read that produced `view`. If the scan runs immediately, it receives `view`. If it
- * is queued, it receives the state at the time it runs, which is at least as recent.
+ * Scans the state after a read that produced `view`, and then calls `finish` with the result. If that takes a
+ * single, immediate step, `finish` receives `view`. Otherwise it receives the state at the time it runs, which
+ * is at least as recent.
  */
-export function scheduleScan(exchange: Exchange, view: View, scan: (view: View) => void): void {
-  const { connection, context, node, request } = exchange;
+export function scheduleScan<Result>(
+  exchange: Exchange,
+  view: View,
+  start: (view: View) => Scan<Result>,
+  finish: (result: Result, view: View) => void,
+): void {
+  const { connection, context, request } = exchange;
   const { connections, host, limits } = context;
   // Limit the queued scans per connection, because they delay other callers.
   if (connection.searches >= limits.requestsPerConnection) return exchange.problem(tooManyPending);
   connection.searches++;
   const scheduler = schedulers.get(connections) ?? new ScanScheduler(() => performance.now(), host.after);
   schedulers.set(connections, scheduler);
-  const isStale = (request.query as ReadQuery).consistency === "stale";
-  let hasWaited = false;
-  scheduler.take(ownerOf(request.caller), () => {
-    connection.searches--;
+  let unchanged: View | undefined = view;
+  let running: { readonly scan: Scan<Result | undefined>; readonly state: View["state"] } | undefined;
+  const latestView = (): View => unchanged ?? exchange.latestView();
+  const step = (): boolean => {
+    // Start over if a snapshot has replaced the state.
+    if (running?.state !== exchange.node.staleView().state) {
+      running?.scan.return(undefined);
+      const first = latestView();
+      running = { scan: start(first), state: first.state };
+    }
+    const next = running.scan.next();
+    if (next.done === true) finish(next.value as Result, latestView());
+    return next.done !== true;
+  };
+  scheduler.submit(ownerOf(request.caller), () => {
+    let hasMore = false;
     exchange.guard(() => {
-      if (exchange.isOver) return;
-      if (!hasWaited) scan(view);
-      // Read the state again, because the response must report the state's current staleness.
-      else if (isStale) exchange.read(scan, () => true);
-      else scan(node.leaderView() ?? node.staleView());
+      hasMore = !exchange.isOver && step();
     });
+    if (hasMore) return true;
+    running?.scan.return(undefined);
+    connection.searches--;
+    return false;
   });
-  hasWaited = true;
+  unchanged = undefined;
 }

@@ -3,6 +3,7 @@
  * and deletes never cause other items to be skipped or repeated.
  */
 import { compareStrings } from "../../../../base/order.ts";
+import type { Scan } from "../../../../base/scan.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { type ResponseBudget, renderWithinBudget } from "../load-shedding/response-budget.ts";
@@ -25,70 +26,74 @@ function parsePage(exchange: Exchange): Page {
   return { after: cursor === undefined ? undefined : keyOfCursor(cursor), limit: count };
 }
 
-/** Calls `visit` for each item, in any order. May skip an item if `mayShow` returns false for its key. */
-type Walk<T> = (visit: (item: T) => void, mayShow: (key: string) => boolean) => void;
+export interface PagedList<T> {
+  /**
+   * Visits the key of every item that is in the list when the scan ends. May visit a key twice, and may visit
+   * keys that are no longer in the list.
+   */
+  readonly scan: (view: View, visit: (key: string) => void) => Scan;
+  /** Returns the item with a visited key, or undefined if it is no longer in the list. */
+  readonly find: (key: string, view: View) => T | undefined;
+  readonly show: (item: T, view: View, budget: ResponseBudget) => object;
+}
 
-/** Responds with the requested page of the items that `walk` finds in a view. */
-export function respondWithPage<T>(
-  exchange: Exchange,
-  list: {
-    readonly walk: (view: View) => Walk<T>;
-    readonly keyOf: (item: T) => string;
-    readonly show: (item: T, view: View, budget: ResponseBudget) => object;
-  },
-): void {
+/** Responds with the requested page of the list, as of the end of the scan. */
+export function respondWithPage<T>(exchange: Exchange, list: PagedList<T>): void {
   const page = parsePage(exchange);
+  function* scanKeys(view: View): Scan<PageKeys> {
+    const found = new PageKeys(page);
+    yield* list.scan(view, (key) => found.add(key));
+    return found;
+  }
+  const respond = (found: PageKeys, view: View): void => {
+    const { keys, hasMore } = found.page();
+    const entries = keys.flatMap((key) => {
+      const item = list.find(key, view);
+      return item === undefined ? [] : [{ key, item }];
+    });
+    const show = ({ item }: { readonly item: T }, budget: ResponseBudget): object =>
+      list.show(item, view, budget);
+    const items = renderWithinBudget(entries, show, exchange.budget());
+    const lastShown = items.length < entries.length ? entries[items.length - 1]?.key : undefined;
+    const next = lastShown ?? (hasMore ? keys.at(-1) : undefined);
+    exchange.respond(200, { items, ...(next === undefined ? undefined : { cursor: cursorOf(next) }) });
+  };
   exchange.read(
-    (found) =>
-      scheduleScan(exchange, found, (view) => {
-        const { items, cursor } = pageOf(list.walk(view), list.keyOf, page);
-        const shown = renderWithinBudget(
-          items,
-          (item, budget) => list.show(item, view, budget),
-          exchange.budget(),
-        );
-        const last = items[shown.length - 1];
-        const isTruncated = shown.length < items.length && last !== undefined;
-        const next = isTruncated ? cursorOf(list.keyOf(last)) : cursor;
-        exchange.respond(200, { items: shown, ...(next === undefined ? undefined : { cursor: next }) });
-      }),
+    (view) => scheduleScan(exchange, view, scanKeys, respond),
     () => true,
   );
 }
 
-/**
- * Returns the first `limit` items after the cursor, and the cursor for the next page. Takes time linear in
- * the total number of items. There can be a million items, so `walk` uses a callback, which is faster than a
- * generator.
- */
-export function pageOf<T>(
-  walk: Walk<T>,
-  keyOf: (item: T) => string,
-  { after, limit }: Page,
-): { readonly items: readonly T[]; readonly cursor: string | undefined } {
-  const order = (a: T, b: T): number => compareStrings(keyOf(a), keyOf(b));
-  let first: T[] = [];
-  // Keep one extra item to detect whether there is a next page. Periodic sorting keeps the candidate list
-  // small.
-  const keep = limit + 1;
-  let bound: string | undefined;
-  const mayShow = (key: string): boolean =>
-    (after === undefined || compareStrings(key, after) > 0) &&
-    (bound === undefined || compareStrings(key, bound) <= 0);
-  walk((item) => {
-    if (!mayShow(keyOf(item))) return;
-    first.push(item);
-    if (first.length < 2 * keep) return;
-    first = first.sort(order).slice(0, keep);
-    bound = keyOf(first[keep - 1] as T);
-  }, mayShow);
-  first.sort(order);
-  const shown = first.slice(0, limit);
-  const last = shown[shown.length - 1];
-  return {
-    items: shown,
-    cursor: first.length > limit && last !== undefined ? cursorOf(keyOf(last)) : undefined,
-  };
+/** Selects the first `limit` distinct keys after the cursor, from any number of keys in any order. */
+export class PageKeys {
+  readonly #page: Page;
+  #keys: string[] = [];
+  /** Keys from this one on cannot be on the page, and are not needed to tell that a next page exists. */
+  #bound: string | undefined;
+
+  constructor(page: Page) {
+    this.#page = page;
+  }
+
+  add(key: string): void {
+    const { after, limit } = this.#page;
+    if (after !== undefined && compareStrings(key, after) <= 0) return;
+    if (this.#bound !== undefined && compareStrings(key, this.#bound) >= 0) return;
+    // Periodic sorting keeps the candidate list small.
+    if (this.#keys.push(key) >= 2 * (limit + 1)) this.#prune();
+  }
+
+  page(): { readonly keys: readonly string[]; readonly hasMore: boolean } {
+    this.#prune();
+    return { keys: this.#keys.slice(0, this.#page.limit), hasMore: this.#bound !== undefined };
+  }
+
+  #prune(): void {
+    const { limit } = this.#page;
+    const sorted = this.#keys.sort(compareStrings);
+    this.#keys = sorted.filter((key, i) => key !== sorted[i - 1]).slice(0, limit + 1);
+    this.#bound = this.#keys[limit];
+  }
 }
 
 function cursorOf(key: string): string {

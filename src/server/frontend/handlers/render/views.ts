@@ -123,7 +123,7 @@ export function sessionClaims(
 ): { readonly claims: readonly ClaimView[]; readonly claimCount: number } {
   const claims: ClaimView[] = [];
   let shown = 0;
-  for (const claim of session.claims.values()) {
+  for (const claim of session.claims.some(claimsShown)) {
     if (shown >= claimsShown) break;
     shown += claim.resources.length;
     claims.push(claimView(claim, view, budget));

@@ -1,6 +1,6 @@
 /**
  * GET /v1/changes: watches for changes to locks and semaphores. Any node can serve this route from its
- * applied state, although a follower may lag behind the leader. A watcher can resume on another node, because
+ * applied state, but a follower that falls behind redirects to the leader. A watcher can resume on another node, because
  * changes have the same order and revisions on all nodes.
  */
 import type { ChangesQuery } from "../../../../api/schemas.ts";
@@ -17,7 +17,7 @@ import {
   changesAfter,
   LatestChangesScan,
 } from "../watch/change-search.ts";
-import { type Watcher, type WatcherProgress, watchersMax, watchersOf } from "../watch/watchers.ts";
+import { isLagging, type Watcher, type WatcherProgress, watchersMax, watchersOf } from "../watch/watchers.ts";
 
 const lastMax = 1_000;
 /**
@@ -51,10 +51,11 @@ function follow(exchange: Exchange, incoming: HandlerRequest, query: ChangesQuer
   let { caller } = request;
   if (name !== undefined) demandRole(caller, "read", name);
   const count = last === undefined ? undefined : parseLast(last, since !== undefined || pollMs > 0);
-  const leaderless = withoutLeader(node);
-  // Do not start a new watch on a node without a leader. The node may be behind, and the watcher would
+  const outdated = whyOutdated(node);
+  // A node without a leader still serves the changes that it has, but starts no new watch: the watcher would
   // mistake old changes for new ones.
-  if (since === undefined && leaderless !== undefined) return exchange.sendToLeader(leaderless);
+  if (outdated !== undefined && (since === undefined || outdated.leader !== undefined))
+    return exchange.sendToLeader(outdated);
   // This request only fetches the starting revision, so it need not queue behind other watchers.
   if (since === undefined && last === undefined && pollMs === 0)
     return exchange.respond(200, { revision: latestRevision(node), changes: [] });
@@ -116,10 +117,13 @@ function parseLast(last: string, isWaiting: boolean): number {
   return count;
 }
 
-/** Returns the not-leader reply if this node knows of no leader and therefore receives no changes. */
-function withoutLeader(node: HoldfastNode): NotLeading | undefined {
+/**
+ * Returns the not-leader reply if this node cannot tell that nothing has changed, because it knows of no
+ * leader or is not keeping up with the leader.
+ */
+function whyOutdated(node: HoldfastNode): NotLeading | undefined {
   const notLeading = node.notLeading();
-  return notLeading?.leader === undefined ? notLeading : undefined;
+  return notLeading?.leader === undefined || isLagging(node.status()) ? notLeading : undefined;
 }
 
 /** Returns the latest revision known to this node, which may not be applied yet. */
@@ -132,14 +136,14 @@ function respondWithChanges(exchange: Exchange, found: ChangeScanResult, since: 
   const { serialized, revision, hasMore, isForgotten } = found;
   const { node } = exchange;
   const hasChanges = serialized.count > 0 || isForgotten;
-  const leaderless = hasChanges ? undefined : withoutLeader(node);
-  if (leaderless !== undefined) return exchange.sendToLeader(leaderless);
+  const outdated = hasChanges ? undefined : whyOutdated(node);
+  if (outdated !== undefined) return exchange.sendToLeader(outdated);
   const notLeading = hasChanges ? undefined : node.notLeading();
   if (notLeading !== undefined && isAhead(node, since)) return exchange.sendToLeader(notLeading);
   const isSame =
     !hasChanges &&
     node.staleView().revision === Number(since) &&
-    node.status().members.every(({ state }) => state === "up");
+    node.status().members.every(({ state, problems }) => state === "up" && problems.length === 0);
   const flags = `${hasMore ? ',"more":true' : ""}${isForgotten ? ',"forgotten":true' : ""}${isSame ? ',"unchanged":true' : ""}`;
   const listOf = (key: string, all: readonly string[]): string =>
     all.length === 0 ? "" : `,"${key}":[${all.join(",")}]`;

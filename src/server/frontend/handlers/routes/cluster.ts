@@ -2,10 +2,12 @@
  * /v1/cluster, /livez and /readyz: this node's local view of itself and the cluster. Only a removed node
  * redirects `/v1/cluster`.
  */
+
 import type { TransferLeadershipBody } from "../../../../api/schemas.ts";
 import type { ClusterView, ConfigurationView, JoinerView, MemberView } from "../../../../api/types.ts";
 import { unreachable } from "../../../../base/assert.ts";
 import { memberName } from "../../../../base/identity.ts";
+import { describeProblem, memberProblems } from "../../../../base/member-problems.ts";
 import { countSessions } from "../../../../core/locks/records.ts";
 import { firstToExpire } from "../../../certs/folder.ts";
 import type { FetchStatus, NodeStatus, View } from "../../../node/contract.ts";
@@ -82,7 +84,7 @@ function memberViews(
 ): readonly MemberView[] {
   const own = options.tls && firstToExpire(options.tls.certificates.current).at;
   return members.map((one) => {
-    const { name, member, role, isLeaving, state, matchIndex, fetchedBytes, lastContactMs } = one;
+    const { name, member, role, isLeaving, state, problems, matchIndex, fetchedBytes, lastContactMs } = one;
     const url = options.urlOf(member);
     const certificateEnd = name === self ? own : one.certificateExpiresAt;
     return {
@@ -91,6 +93,9 @@ function memberViews(
       ...(url === undefined ? undefined : { http: url }),
       role,
       state,
+      ...(problems.length === 0
+        ? undefined
+        : { problems: problems.map((code) => ({ code, detail: describeProblem(name, code) })) }),
       ...(isLeaving ? { leaving: true } : undefined),
       ...(matchIndex === undefined
         ? undefined
@@ -148,7 +153,7 @@ export function unreadyReasons(options: HttpServerOptions, isClosing: boolean): 
   if (node === undefined) return [options.starting()];
   const status = node.status();
   if (status.isRemoved === true) return ["this node has been removed from the cluster"];
-  const { leader, isFounded, role, isServing, missing, fetching } = status;
+  const { leader, isFounded, role, isServing, missing, fetching, problems } = status;
   const reasons: string[] = [];
   if (leader === undefined) reasons.push(describeLeaderless(status));
   if (!isFounded) reasons.push("this node has not received the cluster settings yet");
@@ -156,6 +161,10 @@ export function unreadyReasons(options: HttpServerOptions, isClosing: boolean): 
     reasons.push("this leader has not yet committed an entry in its term");
   if (fetching !== undefined) reasons.push(describeFetch(fetching));
   else if (missing > 0) reasons.push(`${missing} committed entries have not been applied yet`);
+  // A slow disk is no reason: if all disks were slow, no node would be ready.
+  for (const problem of problems)
+    if (problem !== "behind" && problem !== "disk-slow")
+      reasons.push(`this node ${memberProblems[problem].summary}`);
   return reasons;
 }
 

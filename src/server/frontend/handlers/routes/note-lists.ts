@@ -5,13 +5,16 @@
 import { firstToken } from "../../../../api/access.ts";
 import type { RemoveNotesBody } from "../../../../api/schemas.ts";
 import type { NoteView } from "../../../../api/types.ts";
+import { type Scan, scanEach } from "../../../../base/scan.ts";
 import { trimName } from "../../../../base/trim-name.ts";
 import { noteBytes } from "../../../../core/locks/memory-usage.ts";
 import { isBlank } from "../../../../core/locks/note-store.ts";
 import { countKeys } from "../../../../core/locks/once-keys.ts";
 import { type LockNote, tokenNameIn } from "../../../../core/locks/records.ts";
 import { onceVersion } from "../../../../core/locks/versions.ts";
+import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
+import { scheduleScan } from "../load-shedding/scan-scheduler.ts";
 import { problemForOutcome } from "../render/outcomes.ts";
 import { respondWithPage } from "../render/pagination.ts";
 import { invalid } from "../render/problems.ts";
@@ -20,16 +23,18 @@ import { wallTime } from "../render/views.ts";
 /** The number of maximum-length names that fit in one log entry. */
 const removedMax = 1_000;
 
+/** Identifies one version of a note, so that a note that is rewritten in the meantime is kept. */
+type NoteId = Pick<LockNote, "name" | "wallMs">;
+
 export function listNotes(exchange: Exchange): void {
   const { olderThanMs, ...filters } = exchange.request.query as Readonly<Record<string, string>>;
   const matches = matcherOf({ ...filters, olderThanMs: Number(olderThanMs ?? 0) });
   respondWithPage<LockNote>(exchange, {
-    walk:
-      ({ state }) =>
-      (visit) => {
-        for (const note of state.notes.values()) if (matches(note)) visit(note);
-      },
-    keyOf: ({ name }) => name,
+    scan: ({ state }, visit) => scanEach(state.notes.values(), (note) => matches(note) && visit(note.name)),
+    find: (name, { state }) => {
+      const note = state.notes.get(name);
+      return note !== undefined && matches(note) ? note : undefined;
+    },
     show: (note, _view, budget) => {
       budget.take(note.text, []);
       return noteView(note);
@@ -42,17 +47,22 @@ export function removeNotes(exchange: Exchange): void {
   if (Object.keys(filters).length === 0)
     throw invalid("/prefix", 'or another filter is required; to remove all notes, send "prefix": ""');
   const matches = matcherOf(filters);
-  exchange.requireVersion(onceVersion, "removing notes requires", (state) => {
-    const notes: Pick<LockNote, "name" | "wallMs">[] = [];
-    for (const note of state.notes.values()) {
+  function* scanNotes({ state }: View): Scan<readonly NoteId[]> {
+    const notes: NoteId[] = [];
+    yield* scanEach(state.notes.values(), (note) => {
       if (matches(note) && !isBlank(note)) notes.push({ name: note.name, wallMs: note.wallMs });
-      if (notes.length > removedMax) break;
-    }
+      return notes.length > removedMax ? "stop" : undefined;
+    });
+    return notes;
+  }
+  const remove = (notes: readonly NoteId[]): void =>
     exchange.write({ kind: "remove-notes", notes: notes.slice(0, removedMax) }, ({ outcome, view }) => {
       if (outcome.kind !== "notes-removed") return exchange.problem(problemForOutcome(outcome, view));
       exchange.respond(200, { removed: outcome.count, more: notes.length > removedMax });
     });
-  });
+  exchange.requireVersion(onceVersion, "removing notes requires", () =>
+    scheduleScan(exchange, exchange.latestView(), scanNotes, remove),
+  );
 }
 
 function matcherOf({

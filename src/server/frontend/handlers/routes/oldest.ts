@@ -5,6 +5,7 @@
 import { createRoleFilter } from "../../../../api/access.ts";
 import type { LockView, OldestView, SemaphoreView } from "../../../../api/types.ts";
 import { present } from "../../../../base/assert.ts";
+import type { Scan } from "../../../../base/scan.ts";
 import { delayedResources, oldestHolds, oldestWaits } from "../../../../core/locks/oldest.ts";
 import type { Claim, ClaimSelector, Resource } from "../../../../core/locks/records.ts";
 import { resourceRejectionOf } from "../../../../core/locks/resources.ts";
@@ -49,32 +50,47 @@ export function getOldest(exchange: Exchange): void {
       ? before.response
       : undefined;
   };
-  const respond = (view: View): void => {
-    let found = cachedResponse(view);
-    if (found === undefined) {
-      found = oldestOf(view, { count, isWanted: createRoleFilter(caller, "read") });
-      if (cache.size >= cacheEntriesMax) cache.clear();
-      cache.set(key, { atMs: performance.now(), response: found });
-    }
-    exchange.respond(200, found);
+  const wanted = { count, isWanted: createRoleFilter(caller, "read") };
+  /** An identical request that was queued first may have filled the cache. */
+  function* scanUnlessCached(view: View): Scan<OldestView | OldestNames> {
+    return cachedResponse(view) ?? (yield* scanOldest(view.state, wanted));
+  }
+  const respond = (found: OldestView | OldestNames, view: View): void => {
+    if ("revision" in found) return exchange.respond(200, found);
+    const response = oldestView(found, view);
+    if (cache.size >= cacheEntriesMax) cache.clear();
+    cache.set(key, { atMs: performance.now(), response });
+    exchange.respond(200, response);
   };
   exchange.read(
     (view) => {
-      if (cachedResponse(view) === undefined) scheduleScan(exchange, view, respond);
-      else respond(view);
+      const cached = cachedResponse(view);
+      if (cached === undefined) scheduleScan(exchange, view, scanUnlessCached, respond);
+      else exchange.respond(200, cached);
     },
     () => true,
   );
 }
 
-function oldestOf(view: View, wanted: ClaimSelector): OldestView {
+/** The names of the resources to list. */
+type OldestNames = Readonly<Record<"holds" | "waits" | "delayed", readonly string[]>>;
+
+function* scanOldest(state: View["state"], wanted: ClaimSelector): Scan<OldestNames> {
+  const namesOf = (resources: readonly Resource[]): readonly string[] => resources.map(({ name }) => name);
+  const holds = namesOf(resourcesOf(yield* oldestHolds(state, wanted), wanted));
+  const waits = namesOf(resourcesOf(yield* oldestWaits(state, wanted), wanted));
+  return { holds, waits, delayed: namesOf(yield* delayedResources(state, wanted)) };
+}
+
+function oldestView(names: OldestNames, view: View): OldestView {
   const { state, clusterTimeMs, revision } = view;
-  const holds = resourcesOf(oldestHolds(state, wanted), wanted);
-  const waits = resourcesOf(oldestWaits(state, wanted), wanted);
+  const find = (name: string): Resource | readonly [] => state.resources.get(name) ?? [];
+  const holds = names.holds.flatMap(find).filter(({ holders }) => holders.size > 0);
+  const waits = names.waits.flatMap(find).filter(({ queue }) => queue.size > 0);
   const render = (resource: Resource, budget: ResponseBudget): LockView | SemaphoreView =>
     summaryOf(resource, view, budget);
   const [held, waited] = [renderWithinBudget(holds, render), renderWithinBudget(waits, render)];
-  const closed = renderWithinBudget(delayedResources(state, wanted), render);
+  const closed = renderWithinBudget(names.delayed.flatMap(find), render);
   const isTruncated = held.length < holds.length || waited.length < waits.length;
   return {
     held,

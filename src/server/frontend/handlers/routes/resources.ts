@@ -1,24 +1,16 @@
 /**
- * /v1/locks and /v1/semaphores: get and list resources, and configure semaphores. An unused lock is reported
+ * /v1/locks and /v1/semaphores: get resources, and configure semaphores. An unused lock is reported
  * as free, whereas a semaphore that was never created is reported as not found.
  */
-import { type Caller, createRoleFilter, singleNames } from "../../../../api/access.ts";
+import type { Caller } from "../../../../api/access.ts";
 import type { SetSemaphoreBody } from "../../../../api/schemas.ts";
 import { resolveResourceName } from "../../../../core/locks/names.ts";
-import type { Lock, LockNote, ReadableState, Resource, Semaphore } from "../../../../core/locks/records.ts";
+import type { Lock, Semaphore } from "../../../../core/locks/records.ts";
 import type { Proposal } from "../../../node/contract.ts";
 import { expiredToken, hasExpired } from "../../listener/authenticate.ts";
 import type { Exchange } from "../exchange.ts";
 import { kindMismatch, problemForOutcome, semaphoreUnknown } from "../render/outcomes.ts";
-import { respondWithPage } from "../render/pagination.ts";
-import {
-  freeLockView,
-  lockStateOf,
-  lockSummary,
-  lockView,
-  semaphoreSummary,
-  semaphoreView,
-} from "../render/resource-views.ts";
+import { freeLockView, lockView, semaphoreView } from "../render/resource-views.ts";
 import { nameParam } from "../request/fields.ts";
 
 export function getLock(exchange: Exchange): void {
@@ -55,64 +47,6 @@ export function getSemaphore(exchange: Exchange): void {
     },
     (view) => view.state.resources.get(resolveResourceName(view.state, requestedName))?.kind === "semaphore",
   );
-}
-
-export function listLocks(exchange: Exchange): void {
-  const { prefix = "", state } = exchange.request.query as {
-    readonly prefix?: string;
-    readonly state?: string;
-  };
-  const { caller } = exchange.request;
-  const mayRead = createRoleFilter(caller, "read");
-  respondWithPage<Lock | LockNote>(exchange, {
-    walk:
-      ({ state: { resources, notes }, clusterTimeMs }) =>
-      (visit, mayShow) => {
-        const isWanted = (name: string): boolean => name.startsWith(prefix) && mayRead(name) && mayShow(name);
-        for (const found of readableByName(caller, resources, isWanted) ?? resources.values(isWanted))
-          if (found.kind === "lock" && (state === undefined || lockStateOf(found, clusterTimeMs) === state))
-            visit(found);
-        // An unused lock has no record, but is listed as free if it has a note.
-        if (state !== "free") return;
-        for (const note of notes.values())
-          if (note.text !== "" && isWanted(note.name) && resources.get(note.name) === undefined) visit(note);
-      },
-    keyOf: ({ name }) => name,
-    show: (found, view, budget) => {
-      if ("kind" in found) return lockSummary(found, view, budget);
-      budget.take(found.text, []);
-      return freeLockView(found.name, view);
-    },
-  });
-}
-
-export function listSemaphores(exchange: Exchange): void {
-  const { prefix = "" } = exchange.request.query as { readonly prefix?: string };
-  const { caller } = exchange.request;
-  const mayRead = createRoleFilter(caller, "read");
-  respondWithPage<Semaphore>(exchange, {
-    walk:
-      ({ state: { resources } }) =>
-      (visit) => {
-        const isWanted = (name: string): boolean => name.startsWith(prefix) && mayRead(name);
-        for (const found of readableByName(caller, resources, isWanted) ?? resources.busy())
-          if (found.kind === "semaphore" && isWanted(found.name)) visit(found);
-      },
-    keyOf: ({ name }) => name,
-    show: semaphoreSummary,
-  });
-}
-
-/**
- * Uses the names in the caller's grants to look up the readable resources directly, avoiding a full scan.
- * Returns undefined if the grants include prefixes.
- */
-function readableByName(
-  caller: Caller,
-  resources: ReadableState["resources"],
-  isWanted: (name: string) => boolean,
-): readonly Resource[] | undefined {
-  return singleNames(caller, "read")?.flatMap((name) => (isWanted(name) && resources.get(name)) || []);
 }
 
 export function setSemaphore(exchange: Exchange): void {

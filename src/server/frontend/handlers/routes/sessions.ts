@@ -11,6 +11,7 @@ import type {
   OpenSessionBody,
 } from "../../../../api/schemas.ts";
 import { unreachable } from "../../../../base/assert.ts";
+import { scanEach } from "../../../../base/scan.ts";
 import type { KeepAliveOutcome } from "../../../../core/locks/outcomes.ts";
 import { keysSessionId, type ReadableState, type Session } from "../../../../core/locks/records.ts";
 import { killGoneVersion, namesVersion, sharesVersion } from "../../../../core/locks/versions.ts";
@@ -195,15 +196,14 @@ export function getSession(exchange: Exchange): void {
 
 export function listSessions(exchange: Exchange): void {
   respondWithPage<Session>(exchange, {
-    walk:
-      ({ state }) =>
-      (visit) =>
-        state.sessions.forEach((session) => {
-          // Skip the internal session that holds the keys of all Redis clients. It never ends, and clients
-          // cannot address it.
-          if (session.id !== keysSessionId) visit(session);
-        }),
-    keyOf: ({ ref }) => ref,
+    // Skip the internal session that holds the keys of all Redis clients. It never ends, and clients cannot
+    // address it.
+    scan: ({ state }, visit) =>
+      scanEach(state.sessions.values(), ({ id, ref }) => id !== keysSessionId && visit(ref)),
+    find: (ref, { state }) => {
+      const session = state.sessionsByRef.get(ref);
+      return session?.end === undefined ? session : undefined;
+    },
     show: (session, view, budget) => {
       budget.take(session.label, session.metadata);
       return sessionView(session, view, view.revision);

@@ -15,14 +15,8 @@ import { deleteMember, postMembers } from "./members.ts";
 import { listNotes, removeNotes } from "./note-lists.ts";
 import { reserveNote, writeNote } from "./notes.ts";
 import { getOldest } from "./oldest.ts";
-import {
-  deleteSemaphore,
-  getLock,
-  getSemaphore,
-  listLocks,
-  listSemaphores,
-  setSemaphore,
-} from "./resources.ts";
+import { listLocks, listSemaphores } from "./resource-lists.ts";
+import { deleteSemaphore, getLock, getSemaphore, setSemaphore } from "./resources.ts";
 import { revokeClaim } from "./revoke.ts";
 import { checkSequencers, signClaim } from "./sequencers.ts";
 import { getSessionClaims } from "./session-claims.ts";

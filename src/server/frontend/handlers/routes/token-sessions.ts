@@ -5,10 +5,12 @@
  */
 import { firstToken } from "../../../../api/access.ts";
 import type { KillSessionBody } from "../../../../api/schemas.ts";
+import { type Scan, scanEach } from "../../../../base/scan.ts";
 import { tokenNameIn } from "../../../../core/locks/records.ts";
 import { sharesVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
+import { scheduleScan } from "../load-shedding/scan-scheduler.ts";
 import type { Unapplied } from "../render/outcomes.ts";
 import { invalid } from "../render/problems.ts";
 import { validatePlainText } from "../request/fields.ts";
@@ -32,21 +34,24 @@ export function endTokenSessions(exchange: Exchange): void {
   const error = validatePlainText(reason);
   if (error !== undefined) throw invalid("/reason", error);
   const kind = holderIsGone ? "kill-gone-session" : "kill-session";
-  exchange.requireVersion(sharesVersion, "ending all sessions of a token requires", (state) => {
-    const refs = sessionsOf(state, name);
+  const end = (refs: readonly string[]): void =>
     endAll(exchange, refs.slice(0, endedMax), { kind, note: reason }, (ended) =>
       exchange.respond(200, { name, ended, left: Math.max(0, refs.length - endedMax) }),
     );
-  });
+  exchange.requireVersion(sharesVersion, "ending all sessions of a token requires", () =>
+    scheduleScan(exchange, exchange.latestView(), ({ state }) => sessionsOf(state, name), end),
+  );
 }
 
-/** Returns the refs of all live sessions opened with any token that has this name. */
-function sessionsOf({ sessions, shares }: View["state"], name: string): readonly string[] {
+/** Finds the refs of all live sessions opened with any token that has this name. */
+function* sessionsOf({ sessions, shares }: View["state"], name: string): Scan<readonly string[]> {
   const realms = new Set([...shares.keys()].filter((realm) => tokenNameIn(realm) === name));
   const refs: string[] = [];
   if (realms.size === 0) return refs;
-  for (const { ref, realm } of sessions.values())
-    if (realm !== undefined && realms.has(realm)) refs.push(ref);
+  yield* scanEach(
+    sessions.values(),
+    ({ ref, realm }) => realm !== undefined && realms.has(realm) && refs.push(ref),
+  );
   return refs;
 }
 

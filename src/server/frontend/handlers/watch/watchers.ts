@@ -5,7 +5,7 @@
  */
 
 import type { Changes } from "../../../node/change-feed.ts";
-import type { HoldfastNode } from "../../../node/contract.ts";
+import type { HoldfastNode, NodeStatus } from "../../../node/contract.ts";
 import { FairShare, RoundRobinQueue } from "../../listener/fair-share.ts";
 import type { HttpContext, HttpHost } from "../exchange.ts";
 import { ByPrefix } from "./by-prefix.ts";
@@ -53,6 +53,8 @@ const workMax = 400_000;
  * Maximum work per millisecond across all watchers, enforced by pausing. This is under 10% of one CPU core.
  */
 const workPerMs = 8_000;
+/** The fixed cost of a scan, even if it finds nothing. */
+const scanWork = 1_000;
 /** How often a node with watchers checks for a change of leader or member status. */
 const clusterCheckEveryMs = 1_000;
 
@@ -70,7 +72,9 @@ export class Watchers {
   /** Watchers waiting for a change after revision `#seen`. */
   readonly #idle = new ByPrefix<Watcher>();
   /** The idle watchers that skip the batching delay and scan as soon as the next change arrives. */
-  readonly #eager = new Set<Watcher>();
+  readonly #eager = new ByPrefix<Watcher>();
+  /** The eager watchers have been woken for all changes up to this revision. */
+  #seenEagerly = 0;
   #isListeningEagerly = false;
   #seen = 0;
   #isListening = false;
@@ -115,7 +119,7 @@ export class Watchers {
   remove(watcher: Watcher): void {
     this.#due.remove(watcher.caller, watcher);
     this.#idle.remove(watcher.prefix, watcher);
-    this.#eager.delete(watcher);
+    this.#eager.remove(watcher.prefix, watcher);
   }
 
   #runDue(): void {
@@ -124,7 +128,7 @@ export class Watchers {
       const watcher = this.#due.next();
       if (watcher === undefined) break;
       const progress = watcher.scan();
-      work += progress.work;
+      work += scanWork + progress.work;
       if (progress.next === "more") this.#due.add(watcher.caller, watcher);
       else if (progress.next === "wait") this.#park(watcher);
     }
@@ -139,19 +143,33 @@ export class Watchers {
   #park(watcher: Watcher): void {
     this.#idle.add(watcher.prefix, watcher);
     if (watcher.isEager !== true) return;
-    this.#eager.add(watcher);
-    if (this.#isListeningEagerly) return;
+    this.#eager.add(watcher.prefix, watcher);
+    if (!this.#isListeningEagerly) this.#listenEagerly();
+  }
+
+  #listenEagerly(): void {
     this.#isListeningEagerly = true;
+    this.#seenEagerly = this.#newest;
     this.#changes.onNext(() => void this.#after(0, () => this.#wakeEager()));
   }
 
   #wakeEager(): void {
-    const watchers = [...this.#eager];
-    this.#eager.clear();
+    for (const watcher of this.#takeAffected(this.#eager, this.#seenEagerly)) {
+      if (!this.#idle.remove(watcher.prefix, watcher)) continue;
+      watcher.since = Math.max(watcher.since, this.#seen);
+      this.#due.add(watcher.caller, watcher);
+    }
     this.#isListeningEagerly = false;
-    for (const watcher of watchers)
-      if (this.#idle.remove(watcher.prefix, watcher)) this.#due.add(watcher.caller, watcher);
+    if (this.#eager.size > 0) this.#listenEagerly();
     if (!this.#isPausing) this.#runDue();
+  }
+
+  /** Removes and returns the watchers whose prefix matches a change after revision `since`. */
+  #takeAffected(watchers: ByPrefix<Watcher>, since: number): readonly Watcher[] {
+    const { list, completeAfter } = this.#changes;
+    if (since < completeAfter) return watchers.takeAll();
+    const changes = list.slice(this.#changes.indexAfter(since));
+    return watchers.take(changes.flatMap(({ asked }) => asked.map(({ name }) => name)));
   }
 
   /**
@@ -169,11 +187,7 @@ export class Watchers {
   }
 
   #wake(): void {
-    const { list, completeAfter } = this.#changes;
-    const names = list
-      .slice(this.#changes.indexAfter(this.#seen))
-      .flatMap(({ asked }) => asked.map(({ name }) => name));
-    for (const watcher of this.#seen < completeAfter ? this.#idle.takeAll() : this.#idle.take(names)) {
+    for (const watcher of this.#takeAffected(this.#idle, this.#seen)) {
       watcher.since = Math.max(watcher.since, this.#seen);
       this.#due.add(watcher.caller, watcher);
     }
@@ -187,7 +201,13 @@ export class Watchers {
 /** Summarizes the leader and the state of each member, for change detection. */
 function summarizeCluster(node: HoldfastNode): string {
   const { leader, members } = node.status();
-  return [leader, ...members.map(({ member, role, state }) => `${member} ${role} ${state}`)].join();
+  const states = members.map(({ member, role, state, problems }) => `${member} ${role} ${state} ${problems}`);
+  return [leader, ...states].join();
+}
+
+/** Returns true if the node is behind, or soon will be because it cannot write. */
+export function isLagging({ problems }: NodeStatus): boolean {
+  return problems.includes("behind") || problems.includes("disk-stalled");
 }
 
 /** One instance per server. */
