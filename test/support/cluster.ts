@@ -42,6 +42,8 @@ export interface StartOptions extends Pick<NodeOptions, "inProcess"> {
   readonly data?: string;
   /** Node.js options and script to run. Defaults to the built CLI. */
   readonly program?: readonly string[];
+  /** Additional environment variables. */
+  readonly environment?: Readonly<Record<string, string>>;
 }
 
 export interface RunningServer {
@@ -53,13 +55,13 @@ export interface RunningServer {
 function startNodeProcess(
   { config, id, data }: { readonly config: string; readonly id: string; readonly data: string },
   onText: (text: string) => void,
-  command: readonly string[] = [program],
+  { program: command = [program], environment: extra }: StartOptions,
 ): RunningServer {
   const args = [...command, "server", "--config", config, "--id", id, "--data", data];
   // Nodes also read configuration from the environment, so drop `HOLDFAST_*`.
   const environment = Object.entries(process.env).filter(([name]) => !name.startsWith("HOLDFAST_"));
   const child = spawn(process.execPath, args, {
-    env: Object.fromEntries(environment),
+    env: { ...Object.fromEntries(environment), ...extra },
     stdio: ["ignore", "ignore", "pipe"],
   });
   child.stderr.setEncoding("utf8").on("data", onText);
@@ -139,9 +141,7 @@ export class ClusterNode {
       this.#onText(text);
     };
     const node = { config, id: this.id, data };
-    const running = inProcess
-      ? startInProcessNode(node, onText)
-      : startNodeProcess(node, onText, options.program);
+    const running = inProcess ? startInProcessNode(node, onText) : startNodeProcess(node, onText, options);
     this.#running = running;
     this.#exit = running.exit.then((exit) => {
       if (this.#running === running) this.#running = undefined;

@@ -12,6 +12,7 @@ import { formatExit, isStorageRejection, type Member, type Members } from "./mem
 import { combineUndos, type Undo } from "./network.ts";
 import type { Flow } from "./proxy.ts";
 import { type FaultKind, isLight, type PlannedFault, toleratedFailures } from "./schedule.ts";
+import { blockDials, hangDisk, shortenTerms, slowDisk } from "./sickness.ts";
 
 export type Injection =
   | { readonly kind: "installed"; readonly detail: string; readonly hitLeader?: boolean }
@@ -60,7 +61,11 @@ export function missingFor(kind: FaultKind, { mount, cut }: DiskCapabilities): s
   return kind === "power-cut" ? (mount.missing ?? cut.missing) : undefined;
 }
 
-const wantsAlwaysLeader: ReadonlySet<FaultKind> = new Set(["leader-from-peers", "clients-from-leader"]);
+const wantsAlwaysLeader: ReadonlySet<FaultKind> = new Set([
+  "leader-from-peers",
+  "clients-from-leader",
+  "slow-disk",
+]);
 
 async function victimsOf(fault: PlannedFault, { members, taken }: FaultContext): Promise<readonly Member[]> {
   const needsDisk = fault.kind === "disk-full" || fault.kind === "power-cut";
@@ -148,6 +153,14 @@ async function applyFault(
       return fillDisk(victim, context);
     case "power-cut":
       return cutPower(fault, victims);
+    case "hung-disk":
+      return hangDisk(victim, context);
+    case "slow-disk":
+      return slowDisk(victim, context);
+    case "one-way-dial":
+      return blockDials(victim, fault.holdMs, context);
+    case "short-terms":
+      return shortenTerms(fault.index, context);
     case "client-pause":
       return context.pauseClient();
     default:

@@ -10,6 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Prng } from "../../../src/base/prng.ts";
 import { bodyOf, ClusterNode, type Exit, statusOf } from "../../support/cluster.ts";
+import { root } from "../../support/root.ts";
 import { pause } from "../../support/wait.ts";
 import { Disk, unmountStale } from "./disks.ts";
 import { type MemberPorts, Network } from "./network.ts";
@@ -69,13 +70,20 @@ export class Member {
     this.#unexpected = context.unexpected;
   }
 
+  /** The file that controls the delay of this member's disk writes (`disk-delay.cjs`). */
+  get diskDelayPath(): string {
+    return `${this.node.logPath}.disk-delay`;
+  }
+
   get isUp(): boolean {
     return this.node.isRunning;
   }
 
   start(options: { readonly config?: string; readonly data?: string } = {}): void {
     this.#expected = undefined;
-    this.node.start(options);
+    const preload = JSON.stringify(join(root, "test/tools/chaos/disk-delay.cjs"));
+    const environment = { NODE_OPTIONS: `--require ${preload}`, CHAOS_DISK_DELAY: this.diskDelayPath };
+    this.node.start({ ...options, environment });
     this.#timeline.add(this.id, `started as process ${this.node.pid}`);
     void this.node.exit.then((exit) => {
       this.#setUp(false);

@@ -85,6 +85,11 @@ export class Network {
     this.#proxies.get(`${b}>${a}`)?.reset();
   }
 
+  /** Closes the connections that `dialer` has opened to `target`, and every new one until undone. */
+  blockDial(dialer: string, target: string): Undo {
+    return this.#proxy(dialer, target).block();
+  }
+
   /** Records whether a member is listening, so that connections to a dead member are refused. */
   setUp(id: string, isUp: boolean): void {
     for (const dialer of [...this.#ids, "clients"]) {

@@ -80,6 +80,8 @@ export interface Proxy {
   setTargetUp(isUp: boolean): void;
   /** Resets every connection. */
   reset(): void;
+  /** Resets every connection, including new ones, until the returned function is called. */
+  block(): () => void;
   close(): Promise<void>;
 }
 
@@ -96,6 +98,7 @@ class TcpProxy implements Proxy {
   readonly #unwatch: () => void;
   #port = 0;
   #isTargetUp = true;
+  #isBlocked = false;
   #isClosed = false;
 
   constructor(options: ProxyOptions) {
@@ -138,7 +141,16 @@ class TcpProxy implements Proxy {
     if (!shouldListen && this.#server.listening) this.#server.close();
   }
 
+  block(): () => void {
+    this.#isBlocked = true;
+    this.reset();
+    return () => {
+      this.#isBlocked = false;
+    };
+  }
+
   #accept(socket: Socket): void {
+    if (this.#isBlocked) return void socket.destroy();
     const pair: Pair = new Pair(socket, this.#options, () => this.#pairs.delete(pair));
     if (!pair.isOver) this.#pairs.add(pair);
   }

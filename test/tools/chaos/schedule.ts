@@ -27,6 +27,10 @@ export const faultKinds = [
   "flipped",
   "disk-full",
   "power-cut",
+  "hung-disk",
+  "slow-disk",
+  "one-way-dial",
+  "short-terms",
 ] as const;
 
 export type FaultKind = (typeof faultKinds)[number];
@@ -106,6 +110,10 @@ const exclusiveKinds: ReadonlySet<FaultKind> = new Set([
   "disk-full",
   "power-cut",
   "bridge",
+  "hung-disk",
+  "slow-disk",
+  "one-way-dial",
+  "short-terms",
 ]);
 
 function planFault({ seed, nodes, ttlMs }: ScheduleOptions, kind: FaultKind, index: number): PlannedFault {
@@ -144,6 +152,9 @@ function holdMsOf(kind: FaultKind, ttlMs: number, random: Prng): number {
     case "swapped":
     case "flipped":
     case "disk-full":
+    case "hung-disk":
+    case "slow-disk":
+    case "short-terms":
     case "client-pause":
       // These faults have no fixed duration.
       return 0;

@@ -86,6 +86,8 @@ export class SimDisk {
   #lost: DurableLog = emptyLog();
   #boot = 0;
   #stalledUntil = 0;
+  /** The added latency of every operation, and the operations that are waiting for it. */
+  #slow: { readonly ms: number; readonly waiting: Set<() => void> } | undefined;
   #isFull = false;
   #failsNext = false;
   #rejection: string | undefined;
@@ -216,6 +218,16 @@ export class SimDisk {
     this.#stalledUntil = Math.max(this.#stalledUntil, time);
   }
 
+  /** Adds `ms` to every operation, until the returned function is called. With `Infinity`, the disk hangs. */
+  slowDown(ms: number): () => void {
+    const waiting = new Set<() => void>();
+    this.#slow = { ms, waiting };
+    return () => {
+      this.#slow = undefined;
+      for (const resume of waiting) this.#o.scheduler.after(0, resume);
+    };
+  }
+
   /** While the disk is full, every write fails with ENOSPC. */
   setFull(isFull: boolean): void {
     this.#isFull = isFull;
@@ -270,9 +282,9 @@ export class SimDisk {
     return this.#stalledUntil;
   }
 
-  /** True if the disk is full or stalled. */
+  /** True if the disk is full, slow or stalled. */
   get isBroken(): boolean {
-    return this.#isFull || this.#o.scheduler.now < this.#stalledUntil;
+    return this.#isFull || this.#slow !== undefined || this.#o.scheduler.now < this.#stalledUntil;
   }
 
   /** Clears transient faults. Lost data stays lost. */
@@ -413,8 +425,16 @@ export class SimDisk {
       if (this.#boot !== boot) return;
       // A stall also delays operations that were submitted before it began.
       if (scheduler.now < this.#stalledUntil) this.#later(boot, run, completion, random);
-      else completion();
+      else this.#afterSlowdown(() => this.#boot === boot && completion());
     });
+  }
+
+  #afterSlowdown(completion: () => void): void {
+    if (this.#slow === undefined) return completion();
+    const { ms, waiting } = this.#slow;
+    const resume = (): void => void (waiting.delete(resume) && completion());
+    waiting.add(resume);
+    if (ms < Infinity) this.#o.scheduler.after(ms, resume);
   }
 
   #snapshotFiles(boot: number, run: Run): SnapshotFiles {

@@ -12,6 +12,7 @@ import type { FaultKind, Plan } from "./plan.ts";
 import type { Recorder } from "./recorder.ts";
 import type { RedisClient } from "./redis-client.ts";
 import type { Scheduler } from "./scheduler.ts";
+import { Sickness } from "./sickness.ts";
 
 export interface FaultWorld {
   readonly scheduler: Scheduler;
@@ -41,10 +42,12 @@ export class Faults {
   #isStopped = false;
   /** The sequence numbers of the active faults. */
   readonly #active = new Set<number>();
+  readonly sickness: Sickness;
 
   constructor(world: FaultWorld, plan: Plan) {
     this.#world = world;
     this.#plan = plan;
+    this.sickness = new Sickness(world, plan);
   }
 
   /** The number of faults that have had an effect so far. */
@@ -77,6 +80,7 @@ export class Faults {
   stop(): void {
     this.#isStopped = true;
     this.#active.clear();
+    this.sickness.cure();
   }
 
   get isAnyActive(): boolean {
@@ -254,6 +258,11 @@ export class Faults {
         });
         return isStarted;
       }
+      case "hung-disk":
+      case "slow-disk":
+      case "one-way-dial":
+      case "short-terms":
+        return this.sickness.start(kind, victim, random);
       default:
         throw new Error(`unknown fault ${String(kind)}`);
     }

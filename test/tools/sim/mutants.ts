@@ -5,7 +5,7 @@
  * `mutants.json` records the killing seeds, found by searching upward from seed 2. `npm run mutants` runs all
  * mutants.
  */
-import type { Plan } from "./plan.ts";
+import { type Plan, sickPlan } from "./plan.ts";
 
 /** The changes to one file. */
 interface Patch {
@@ -86,6 +86,18 @@ const withSlots: Partial<Plan> = { pools: 2, clients: 4, isUpgraded: false, hasT
 const withTokens: Partial<Plan> = { hasTokens: true, isUpgraded: false };
 
 const withRedis: Partial<Plan> = { redis: 3, hasTokens: false, isUpgraded: false };
+
+/** A cluster whose only fault is one sick member at a time. */
+const onlySick: Partial<Plan> = {
+  ...sickPlan,
+  members: 3,
+  loss: 0,
+  delayMax: 2,
+  diskMaxMs: 1,
+  isUpgraded: false,
+  hasTokens: false,
+  staysBroken: false,
+};
 
 export const mutants: readonly Mutant[] = [
   {
@@ -1546,5 +1558,38 @@ export const mutants: readonly Mutant[] = [
     changes: [['if (reason.startsWith("session-")) return { kind: "not-found" };', ""]],
     killedBy: ["no-crash"],
     plan: onlyLibraryClients,
+  },
+  {
+    name: "a follower does not learn the true commit index",
+    file: "src/server/node/driver.ts",
+    changes: [["message.uncappedCommit ?? message.leaderCommit", "message.leaderCommit"]],
+    killedBy: ["ready-is-current"],
+    // The leader stops sending entries to a follower whose responses are lost, but heartbeats still arrive.
+    plan: { ...onlySick, faults: ["one-way"], tickMs: 20, electionTicks: 10, ttlMs: 1_600, inflight: 1 },
+  },
+  {
+    name: "a node that is behind or cannot write reports that it is ready",
+    file: "src/server/frontend/handlers/routes/cluster.ts",
+    changes: [
+      ["else if (missing > 0)", "else if (false)"],
+      ['problem !== "behind" &&', "false &&"],
+    ],
+    killedBy: ["ready-is-current"],
+    plan: { ...onlySick, faults: ["hung-disk"], inflight: 1 },
+  },
+  {
+    name: "a leader with a slow disk keeps leading",
+    file: "src/core/raft/raft.ts",
+    changes: [["  maybeTransferFromSlowDisk(state);\n", ""]],
+    killedBy: ["quorum-serves"],
+    plan: { ...onlySick, faults: ["slow-disk"] },
+  },
+  {
+    name: "a short term logs no cluster time",
+    file: "src/server/node/leader-term.ts",
+    changes: [["Math.min(loggedMs, timeLogIntervalMs(this.#state))", "timeLogIntervalMs(this.#state)"]],
+    killedBy: ["dead-session-expires"],
+    // Any request logs the time, so the cluster has to be idle.
+    plan: { ...onlySick, faults: ["short-terms"], clients: 0, faultyMs: 90_000, everyMs: 50 },
   },
 ];

@@ -31,6 +31,9 @@ export interface SimNetwork {
    * Adds `extraMs` of latency to the link in this direction, until the returned function or `heal` is called.
    */
   slow(from: string, to: string, extraMs: number): () => void;
+  /** Keeps `from` from dialing `to`, until the returned function or `heal` is called. */
+  blockDial(from: string, to: string): () => void;
+  canDial(from: string, to: string): boolean;
   /** Removes all cuts and added latency. */
   heal(): void;
   /** Disables loss, duplication and long delays, which restores the initial settings. Cut links stay cut. */
@@ -50,6 +53,7 @@ export function createSimNetwork(seed: number, scheduler: Scheduler, configured:
   /** The number of active cuts per link. `heal` replaces the map, so that a later undo has no effect. */
   let cuts = new Map<string, number>();
   let slowed = new Map<string, number>();
+  let undialable = new Map<string, number>();
   const streams = new Map<string, Prng>();
   const lastArrival = new Map<string, number>();
   /** When each link was last cut. */
@@ -104,7 +108,10 @@ export function createSimNetwork(seed: number, scheduler: Scheduler, configured:
       return add(cuts, link, 1);
     },
     slow: (from, to, extraMs) => add(slowed, `${from}>${to}`, extraMs),
+    blockDial: (from, to) => add(undialable, `${from}>${to}`, 1),
+    canDial: (from, to) => !undialable.has(`${from}>${to}`),
     heal: () => {
+      undialable = new Map();
       cuts = new Map();
       slowed = new Map();
     },

@@ -141,6 +141,11 @@ export const faultKinds = [
   "reset",
   // An unnecessary leadership transfer.
   "transfer",
+  // One member keeps running but is sick, for many election timeouts (`sickness.ts`).
+  "hung-disk",
+  "slow-disk",
+  "one-way-dial",
+  "short-terms",
 ] as const;
 
 export type FaultKind = (typeof faultKinds)[number];
@@ -153,6 +158,14 @@ export const calmFaults: readonly FaultKind[] = [
   "client-suspend",
   "client-clock",
 ];
+
+/** Faults that leave a healthy quorum, because only one of them is active at a time. */
+export const sicknesses = [
+  "hung-disk",
+  "slow-disk",
+  "one-way-dial",
+  "short-terms",
+] as const satisfies FaultKind[];
 
 /** Tick settings that give a base election timeout B of 750, 200 and 1,000 ms. */
 const clocks = [
@@ -180,6 +193,7 @@ export function planOf(seed: number): Plan {
   const suspectsEarly = createPrng(seed, "suspicion").chance(0.7);
   const common = { ...clock, suspectsEarly, ...basis, ttlMs: ttlOf(random, clock), ...fixed };
   if (random.chance(0.06)) return { ...common, ...calmPlan(random) };
+  if (createPrng(seed, "sick").chance(0.08)) return { ...common, ...calmPlan(random), ...sickPlan };
   const some = <T>(chance: number, value: T, otherwise: T): T => (random.chance(chance) ? value : otherwise);
   const isUpgraded = createPrng(seed, "upgrade").chance(0.15);
   const hasTokens = !isUpgraded && createPrng(seed, "tokens").chance(0.2);
@@ -211,7 +225,7 @@ export function planOf(seed: number): Plan {
     strays: some(0.5, 0.01, 0),
     ownIds: random.chance(0.3),
     staysBroken: random.chance(0.4),
-    faults: faultKinds.filter(() => random.chance(0.3)),
+    faults: faultKinds.filter((kind) => random.chance(isSickness(kind) ? 0.1 : 0.3)),
   };
 }
 
@@ -351,7 +365,19 @@ function calmPlan(
   };
 }
 
+/** Overrides for a plan in which members are sick one at a time, so that liveness bounds apply throughout. */
+export const sickPlan: Partial<Plan> = { faults: sicknesses, faultyMs: 30_000, everyMs: 300, thinkMs: 800 };
+
+export function isSickness(kind: FaultKind): kind is (typeof sicknesses)[number] {
+  return (sicknesses as readonly FaultKind[]).includes(kind);
+}
+
 export function isCalm(plan: Plan): boolean {
+  return isOtherwiseCalm(plan) && !plan.faults.some(isSickness);
+}
+
+/** Returns true if nothing but a sickness can depose a healthy leader. */
+export function isOtherwiseCalm(plan: Plan): boolean {
   const { joiners, isUpgraded, loss, delayMax, diskMaxMs, staysBroken, faults } = plan;
   // An upgrade restarts members.
   const isUndisturbed = joiners === 0 && !isUpgraded && !staysBroken;
@@ -360,6 +386,6 @@ export function isCalm(plan: Plan): boolean {
     loss === 0 &&
     delayMax <= 5 &&
     diskMaxMs <= 2 &&
-    faults.every((kind) => calmFaults.includes(kind))
+    faults.every((kind) => calmFaults.includes(kind) || isSickness(kind))
   );
 }

@@ -22,6 +22,7 @@ import { SimClient } from "./client.ts";
 import { SimDisk } from "./disk.ts";
 import { Faults, type FaultWorld } from "./faults.ts";
 import { JobRunner, SharedHolder } from "./job-runner.ts";
+import { LivenessCheck } from "./liveness.ts";
 import { SimMember } from "./member.ts";
 import { MembershipChanger } from "./membership-changes.ts";
 import { NamedHolderCheck } from "./named-holder-check.ts";
@@ -444,7 +445,8 @@ export class World implements FaultWorld {
     this.scheduler.after(0.5, () => {
       const isReachable =
         !this.network.isCut(observer.name, dead.name) && !this.network.isCut(dead.name, observer.name);
-      if (!dead.isUp && isReachable) observer.receive((driver) => driver.leaderLost(dead.id));
+      if (!dead.isUp && isReachable && this.network.canDial(observer.name, dead.name))
+        observer.receive((driver) => driver.leaderLost(dead.id));
     });
   }
 
@@ -533,6 +535,7 @@ export class World implements FaultWorld {
       if (this.plan.isUpgraded) this.#scheduleUpgrade();
       if (this.plan.joiners > 0) new MembershipChanger(this, this.plan).schedule(this.seed);
       this.#watch();
+      new LivenessCheck(this, this.plan, this.#faults.sickness).start();
       this.scheduler.at(this.plan.calmMs, () => this.network.storm());
       await this.scheduler.passUntil(this.plan.calmMs + this.plan.faultyMs);
       this.#heal();
@@ -700,7 +703,7 @@ export class World implements FaultWorld {
       if (!member.isUp && mayStart(member)) member.start();
     }
     // Crash a client now, so that the healthy cluster must expire its session in time.
-    if (random.chance(0.5)) random.pick(this.clients).crash();
+    if (random.chance(0.5) && this.clients.length > 0) random.pick(this.clients).crash();
   }
 
   #breakPermanently(member: SimMember, isCutOff: boolean): void {

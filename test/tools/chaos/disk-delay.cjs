@@ -1,0 +1,29 @@
+/**
+ * Preloaded into a node to delay its log writes. While the file named by CHAOS_DISK_DELAY exists, each write
+ * takes the number of milliseconds that it contains. Removing the file releases the writes that are waiting.
+ */
+const { existsSync, readFileSync } = require("node:fs");
+const { setTimeout: sleep } = require("node:timers/promises");
+
+const file = process.env.CHAOS_DISK_DELAY;
+
+function delayMs() {
+  try {
+    return Number(readFileSync(file, "utf8"));
+  } catch {
+    return 0;
+  }
+}
+
+async function delay() {
+  for (const startMs = performance.now(); performance.now() - startMs < delayMs(); ) await sleep(10);
+}
+
+const { dlopen } = process;
+process.dlopen = (addon, ...rest) => {
+  dlopen(addon, ...rest);
+  const { batch_write: write } = addon.exports;
+  if (write === undefined) return;
+  addon.exports.batch_write = (...args) =>
+    existsSync(file) ? delay().then(() => write(...args)) : write(...args);
+};

@@ -1,0 +1,77 @@
+/**
+ * Faults in which a member keeps running but does not work properly. Each lasts long enough for the cluster to
+ * have to react, and only one is active at a time. `liveness.ts` checks that reaction.
+ */
+import type { Prng } from "../../../src/base/prng.ts";
+import type { FaultWorld } from "./faults.ts";
+import type { SimMember } from "./member.ts";
+import type { Plan, sicknesses } from "./plan.ts";
+
+export type SicknessKind = (typeof sicknesses)[number];
+
+export class Sickness {
+  readonly #world: FaultWorld;
+  readonly #plan: Plan;
+  #active: { readonly kind: SicknessKind; readonly cure: () => void } | undefined;
+
+  constructor(world: FaultWorld, plan: Plan) {
+    this.#world = world;
+    this.#plan = plan;
+  }
+
+  get active(): SicknessKind | undefined {
+    return this.#active?.kind;
+  }
+
+  /** Returns false if another sickness is active, or if this one could have no effect. */
+  start(kind: SicknessKind, victim: SimMember, random: Prng): boolean {
+    const { members, scheduler } = this.#world;
+    if (this.#active !== undefined || members.length < 3 || !victim.isUp) return false;
+    const electionMs = this.#plan.tickMs * this.#plan.electionTicks;
+    const active = { kind, cure: this.#infect(kind, victim, random, electionMs) };
+    this.#active = active;
+    scheduler.after(
+      random.between(12, 18) * electionMs + 2_000,
+      () => this.#active === active && this.cure(),
+    );
+    return true;
+  }
+
+  cure(): void {
+    this.#active?.cure();
+    this.#active = undefined;
+  }
+
+  #infect(kind: SicknessKind, victim: SimMember, random: Prng, electionMs: number): () => void {
+    const { members, network } = this.#world;
+    switch (kind) {
+      case "hung-disk":
+        return victim.disk.slowDown(Infinity);
+      case "slow-disk":
+        return victim.disk.slowDown(random.between(8 * this.#plan.tickMs, electionMs));
+      case "one-way-dial": {
+        // The transport falls back to the connection that the other side dialed (test/server/transport). Above
+        // it, two effects remain: the old connection breaks, and no refused dial reveals the victim's death.
+        const others = members.filter((member) => member !== victim);
+        const undo = others.map((other) => network.blockDial(other.name, victim.name));
+        for (const other of others) this.#world.reset(other, victim);
+        return () => undo.forEach((one) => void one());
+      }
+      case "short-terms":
+        return this.#transferEvery(Math.max(450, random.between(electionMs, 1.5 * electionMs)));
+    }
+  }
+
+  #transferEvery(ms: number): () => void {
+    let isCured = false;
+    const transfer = (): void => {
+      if (isCured) return;
+      this.#world.leader()?.receive((driver) => void driver.transferLeadership(undefined));
+      this.#world.scheduler.after(ms, transfer);
+    };
+    transfer();
+    return () => {
+      isCured = true;
+    };
+  }
+}
