@@ -27,6 +27,13 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: {{ $labels.member }} is unreachable. Fault tolerance is reduced."
           runbook: docs/operations/troubleshooting.md#node-failure-and-failover
+      - alert: HoldfastMemberUnhealthy
+        expr: holdfast_member_problem == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is running but unhealthy: {{ $labels.problem }}."
+          runbook: docs/operations/troubleshooting.md#unhealthy-member
       - alert: HoldfastMembersDisagree
         expr: sum by (job) (increase(holdfast_state_disagreements_total[1h])) > 0
         labels: { severity: critical }

@@ -112,17 +112,15 @@ const messages: fc.Arbitrary<PeerMessage> = fc.oneof(
       echo: e,
     }),
   ),
-  fc
-    .tuple(number, number, echo)
-    .map(
-      ([term, leaderCommit, e]): Message => ({
-        kind: "heartbeat",
-        term,
-        leaderCommit,
-        echo: e,
-        uncappedCommit: undefined,
-      }),
-    ),
+  fc.tuple(number, number, echo).map(
+    ([term, leaderCommit, e]): Message => ({
+      kind: "heartbeat",
+      term,
+      leaderCommit,
+      echo: e,
+      uncappedCommit: undefined,
+    }),
+  ),
   number.map((term): Message => ({ kind: "term-over", term })),
   fc.tuple(number, echo).map(([term, e]): Message => ({ kind: "heartbeat-response", term, echo: e })),
   number.map((term): Message => ({ kind: "timeout-now", term })),

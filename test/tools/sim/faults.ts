@@ -260,6 +260,7 @@ export class Faults {
       }
       case "hung-disk":
       case "slow-disk":
+      case "mute":
       case "one-way-dial":
       case "short-terms":
         return this.sickness.start(kind, victim, random);

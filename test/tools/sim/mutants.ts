@@ -1564,8 +1564,7 @@ export const mutants: readonly Mutant[] = [
     file: "src/server/node/driver.ts",
     changes: [["message.uncappedCommit ?? message.leaderCommit", "message.leaderCommit"]],
     killedBy: ["ready-is-current"],
-    // The leader stops sending entries to a follower whose responses are lost, but heartbeats still arrive.
-    plan: { ...onlySick, faults: ["one-way"], tickMs: 20, electionTicks: 10, ttlMs: 1_600, inflight: 1 },
+    plan: { ...onlySick, faults: ["mute"], inflight: 1 },
   },
   {
     name: "a node that is behind or cannot write reports that it is ready",

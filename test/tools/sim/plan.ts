@@ -144,6 +144,7 @@ export const faultKinds = [
   // One member keeps running but is sick, for many election timeouts (`sickness.ts`).
   "hung-disk",
   "slow-disk",
+  "mute",
   "one-way-dial",
   "short-terms",
 ] as const;
@@ -163,6 +164,7 @@ export const calmFaults: readonly FaultKind[] = [
 export const sicknesses = [
   "hung-disk",
   "slow-disk",
+  "mute",
   "one-way-dial",
   "short-terms",
 ] as const satisfies FaultKind[];

@@ -44,15 +44,20 @@ export class Sickness {
 
   #infect(kind: SicknessKind, victim: SimMember, random: Prng, electionMs: number): () => void {
     const { members, network } = this.#world;
+    const others = members.filter((member) => member !== victim);
     switch (kind) {
       case "hung-disk":
         return victim.disk.slowDown(Infinity);
       case "slow-disk":
         return victim.disk.slowDown(random.between(8 * this.#plan.tickMs, electionMs));
+      case "mute": {
+        // The victim keeps receiving heartbeats, but its responses are lost, so it soon gets no more entries.
+        const undo = others.map((other) => network.cut(victim.name, other.name));
+        return () => undo.forEach((one) => void one());
+      }
       case "one-way-dial": {
         // The transport falls back to the connection that the other side dialed (test/server/transport). Above
         // it, two effects remain: the old connection breaks, and no refused dial reveals the victim's death.
-        const others = members.filter((member) => member !== victim);
         const undo = others.map((other) => network.blockDial(other.name, victim.name));
         for (const other of others) this.#world.reset(other, victim);
         return () => undo.forEach((one) => void one());

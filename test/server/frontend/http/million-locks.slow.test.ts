@@ -16,7 +16,7 @@ const cpuMs = (): number => Number(readFileSync(schedstat, "latin1").split(" ")[
 
 const sessions = 100;
 const locksPerSession = 10_000;
-const idOf = (session: number): string => `session-${session}`.padEnd(32, "0");
+const idOf = (session: number): string => `${session}-session`.padEnd(32, "0");
 
 /** The parameters to try, in addition to none, on every route that accepts them. */
 const queries = [
@@ -87,7 +87,7 @@ describe.skipIf(!existsSync(schedstat)).each([
         revision++;
         reply({ kind: "confirmed", view: view() });
       },
-      watchSession: () => () => {},
+      noteResponded: () => {},
       snapshot: (reply) => reply({ kind: "failed", why: "snapshots are made by another process" }),
     });
     const text = async () => JSON.stringify(await new OldestClaims().read(state));
