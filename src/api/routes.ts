@@ -360,7 +360,7 @@ export const routes = {
     needs: "backup",
     isOfAll: true,
     path: "/v1/cluster/backup",
-    query: noQuery,
+    query: readQuery,
     summary: "Download a backup of the full state, for `cluster restore`",
   },
   "get-settings": {
