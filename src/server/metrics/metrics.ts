@@ -328,6 +328,11 @@ export class Metrics implements Timings {
     if (isLate) this.#count("late_ticks_total");
   }
 
+  /** Records that a complete backup was sent to a client. */
+  noteBackup(): void {
+    this.#set("last_backup_timestamp_seconds", Date.now() / 1_000);
+  }
+
   /** Records one durable write. */
   noteWrite(entries: number, ms: number): void {
     this.#writeSeconds.observe(ms / 1_000);

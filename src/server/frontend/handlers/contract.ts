@@ -43,7 +43,7 @@ export interface HttpServerOptions extends GateOptions {
   /** Returns a human-readable reason why `node()` is undefined, such as "waiting for n2, n3". */
   starting(): string;
   /** Supplies the body of `GET /metrics`, which is empty if this option is omitted. */
-  readonly metrics?: { readonly contentType: string; text(): Promise<string> };
+  readonly metrics?: { readonly contentType: string; text(): Promise<string>; noteBackup?(): void };
   /** Called after each response. `route` is an ID from the route table, or `none`. */
   onResponse?(route: string, status: number, ms: number): void;
   /** Called for each error response, including errors inside a batch response. */
