@@ -67,9 +67,9 @@ export function restrict(path: string, mode: number): void {
  * Replaces the file atomically: write a temporary file, fsync, rename, fsync the directory. Throws on an I/O
  * error.
  */
-export function replaceFile(path: string, bytes: Uint8Array): void {
+export function replaceFile(path: string, bytes: Uint8Array, mode = 0o600): void {
   const temporary = `${path}.tmp`;
-  writeWhole(temporary, bytes);
+  writeWhole(temporary, bytes, mode);
   renameSync(temporary, path);
   syncDirectory(dirname(path));
 }
@@ -100,8 +100,8 @@ export function syncDirectory(path: string): void {
   }
 }
 
-function writeWhole(path: string, bytes: Uint8Array): void {
-  const file = openSync(path, "w", 0o600);
+function writeWhole(path: string, bytes: Uint8Array, mode: number): void {
+  const file = openSync(path, "w", mode);
   try {
     let written = 0;
     while (written < bytes.length) written += writeSync(file, bytes, written);
