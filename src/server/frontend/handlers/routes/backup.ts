@@ -1,11 +1,12 @@
 /**
  * POST /v1/cluster:snapshot and GET /v1/cluster/backup. Both save a point-in-time copy of the state while the
  * node keeps serving. A backup contains every write acknowledged before the request, because its snapshot
- * follows a confirmed read.
+ * follows a confirmed read. With `consistency=stale`, a follower serves its own state instead of redirecting.
  */
 import { Readable } from "node:stream";
 import type { HoldfastNode, SnapshotReply } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
+import { unreadyReasons } from "./cluster.ts";
 
 /** Chunk size for reading and sending the snapshot file. */
 const chunkBytes = 256 * 1024;
@@ -17,14 +18,19 @@ export function makeSnapshot(exchange: Exchange): void {
 }
 
 export function getBackup(exchange: Exchange): void {
-  exchange.readConfirmed(() =>
-    withSnapshot(exchange, ({ index, bytes }) => {
-      exchange.setHeader("holdfast-revision", String(index));
-      exchange.setHeader("content-disposition", `attachment; filename="holdfast-${index}.backup"`);
-      const parts = readChunks(exchange.node, index, bytes);
-      exchange.stream("application/octet-stream", bytes, Readable.from(parts, { objectMode: false }));
-    }),
-  );
+  const { node, context } = exchange;
+  // Only a follower that is caught up serves a stale backup. The leader always confirms the read.
+  const isReadyFollower = (): boolean =>
+    node.notLeading() !== undefined && unreadyReasons(context.options, context.isClosing).length === 0;
+  exchange.read(() => withSnapshot(exchange, (snapshot) => sendBackup(exchange, snapshot)), isReadyFollower);
+}
+
+function sendBackup(exchange: Exchange, { index, bytes }: CreatedSnapshot): void {
+  exchange.setHeader("holdfast-revision", String(index));
+  exchange.setHeader("content-disposition", `attachment; filename="holdfast-${index}.backup"`);
+  const body = Readable.from(readChunks(exchange.node, index, bytes), { objectMode: false });
+  body.once("end", () => exchange.context.options.metrics?.noteBackup?.());
+  exchange.stream("application/octet-stream", bytes, body);
 }
 
 type CreatedSnapshot = Extract<SnapshotReply, { readonly kind: "made" }>;
