@@ -191,12 +191,20 @@ export const clusterCommands: CommandTable = {
     details: [
       "The backup contains every write acknowledged before the request: sessions, claims, locks, semaphores, settings and fencing tokens.",
       "It is verified as it downloads and renamed into place only when complete. It contains secret session IDs, so protect it",
-      "as you would a data directory. Needs the backup or admin role.",
+      "as you would a data directory. Needs the backup or admin role. If the leader is unreachable from this host, a follower",
+      "serves the backup, which may then lack the latest writes.",
     ],
-    operands: { file: "output file" },
-    options: { "--force": "overwrite an existing file" },
+    operands: { file: "output file, - for stdout, or a directory with --keep" },
+    options: {
+      "--force": "overwrite an existing file",
+      "--keep <count>": [
+        "write a timestamped file into the directory, then delete all but this many of the cluster's backups there",
+        integerRange(1, 100_000),
+      ],
+    },
     examples: {
       "holdfast cluster backup holdfast-monday.backup": "write a backup for `cluster restore`",
+      "holdfast cluster backup /backups --keep 14": "keep the 14 latest backups in a directory",
     },
     load: async () => (await import("./backup.ts")).backup,
   },
