@@ -3,29 +3,23 @@
  * received, and is renamed into place only once it is complete.
  */
 
-import { existsSync, mkdirSync } from "node:fs";
-import type { IncomingMessage } from "node:http";
+import { existsSync, mkdirSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import type { SnapshotView } from "../../api/types.ts";
-import { open, readResponse } from "../../clients/typescript/cli-requests.ts";
-import { parseObject, problemOf } from "../../clients/typescript/cli-values.ts";
+import type { ClusterView, SnapshotView } from "../../api/types.ts";
 import { countSessions } from "../../core/locks/records.ts";
-import type { Backup, BackupError } from "../../server/snapshots/backup-file.ts";
-import { apiFailure, mustSucceed } from "../api-failure.ts";
+import { mustSucceed } from "../api-failure.ts";
+import { downloadBackup, snapshotTimeoutMs } from "../backup/download.ts";
+import { formatRestoreWarnings, readRestorable, tokenNamesOf } from "../backup/restorable.ts";
+import { nextBackupPath, pruneBackups } from "../backup/retention.ts";
+import { unusableFileFailure } from "../backup/unusable-file.ts";
 import type { Invocation, Online } from "../declare.ts";
 import type { Examination } from "../doctor/examine.ts";
 import type { RecoverySource } from "../doctor/salvage.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { type ApiResponse, connect, type HttpClient } from "../http-client.ts";
+import { connect, type HttpClient } from "../http-client.ts";
 import { pathOf } from "../operands.ts";
-import { properties, table } from "../output.ts";
-import { loadNodeConfig, type NodeCommandOptions } from "./server.ts";
-
-/** Time allowed for a node to write a large snapshot. */
-const snapshotTimeoutMs = 290_000;
-/** Maximum time to wait for the next chunk of a backup. */
-const idleMsMax = 60_000;
-const redirectsMax = 5;
+import { type Output, properties, table } from "../output.ts";
+import { formatStartHint, loadNodeConfig, type NodeCommandOptions } from "./server.ts";
 
 export async function snapshot({ options, output }: Online): Promise<void> {
   const client = connect({ ...options, timeout: snapshotTimeoutMs });
@@ -40,23 +34,60 @@ export async function snapshot({ options, output }: Online): Promise<void> {
   output.data(response, `${node} created a snapshot at log index ${index} (${bytes} bytes)`);
 }
 
-export async function backup({
-  operands,
-  options,
-  output,
-}: Online<{ readonly force?: boolean }>): Promise<void> {
-  const file = pathOf(operands[0], "file");
-  checkFree(file, options.force);
+export interface BackupOptions {
+  readonly force?: boolean;
+  readonly keep?: number;
+}
+
+export async function backup({ operands, options, output }: Online<BackupOptions>): Promise<void> {
+  const target = pathOf(operands[0], "file");
+  const { keep } = options;
+  checkTarget(target, options);
   // Probe for a reachable node first, so that during an outage the command fails with the usual message.
   const client = connect(options);
-  mustSucceed(await client.request({ method: "GET", path: "/v1/cluster" }));
-  const { loaded, bytes, sha256 } = await downloadBackup(client.plain, file);
+  const view = mustSucceed<ClusterView>(await client.request({ method: "GET", path: "/v1/cluster" })).body;
+  if (target === "-") return backUpToStdout(client, output);
+  const { receiveBackup } = await import("../../server/snapshots/backup-file.ts");
+  const series = { directory: target, clusterName: view.name };
+  const file = keep === undefined ? target : nextBackupPath(series, new Date());
+  const { loaded, bytes, sha256 } = await downloadBackup(client, output, (parts) =>
+    receiveBackup(parts, file),
+  );
+  const removed = keep === undefined ? undefined : pruneBackups(series, keep, file);
   const { clusterId, last } = loaded;
-  const details = properties({ "cluster id": clusterId, bytes, sha256 });
+  const details = properties({ "cluster id": clusterId, bytes, sha256, removed });
   output.line(
-    { file, clusterId, revision: last.index, bytes, sha256 },
+    { file, clusterId, revision: last.index, bytes, sha256, removed },
     `wrote and verified ${file} (log index ${last.index})\n${details}`,
   );
+}
+
+function checkTarget(target: string, { keep, force }: BackupOptions): void {
+  if (target === "-") {
+    if (keep !== undefined) throw usageError("--keep needs a directory, not stdout");
+    if (process.stdout.isTTY) throw usageError("a backup is binary: redirect stdout to a file or a pipe");
+    return;
+  }
+  const isDirectory = existsSync(target) && statSync(target).isDirectory();
+  if (isDirectory === (keep !== undefined)) return isDirectory ? undefined : checkFree(target, force);
+  const detail = isDirectory
+    ? `${target} is a directory\nPass a file name, or add --keep COUNT to keep timestamped backups there.`
+    : `${target} is not a directory\nWith --keep, pass an existing directory for the backups.`;
+  throw new CliError({ exitCode: exitCodes.cannotCreate, code: isDirectory ? "exists" : "unusable", detail });
+}
+
+/** Buffers the backup until it is verified, because bytes written to a pipe cannot be retracted. */
+async function backUpToStdout(client: HttpClient, output: Output): Promise<void> {
+  const { bufferBackup } = await import("../../server/snapshots/backup-file.ts");
+  const { loaded, bytes, sha256, content } = await downloadBackup(client, output, bufferBackup);
+  const error = await new Promise<Error | null | undefined>((done) => process.stdout.write(content, done));
+  if (error) {
+    const detail = `cannot write the backup to stdout (${error.message})\nCheck the command that reads it, then retry.`;
+    throw new CliError({ exitCode: exitCodes.cannotCreate, code: "unusable", detail }, error);
+  }
+  const { clusterId, last } = loaded;
+  const text = `verified the backup and wrote it to stdout (log index ${last.index}, sha256 ${sha256})`;
+  output.note("backup", text, { clusterId, revision: last.index, bytes, sha256 });
 }
 
 function checkFree(path: string, isForced = false): void {
@@ -65,101 +96,10 @@ function checkFree(path: string, isForced = false): void {
   throw new CliError({ exitCode: exitCodes.cannotCreate, code: "exists", detail });
 }
 
-/** Downloads the backup from the first node that serves it. */
-async function downloadBackup(
-  { endpoints, isAnonymous }: HttpClient["plain"],
-  path: string,
-): Promise<Backup> {
-  const { BackupError, receiveBackup } = await import("../../server/snapshots/backup-file.ts");
-  let failure: CliError | undefined;
-  for (const endpoint of endpoints) {
-    try {
-      return await receiveBackup(await requestBackup(endpoint, isAnonymous), path);
-    } catch (error) {
-      if (error instanceof BackupError && error.kind !== "damaged") throw unusableFileFailure(error);
-      // Prefer an error response over a connection error, because it is more informative.
-      if (error instanceof CliError) failure = error;
-      else if (error instanceof BackupError || failure === undefined)
-        failure = downloadFailure((error as Error).message);
-      if (failure.failure.exitCode !== exitCodes.unavailable) throw failure;
-    }
-  }
-  throw failure ?? downloadFailure("no endpoints to try");
-}
-
-/**
- * Builds the error for a backup file that cannot be written or is in a format that this version cannot read.
- */
-function unusableFileFailure(error: BackupError): CliError {
-  if (error.kind === "newer") {
-    const detail = `${error.message}\nRun this command with that release or a later one.`;
-    return new CliError({ exitCode: exitCodes.configuration, code: "newer-format", detail }, error);
-  }
-  const detail = `${error.message}\nChoose a path in a writable directory with enough free space.`;
-  return new CliError({ exitCode: exitCodes.cannotCreate, code: "unusable", detail }, error);
-}
-
-function downloadFailure(reason: string): CliError {
-  const detail = `could not download a complete backup from any node (${reason})\nCheck \`holdfast cluster status\`, then retry.`;
-  return new CliError({ exitCode: exitCodes.unavailable, code: "broken-off", detail });
-}
-
-/** Requests the backup, following redirects to the leader. */
-async function requestBackup(endpoint: string, isAnonymous: boolean): Promise<IncomingMessage> {
-  let url = `${endpoint}/v1/cluster/backup`;
-  for (let redirects = 0; redirects <= redirectsMax; redirects++) {
-    const message = await openStream(url, isAnonymous);
-    if (message.statusCode === 200) return message;
-    const { status, headers, text } = await readResponse(message);
-    const { location } = headers;
-    if (status !== 307 || typeof location !== "string") {
-      const response = responseOf(status, text);
-      if (status === 503) throw downloadFailure(problemOf(response).detail ?? text);
-      throw apiFailure(response);
-    }
-    url = location;
-  }
-  throw downloadFailure("too many redirects");
-}
-
-/** Opens the backup stream, which fails if it stays idle for `idleMsMax`. */
-async function openStream(url: string, isAnonymous: boolean): Promise<IncomingMessage> {
-  const timeout = new AbortController();
-  const timer = setTimeout(() => timeout.abort(), snapshotTimeoutMs);
-  const opening = open(url, { signal: timeout.signal, isAnonymous }).finally(() => clearTimeout(timer));
-  const message = await opening.catch((error: unknown) => {
-    throw timeout.signal.aborted ? new Error("timed out waiting for a response") : error;
-  });
-  return message.setTimeout(idleMsMax, () => message.destroy(new Error("no data received for a minute")));
-}
-
-function responseOf(status: number, text: string): ApiResponse {
-  return { status, text, body: parseObject(text) ?? {} };
-}
-
-/**
- * The new cluster derives its first fencing token from the clock. If the clock is behind the time recorded in
- * the backup, fencing tokens could be issued twice.
- */
-function checkClock(backupMs: number, ignoresClock: boolean): void {
-  if (ignoresClock || Date.now() >= backupMs) return;
-  const [now, then] = [Date.now(), backupMs].map((ms) => new Date(ms).toISOString());
-  const detail =
-    `this host's clock (${now}) is behind the backup's timestamp (${then}), so fencing tokens could be reused\n` +
-    "Correct the clock on all hosts of the new cluster. If the old cluster's clock was ahead, pass --despite-clock, and never restore the same file twice.";
-  throw new CliError({ exitCode: exitCodes.cannotCreate, code: "clock-behind", detail });
-}
-
 export async function restore({ operands, options, output }: Invocation<NodeCommandOptions>): Promise<void> {
   const path = pathOf(operands[0], "file");
   const { clusterName, members } = loadNodeConfig(options, output);
-  const { BackupError, readBackup } = await import("../../server/snapshots/backup-file.ts");
-  const { loaded, sha256 } = await readBackup(path).catch((error: Error) => {
-    if (error instanceof BackupError && error.kind === "newer") throw unusableFileFailure(error);
-    const detail = `${error.message}\nPass a complete file written by \`holdfast cluster backup\`.`;
-    throw new CliError({ exitCode: exitCodes.cannotCreate, code: "no-backup", detail }, error);
-  });
-  checkClock(loaded.state.wallMs, options.despiteClock === true);
+  const { loaded, sha256 } = await readRestorable(path, options.despiteClock === true);
   const { initDataDirectory } = await import("../../server/storage/data-directory.ts");
   const { name, incarnation } = initDataDirectory({
     path: options.data,
@@ -169,7 +109,7 @@ export async function restore({ operands, options, output }: Invocation<NodeComm
   });
   const { clusterId, last, state } = loaded;
   const sessions = countSessions(state);
-  const from = { clusterId, revision: last.index, sha256, sessions };
+  const from = { clusterId, revision: last.index, sha256, sessions, tokens: tokenNamesOf(state) };
   const others = members.filter(({ id }) => id !== name).map(({ id }) => id);
   const all =
     others.length === 0
@@ -178,10 +118,7 @@ export async function restore({ operands, options, output }: Invocation<NodeComm
   output.line(
     { id: name, clusterName, data: options.data, incarnation, backup: from },
     `Restored ${options.data} for ${name} from cluster ${clusterId} at log index ${last.index}.\n` +
-      `This creates a new cluster: ${sessions} sessions will end, and fencing tokens resume far above the old ones.${all}\n` +
-      "Clients of the old cluster may act on their locks until their leases expire. Stop them, or wait for the " +
-      "longest TTL in use to elapse after the old cluster stopped.\n" +
-      `Start it with:\n  holdfast server --config ${options.config} --id ${name} --data ${options.data}`,
+      `${formatRestoreWarnings(loaded.state)}${all}\n${formatStartHint(options)}`,
   );
 }
 
@@ -245,6 +182,8 @@ export async function recover({
         ...(best.remains === undefined ? [] : [formatUnusableSource(best)]),
         formatDataLoss(missing, isWhole),
         "Restore the backup on every initial member of the new cluster, and never start a node on the old directories again:",
+        `  holdfast install --config FILE --restore ${to}`,
+        "or, on a host that was set up without `holdfast install`:",
         `  holdfast cluster restore ${to} --config FILE --id NAME --data NEW-DIR`,
       ].join("\n"),
     );

@@ -3,7 +3,7 @@
  * fails. `server` never creates a data directory.
  */
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { isatty } from "node:tty";
 import { setFlagsFromString } from "node:v8";
 import type { Logger } from "../../base/logger.ts";
@@ -14,8 +14,9 @@ import type { ServerFailure } from "../../server/server.ts";
 import { identityFileName } from "../../server/storage/identity.ts";
 import type { Invocation } from "../declare.ts";
 import { asFailure, CliError, exitCodes } from "../exit-codes.ts";
+import { dataPathOf, nodeUnitFile, nodeUnitOf, unitPathOf } from "../install/layout.ts";
 import type { ConfigOptions } from "../options.ts";
-import type { Output } from "../output.ts";
+import { aligned, type Output } from "../output.ts";
 import { createServerLog } from "../server-log.ts";
 import { version } from "../version.ts";
 
@@ -50,7 +51,7 @@ export function loadNodeConfig(options: NodeCommandOptions, output: Pick<Output,
 export async function init({ options, output }: Invocation<NodeCommandOptions>): Promise<void> {
   const { clusterName } = loadNodeConfig(options, output);
   const { initDataDirectory } = await import("../../server/storage/data-directory.ts");
-  const { config, id, data, join: joins = false, ifNeeded = false } = options;
+  const { id, data, join: joins = false, ifNeeded = false } = options;
   const fields = { id, clusterName, data };
   // `server` later verifies that the directory is complete and belongs to this node.
   if (ifNeeded && existsSync(join(data, identityFileName))) {
@@ -72,14 +73,31 @@ export async function init({ options, output }: Invocation<NodeCommandOptions>):
     joins,
     isUnattended: ifNeeded,
   });
-  const next = `holdfast server --config ${config} --id ${id} --data ${data}`;
-  const then = joins
-    ? `\nThe node then waits to join. Admit it through an existing member:\n  holdfast cluster add ${id}`
-    : "";
+  const then = joins ? `\n${formatJoinHint(id)}` : "";
   output.line(
     { ...fields, incarnation, joins },
-    `Initialized ${data} for node ${id}. Start it with:\n  ${next}${then}`,
+    `Initialized ${data} for node ${id}. ${formatStartHint(options)}${then}`,
   );
+}
+
+/** Suggests the systemd unit if it is installed and runs this data directory. */
+export function formatStartHint({ config, id, data }: NodeCommandOptions): string {
+  const hasUnit = resolve(data) === dataPathOf(id) && existsSync(unitPathOf(nodeUnitFile));
+  const command = hasUnit
+    ? `systemctl enable --now ${nodeUnitOf(id)}`
+    : `holdfast server --config ${config} --id ${id} --data ${data}`;
+  return `Start it with:\n  ${command}`;
+}
+
+export function formatJoinHint(id: string): string {
+  return [
+    "The node waits to join. Admit it through an existing member, with one of:",
+    ...aligned([
+      [`  holdfast cluster add ${id}`, "# as an additional member"],
+      [`  holdfast cluster replace OLD --by ${id}`, "# in place of member OLD"],
+      [`  holdfast cluster replace ${id}`, `# if the old data of ${id} is lost`],
+    ]),
+  ].join("\n");
 }
 
 /** Timeout for a graceful shutdown. */

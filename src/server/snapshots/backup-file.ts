@@ -69,18 +69,33 @@ export async function receiveBackup(parts: Parts, path: string): Promise<Backup>
     await syncFolder(dirname(path));
     return backup;
   } catch (error) {
-    if (error instanceof NewerVersionError) throw newerReleaseError("the downloaded backup", error);
-    if (!(error instanceof SnapshotDamage)) throw error;
-    throw new BackupError(
-      "damaged",
-      `the downloaded backup is incomplete or corrupt: ${error.message}`,
-      error,
-    );
+    throw asDownloadError(error);
   } finally {
     await file.close().catch(() => undefined);
     await rm(temporary, { force: true });
     cancelCleanup();
   }
+}
+
+/** Like `receiveBackup`, but keeps the backup in memory. */
+export async function bufferBackup(parts: Parts): Promise<Backup & { readonly content: Uint8Array }> {
+  const received: Uint8Array[] = [];
+  for await (const part of parts) received.push(part);
+  try {
+    return { ...(await read(received)), content: Buffer.concat(received) };
+  } catch (error) {
+    throw asDownloadError(error);
+  }
+}
+
+function asDownloadError(error: unknown): unknown {
+  if (error instanceof NewerVersionError) return newerReleaseError("the downloaded backup", error);
+  if (!(error instanceof SnapshotDamage)) return error;
+  return new BackupError(
+    "damaged",
+    `the downloaded backup is incomplete or corrupt: ${error.message}`,
+    error,
+  );
 }
 
 function newerReleaseError(subject: string, error: NewerVersionError): BackupError {

@@ -1,0 +1,21 @@
+/** Where a node's files live on a host. The units in docs/deploy/systemd use the same paths. */
+
+export const serviceUser = "holdfast";
+export const programsPath = "/opt";
+export const commandPath = "/usr/bin/holdfast";
+export const configDirectory = "/etc/holdfast";
+export const configPath = `${configDirectory}/cluster.yaml`;
+export const stateDirectory = "/var/lib/holdfast";
+export const nodeUnitFile = "holdfast@.service";
+
+export function dataPathOf(id: string): string {
+  return `${stateDirectory}/${id}`;
+}
+
+export function nodeUnitOf(id: string): string {
+  return `holdfast@${id}`;
+}
+
+export function unitPathOf(file: string): string {
+  return `/etc/systemd/system/${file}`;
+}
