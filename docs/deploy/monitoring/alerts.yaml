@@ -76,6 +76,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: snapshots keep failing. See snapshot-dropped in its log."
           runbook: docs/operations/sizing.md#snapshots-and-log-size
+      - alert: HoldfastBackupOverdue
+        # For daily backups. A restart resets the gauge to 0, hence the range. The last term excludes decommissioned clusters.
+        expr: >-
+          time() - max by (job) (max_over_time(holdfast_last_backup_timestamp_seconds[25h])) > 25 * 3600
+          and count by (job) (holdfast_last_backup_timestamp_seconds)
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: no backup has been taken for over a day."
+          runbook: docs/operations/backup-and-recovery.md#scheduled-backups
       - alert: HoldfastProcessStalls
         expr: sum by (job, instance) (increase(holdfast_late_ticks_total[10m])) > 5
         labels: { severity: warning }
