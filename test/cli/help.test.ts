@@ -32,6 +32,7 @@ test("the CLI has exactly the expected commands", () => {
   expect(tree.map(([args]) => args)).toEqual([
     "holdfast",
     "holdfast dev",
+    "holdfast install",
     "holdfast init",
     "holdfast server",
     "holdfast cert",
@@ -110,7 +111,7 @@ describe("command help", () => {
 
   test("lists --endpoint and --timeout with their defaults for every command that contacts a cluster", () => {
     const local =
-      /^holdfast (dev|init|server|cert|doctor|recover|log dump|completion|config .*|cluster restore)$/;
+      /^holdfast (dev|install|init|server|cert|doctor|recover|log dump|completion|config .*|cluster restore)$/;
     const remoteCommands = tree.filter(
       ([args, command]) => command.commands.length === 0 && !local.test(args),
     );

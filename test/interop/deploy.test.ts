@@ -1,4 +1,7 @@
-/** Runs the commands from the deployment guide and its follow-up pages on several simulated hosts. */
+/**
+ * Runs the commands from the deployment guide and its follow-up pages on several simulated hosts. The tests share
+ * one cluster, and each continues where the previous one ended.
+ */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,16 +14,34 @@ import { canCreateHosts, Host } from "./hosts.ts";
 const canRun = canCreateHosts && Reflect.get(process.config.variables, "node_shared") !== true;
 if (!canRun) console.warn("The deployment guide is tested only as root, with a Node.js from nodejs.org.");
 
-function blocksOf(page: string): readonly string[] {
-  const text = readFileSync(join(root, "docs/operations", page), "utf8");
-  return [...text.matchAll(/^```sh\n([^]*?)^```/gm)].map(([, block = ""]) =>
-    block.replaceAll("linux-x64", `linux-${process.arch}`),
-  );
+/** Returns the shell blocks of the page's sections whose headings start as given. */
+function blocksOf(page: string, ...headings: readonly string[]): readonly string[] {
+  const sections = readFileSync(join(root, "docs/operations", page), "utf8").split(/^(?=## )/m);
+  const text = sections.filter((section) => headings.some((heading) => section.startsWith(heading))).join("");
+  const blocks = [...text.matchAll(/^```sh\n([^]*?)^```/gm)].map(([, block = ""]) => block);
+  expect(blocks).not.toEqual([]);
+  return blocks.map((block) => block.replaceAll("linux-x64", `linux-${process.arch}`));
 }
 
-describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout: 120_000 }, () => {
+/** Counts the commands that an operator types for three hosts. Chained commands and loops are not allowed. */
+function countCommands(blocks: readonly string[]): number {
+  return blocks.reduce((count, block) => {
+    const [place, ...lines] = block
+      .replace(/<<'END'[^]*?^END$/m, "")
+      .replace(/'.*'/g, "")
+      .trim()
+      .split("\n");
+    expect(lines.filter((line) => /[;&|]/.test(line))).toEqual([]);
+    return count + lines.length * (place === "# on each host" ? 3 : 1);
+  }, 0);
+}
+
+describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout: 180_000 }, () => {
   const temporary = temporaryDirectory();
   const hosts = new Map<number, Host>();
+  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  const archive = `holdfast-${version}-linux-${process.arch}`;
+  const install = `${archive}/bin/holdfast install`;
   let admin: Host;
 
   function host(number: number): Host {
@@ -29,32 +50,55 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
     return found;
   }
 
-  /** Runs a code block on a host, with the ID and address that the page instructs the reader to set. */
-  const runOn = (number: number, block: string): Promise<string> =>
-    host(number).run(
-      block.replace("ID=n1", `ID=n${number}`).replace("HOST=10.0.0.1", `HOST=10.0.0.${number}`),
-    );
-
-  /** Runs each code block on the host named in its first line. Returns the admin machine's output. */
-  async function follow(blocks: readonly string[], members: readonly number[]): Promise<string> {
+  /** Runs each code block on the hosts that its first line names. Returns stdout and stderr. */
+  async function follow(blocks: readonly string[], members: readonly number[] = [1, 2, 3]): Promise<string> {
+    const places: Readonly<Record<string, readonly Host[]>> = {
+      "# on the admin machine": [admin],
+      "# on each host": members.map(host),
+      "# on the first host": [host(1)],
+      "# on the new host": [host(4)],
+    };
     let printed = "";
     for (const block of blocks) {
-      if (block.startsWith("# on each host\n")) for (const number of members) await runOn(number, block);
-      else printed += await admin.run(block);
+      const place = places[block.slice(0, block.indexOf("\n"))];
+      if (place === undefined) throw new Error(`the block names no host:\n${block}`);
+      for (const one of place) printed += await one.run(`exec 2>&1\n${block}`);
     }
     return printed;
   }
 
   const fence = async (): Promise<number> =>
     Number(await admin.run("holdfast run billing/a --token-file billing.token -- printenv HOLDFAST_FENCE"));
+  const status = async () => JSON.parse(await admin.run("holdfast cluster status -o json"));
+  const pidOn = (number: number): Promise<string> => host(number).run("cat /var/lib/systemctl/*.pid");
+  /** Lists everything that the installer may touch, except the data of a running node. */
+  const filesOn = (number: number): Promise<string> =>
+    host(number).run(
+      "find ~ /opt/holdfast* /etc/holdfast /etc/systemd/system /etc/passwd /usr/bin/holdfast /var/lib/holdfast -path '/var/lib/holdfast/*' -prune -print -o -printf '%p %T@\\n' 2> /dev/null | sort",
+    );
+
+  /** Expects the command to fail without changing any file. */
+  async function expectRejected(
+    number: number,
+    command: string,
+    code: number,
+    message: string,
+  ): Promise<void> {
+    const before = await filesOn(number);
+    await expect(host(number).run(command)).rejects.toMatchObject({
+      code,
+      stderr: expect.stringContaining(message),
+    });
+    expect(await filesOn(number)).toBe(before);
+  }
 
   beforeAll(async () => {
     admin = await Host.start(temporary.path, "10.0.0.100");
-    for (const number of [1, 2, 3, 4])
+    for (const number of [1, 2, 3, 4, 5, 6, 7])
       hosts.set(number, await Host.start(temporary.path, `10.0.0.${number}`, admin));
     const clone = join(temporary.path, "clone");
     copyClone(clone);
-    execFileSync("npm", ["run", "--silent", "release"], { cwd: clone, stdio: "pipe" });
+    execFileSync("npm", ["run", "--silent", "release", "--", "--no-java"], { cwd: clone, stdio: "pipe" });
     for (const name of readdirSync(join(clone, "release")))
       if (name.endsWith(".tar.gz")) copyFileSync(join(clone, "release", name), join(admin.home, name));
   }, 180_000);
@@ -62,63 +106,217 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
   afterAll(async () => {
     await Promise.all([admin, ...hosts.values()].map((one) => one.powerOff()));
     temporary.remove();
-  });
+  }, 60_000);
 
-  it("serves a restricted user over TLS, and can be backed up without the admin token", async () => {
-    const printed = await follow(blocksOf("deploy-three-hosts.md"), [1, 2, 3]);
+  it("runs on three secured hosts after at most 15 commands, and serves a restricted user", async () => {
+    const blocks = blocksOf("deploy-three-hosts.md", "## 2.", "## 3.", "## 4.");
 
-    expect(printed).toContain("holding billing/close\n");
-    expect(readdirSync(admin.home).filter((name) => name.endsWith(".backup"))).toHaveLength(1);
-    for (const token of ["billing", "backup"])
-      await expect(admin.run(`holdfast run other --token-file ${token}.token -- true`)).rejects.toMatchObject(
-        {
-          code: 77,
-        },
-      );
+    const deployed = await follow(blocks);
+    const used = await follow(blocksOf("deploy-three-hosts.md", "## 5."));
+
+    expect(countCommands(blocks)).toBeLessThanOrEqual(15);
+    expect(deployed).toContain("The cluster bootstraps once n2, n3 are installed");
+    expect(deployed).toContain("n3 is ready.");
+    expect(used).toContain("holding billing/close\n");
+    await expect(admin.run("holdfast run other --token-file billing.token -- true")).rejects.toMatchObject({
+      code: 77,
+    });
   });
 
   it("runs each node as the service user, with only that node's key and with JSON logs", async () => {
     for (const number of [1, 2, 3]) {
-      expect(
-        await runOn(number, "stat -c %U /proc/$(cat node.pid); find /etc/holdfast ~ -name '*.key' | sort"),
-      ).toBe(`holdfast\n/etc/holdfast/tls/n${number}/node.key\n/etc/holdfast/tls/n${number}/sequencer.key\n`);
-      for (const line of (await runOn(number, "cat journal")).trim().split("\n"))
+      const pid = Number(await pidOn(number));
+      const found = await host(number).run(
+        `stat -c %U /proc/${pid}; find /etc/holdfast ~ -name '*.key' | sort`,
+      );
+      const log = await host(number).run("cat /var/lib/systemctl/*.log");
+
+      expect(found).toBe(
+        `holdfast\n/etc/holdfast/tls/n${number}/node.key\n/etc/holdfast/tls/n${number}/sequencer.key\n`,
+      );
+      for (const line of log.trim().split("\n"))
         expect(JSON.parse(line)).toMatchObject({ node: `n${number}`, message: expect.any(String) });
     }
   });
 
-  it("replaces a failed host", async () => {
-    const [prepare = "", join4 = "", replace = ""] = blocksOf("membership.md");
-    const [, install = ""] = blocksOf("deploy-three-hosts.md");
-    await host(3).powerOff();
+  it("is not changed by a second installation", async () => {
+    const before = [await filesOn(1), await pidOn(1)];
 
-    await admin.run(prepare);
-    await runOn(4, install + join4);
-    await admin.run(replace);
+    const printed = await host(1).run(`${install} --config cluster.yaml`);
 
-    const { members } = JSON.parse(await admin.run("holdfast cluster status -o json"));
-    expect(members.map(({ id }: { id: string }) => id)).toEqual(["n1", "n2", "n4"]);
+    expect(printed).toContain("nothing was changed");
+    expect([await filesOn(1), await pidOn(1)]).toEqual(before);
   });
 
   it("keeps a lock held throughout a rolling upgrade", async () => {
-    await admin.run("holdfast acquire kept --as test --ttl 10m");
+    await admin.run(`holdfast acquire kept --as test --ttl 10m; echo new build >> ${archive}/README.md`);
+    for (const number of [1, 2, 3]) await admin.run(`scp -r ${archive} root@10.0.0.${number}:`);
 
-    await follow(blocksOf("rolling-upgrade.md"), [1, 2, 4]);
+    const printed = await follow(blocksOf("rolling-upgrade.md", "# Rolling"));
 
+    expect(printed.match(/n\d is ready/g)).toHaveLength(3);
     expect(JSON.parse(await admin.run("holdfast show kept -o json"))).toMatchObject({ state: "held" });
+    const running = `$(dirname $(readlink /proc/${Number(await pidOn(1))}/exe))`;
+    expect(await host(1).run(`tail -n 1 ${running}/../README.md`)).toBe("new build\n");
   });
 
-  it("restores a backup with its access tokens, and then issues higher fencing tokens", async () => {
-    const [backUp = "", restore = ""] = blocksOf("backup-and-recovery.md");
-    await admin.run(backUp);
-    const before = await fence();
-    for (const number of [1, 2, 4]) {
-      await admin.run(`scp -r cluster.yaml monday.backup root@10.0.0.${number}:`);
-      await runOn(number, "systemctl stop holdfast@$ID");
+  it("restarts a node whose reconfiguration was interrupted", async () => {
+    const before = await pidOn(1);
+    // A directory in place of the unit's temporary file makes the step after the cluster file fail.
+    const unit = "/etc/systemd/system/holdfast@.service";
+    await host(1).run(`echo '# edited' | tee -a cluster.yaml ${unit}; mkdir ${unit}.tmp`);
+    await expect(host(1).run("holdfast install --config cluster.yaml")).rejects.toMatchObject({ code: 73 });
+    await host(1).run(`rmdir ${unit}.tmp; cp ${archive}/docs/deploy/systemd/holdfast@.service ${unit}`);
+
+    const { steps } = JSON.parse(await host(1).run("holdfast install --config cluster.yaml -o json"));
+
+    expect(steps).toEqual(["restart holdfast@n1"]);
+    expect(await pidOn(1)).not.toBe(before);
+    await admin.run("scp cluster.yaml root@10.0.0.1:");
+    await host(1).run("holdfast install --config cluster.yaml");
+  });
+
+  it("rotates its CA without a restart", async () => {
+    const before = await Promise.all([1, 2, 3].map(pidOn));
+    await admin.run("cp tls/ca.crt old-ca.crt");
+    const round = blocksOf("security.md", "## Renew").map((block) =>
+      block.replace("holdfast cert", "$& --rotate"),
+    );
+
+    for (const step of [1, 2, 3]) {
+      expect(await follow(round)).toContain(`Step ${step} of 3`);
+      expect(await fence()).toBeGreaterThan(0);
     }
 
-    await follow([restore], [1, 2, 4]);
+    expect(await Promise.all([1, 2, 3].map(pidOn))).toEqual(before);
+    await expect(admin.run("holdfast cluster status --ca old-ca.crt --timeout 1s")).rejects.toMatchObject({
+      stderr: expect.stringContaining("certificate"),
+    });
+  });
 
+  it("is backed up by the timer's service, which keeps the configured number of files", async () => {
+    const { clusterId } = await status();
+    await expectRejected(1, "holdfast install --backups", 64, "need a token");
+
+    await follow(blocksOf("backup-and-recovery.md", "## Backup", "## Scheduled"));
+    await host(1).run(`echo KEEP=2 > /etc/holdfast/backup.local.env
+      systemctl is-enabled holdfast-backup.timer
+      systemctl start holdfast-backup.service
+      systemctl start holdfast-backup.service`);
+
+    expect(await host(1).run("stat -c %U:%a /var/lib/holdfast-backup/*")).toBe("holdfast:600\n".repeat(2));
+    expect(await host(1).run("cat /var/lib/systemctl/holdfast-backup.service.log")).toContain(clusterId);
+    expect(await host(1).run("holdfast install --backups backup.token")).toContain("nothing was changed");
+  });
+
+  it("is backed up through a follower by a host that cannot reach the leader", async () => {
+    const leader = Number((await status()).leader.slice(1));
+    const follower = leader === 1 ? 2 : 1;
+    await admin.run(`ip route add unreachable 10.0.0.${leader}`);
+
+    const printed = await admin
+      .run(`holdfast cluster backup follower.backup --endpoint https://10.0.0.${follower}:7400 2>&1`)
+      .finally(() => admin.run(`ip route delete unreachable 10.0.0.${leader}`));
+
+    expect(printed).toContain(`follower n${follower} serves the backup`);
+    expect(printed).toContain("wrote and verified follower.backup");
+  });
+
+  it("rejects a restore while any old node is running", async () => {
+    await host(1).run('cp "$(ls /var/lib/holdfast-backup/* | tail -n 1)" saved.backup');
+
+    await expectRejected(1, "holdfast install --restore saved.backup", 78, "still running on n1, n2, n3");
+  });
+
+  it("restores the timer's backup, warns about revived secrets, and issues higher fencing tokens", async () => {
+    await admin.run("scp root@10.0.0.1:saved.backup .");
+    const before = await fence();
+    await admin.run("holdfast token set billing --new-secret --now --to rotated.token");
+
+    const printed = await follow(blocksOf("backup-and-recovery.md", "## Restore"));
+
+    expect(printed).toContain("these tokens return to their state in the backup: billing, daily-backup.");
     expect(await fence()).toBeGreaterThan(before + 2 ** 31);
+    await expect(admin.run("holdfast whoami --token-file rotated.token")).rejects.toMatchObject({ code: 77 });
+    expect(await host(2).run("holdfast install --restore saved.backup")).toContain("nothing was changed");
+  });
+
+  it("rejects a restart that would interrupt the quorum", async () => {
+    await admin.run("holdfast cluster transfer-leadership --to n1");
+    await host(3).powerOff();
+    await host(2).run("echo '# edited' >> cluster.yaml");
+
+    await expectRejected(
+      2,
+      "holdfast install --config cluster.yaml",
+      69,
+      "would interrupt the quorum (not ready: n3)",
+    );
+  });
+
+  it("replaces a failed host, after a dry run that changes nothing", async () => {
+    const [prepare = "", ...rest] = blocksOf("membership.md", "## Replace");
+    await follow([prepare]);
+    await expectRejected(4, `${install} --config cluster.yaml`, 78, "Pass --join");
+    const before = await filesOn(4);
+
+    const planned = await host(4).run(`${install} --config cluster.yaml --join --dry-run`);
+    expect(await filesOn(4)).toBe(before);
+    // A strict umask must not lock the service user out.
+    const printed = await follow(rest.map((block) => block.replace("\n", "\numask 077\n")));
+
+    expect(planned).toContain("would create user holdfast\n");
+    expect(printed).toContain(planned.replaceAll("would ", ""));
+    expect(printed).toContain("holdfast cluster replace OLD --by n4");
+    expect((await status()).members.map(({ id }: { id: string }) => id)).toEqual(["n1", "n2", "n4"]);
+  });
+
+  it("recovers from a lost quorum in at most 15 commands, and keeps the old data", async () => {
+    await admin.run("holdfast semaphore set latest --capacity 7");
+    const before = await fence();
+    await Promise.all([host(2).powerOff(), host(4).powerOff()]);
+    // The previous test replaced n3 with n4.
+    const blocks = blocksOf("backup-and-recovery.md", "## Permanent").map((block) =>
+      block.replace("10.0.0.3", "10.0.0.4").replace("tls/n3", "tls/n4"),
+    );
+
+    await follow(blocks, [1, 5, 6]);
+
+    expect(countCommands(blocks)).toBeLessThanOrEqual(15);
+    expect(await fence()).toBeGreaterThan(before);
+    expect(JSON.parse(await admin.run("holdfast show latest -o json"))).toMatchObject({ capacity: 7 });
+    expect(await host(1).run("cd /var/lib/holdfast; dirname */identity.json | sort")).toBe(
+      "n1\nn1.before-restore-1\nn1.before-restore-2\n",
+    );
+    expect(await host(1).run("cat /etc/holdfast/backup.env")).toContain("https://10.0.0.6:7400");
+  });
+
+  it("can be set up by the manual steps, and then be taken over by the installer", async () => {
+    await admin.run(`mkdir single; cd single
+      echo '{ clusterName: single, members: [{ id: n1, http: 10.0.0.7:7400, peer: 10.0.0.7:7410 }], security: { tls: tls } }' > cluster.yaml
+      holdfast cert --config cluster.yaml
+      scp -r ../${archive} cluster.yaml tls/n1 root@10.0.0.7:`);
+    const single =
+      "--endpoint https://10.0.0.7:7400 --ca single/tls/ca.crt --token-file single/tls/admin.token --timeout 50s";
+
+    const printed = await follow(blocksOf("deploy-three-hosts.md", "## Manual"), [7]);
+    await admin.run(`holdfast semaphore set manual --capacity 2 ${single}`);
+    await host(7).run(install);
+
+    expect(printed).toContain("Start it with:\n  systemctl enable --now holdfast@n1");
+    expect(JSON.parse(await admin.run(`holdfast show manual -o json ${single}`))).toMatchObject({
+      capacity: 2,
+    });
+  });
+
+  it("rejects data of another cluster, and reports a node that does not start", async () => {
+    await host(7).run("sed 's/single/other/; s/tls: tls/open: true/' cluster.yaml > other.yaml");
+    await expectRejected(7, "holdfast install --config other.yaml", 73, "belongs to n1 of cluster single");
+    await host(7).run("systemctl stop holdfast@n1; rm /var/lib/holdfast/n1/anchor");
+
+    await expect(host(7).run("holdfast install")).rejects.toMatchObject({
+      code: 69,
+      stderr: expect.stringContaining("holdfast@n1 exited during startup"),
+    });
   });
 });

@@ -5,7 +5,7 @@
  */
 import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { find } from "./programs.ts";
@@ -15,31 +15,13 @@ const namespaces = ["--mount", "--net", "--pid", "--fork", "--kill-child", "--mo
 export const canCreateHosts =
   find("ip") !== undefined && spawnSync("unshare", [...namespaces, "true"]).status === 0;
 
-/**
- * A `systemctl` stub that runs the unit's ExecStart with the unit's User, Environment and UMask. It does not
- * apply the sandboxing settings.
- */
-const systemctl = String.raw`#!/bin/bash
-set -e
-verb=$1; for unit; do :; done
-id=$(echo "$unit" | cut -d@ -f2)
-value() { sed -n "s/^$1=//p" /etc/systemd/system/holdfast@.service | sed "s/%i/$id/g"; }
-if [ $verb = stop ] || [ $verb = restart ]; then
-  kill "$(cat ~/node.pid)"
-  while [ -e "/proc/$(cat ~/node.pid)" ]; do sleep 0.1; done
-fi
-[ $verb != stop ] || exit 0
-cd /
-umask "$(value UMask)"
-env -i PATH=/usr/bin:/bin $(value Environment) setpriv --reuid "$(value User)" --regid "$(value Group)" --init-groups \
-  $(value ExecStart) < /dev/null >> ~/journal 2>&1 &
-echo $! > ~/node.pid
-`;
+const systemctl = readFileSync(new URL("./systemctl.sh", import.meta.url), "utf8");
 
-/** `scp -r FILES… root@ADDRESS:` */
+/** `scp`, for paths relative to root's home directory. */
 const scp = String.raw`#!/bin/bash
-for target; do :; done
-exec cp "${"$"}{@:1:$#-1}" "$HOME/../../$(echo "$target" | sed 's/root@//; s/:$//')/home"
+words=()
+for word; do words+=("$(echo "$word" | sed -E "s#^root@([^:]+):#$HOME/../../\1/home/#")"); done
+exec cp "${"$"}{words[@]}"
 `;
 
 /** A host's init process (PID 1). It reaps orphans, and exits when the test closes its stdin. */
@@ -95,7 +77,12 @@ export class Host {
     const session = `cd; . ${variables}; set -a\n${script}\nexport -p > ${variables}`;
     const env = { HOME: this.home, PATH: `${join(this.#folder, "bin")}:/usr/sbin:/usr/bin:/sbin:/bin` };
     const words = [...enter, "bash", "-ec", session];
-    return (await promisify(execFile)("nsenter", words, { env, timeout: 60_000 })).stdout;
+    try {
+      return (await promisify(execFile)("nsenter", words, { env, timeout: 150_000 })).stdout;
+    } catch (error) {
+      const failure = error as Error & { readonly stdout: string };
+      throw Object.assign(failure, { message: failure.message + failure.stdout });
+    }
   }
 
   /** Kills all of the host's processes. */

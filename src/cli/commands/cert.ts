@@ -43,7 +43,8 @@ export async function cert({ options, output }: Invocation<CertOptions>): Promis
     issued.length === 0
       ? ["No certificate is due for renewal; no files were changed."]
       : [
-          `Copy each directory that contains a new certificate to the corresponding node, at the path given by security.tls on that node.`,
+          "Copy each changed directory and the cluster file to its node, and run there:  holdfast install --config FILE",
+          "On a node that was set up another way, put the directory at the path given by security.tls.",
           ...(rotation === undefined ? [] : [rotationMessages[rotation]]),
           ...(isNew
             ? [
@@ -87,7 +88,7 @@ function renew(
 
 const rotationMessages: Readonly<Record<Rotation, string>> = {
   "both-trusted":
-    "Step 1 of 3: the new CA is trusted alongside the old one. Once all nodes and clients have the new ca.crt, run this command again.",
+    "Step 1 of 3: the new CA is trusted alongside the old one. Once all nodes and clients have the new ca.crt, and resources the new sequencer.pub, run this command again.",
   "new-signs":
     "Step 2 of 3: the new CA has signed new certificates. Once every node has its certificate, run this command again.",
   "old-gone":

@@ -1,5 +1,5 @@
 /**
- * Declares the commands that create, run and inspect nodes: `dev`, `init`, `server`, `doctor`, `log …`,
+ * Declares the commands that create, run and inspect nodes: `dev`, `install`, `init`, `server`, `doctor`, `log …`,
  * `config …`.
  */
 import type { CommandTable } from "../declare.ts";
@@ -37,6 +37,45 @@ export const nodeCommands: CommandTable = {
       "holdfast dev -o json": "print events (ready, leader, node-down) as one JSON object per line",
     },
     load: async () => (await import("./dev.ts")).dev,
+  },
+  install: {
+    summary: "install, upgrade or restore a node on this host, under systemd",
+    details: [
+      "Run this as root from the unpacked release archive. It installs the program, the holdfast user, the cluster file, the certificates",
+      "and the unit, initializes the data directory, and starts the node. It performs only the steps that are needed, so it is safe to",
+      "repeat, and it never overwrites data. The node's certificate directory, such as n1/, is moved from next to the cluster file.",
+    ],
+    options: {
+      "--config <file>": ["cluster file to install (default: keep the installed one)", nonEmpty],
+      "--id <id>": [
+        "this node's ID (default: the member whose certificates or data are on this host)",
+        nonEmpty,
+      ],
+      "--join": [
+        "join an existing cluster instead of bootstrapping a new one",
+        (option) => option.conflicts("restore"),
+      ],
+      "--restore <file>": [
+        "bootstrap a new cluster from this backup, and move existing data aside",
+        nonEmpty,
+      ],
+      "--despite-clock": "restore even if the backup's timestamp is in the future",
+      "--backups [token-file]":
+        "schedule daily backups on this host; a secured cluster needs a token with the backup role",
+      "--force": "restart the node even if that interrupts the quorum",
+      "--within <duration>": [
+        "how long to wait for the node to start",
+        (option) => option.default(120_000, "2m"),
+      ],
+      "--dry-run": "print the steps without performing them",
+    },
+    examples: {
+      "holdfast install --config cluster.yaml":
+        "set up an initial member, or update its cluster file and certificates",
+      "holdfast install --config cluster.yaml --join": "set up a node that joins a running cluster",
+      "holdfast install --restore monday.backup --dry-run": "show what a restore would do",
+    },
+    load: async () => (await import("./install.ts")).install,
   },
   init: {
     summary: "initialize a node's data directory",

@@ -1,0 +1,123 @@
+/**
+ * `holdfast install`: brings this host to the state in which it runs one node under systemd. The same command
+ * installs, joins, upgrades, reconfigures and restores. `../install/step.ts` explains how.
+ */
+import { readFileSync } from "node:fs";
+import { errorMessageOf } from "../../base/error-message.ts";
+import { readIdentity } from "../../server/storage/identity.ts";
+import { formatRestoreWarnings, readRestorable } from "../backup/restorable.ts";
+import type { Invocation } from "../declare.ts";
+import { CliError, exitCodes } from "../exit-codes.ts";
+import { checkArchive, planProgram, planUnit } from "../install/archive.ts";
+import { planBackups } from "../install/backup-timer.ts";
+import { planCertificates } from "../install/certificates.ts";
+import { type Origin, planData } from "../install/data.ts";
+import { configPath, dataPathOf, nodeUnitFile, nodeUnitOf, stateDirectory } from "../install/layout.ts";
+import { probe } from "../install/probe.ts";
+import { planService, type ServiceOptions } from "../install/service.ts";
+import { rejection, type Step } from "../install/step.ts";
+import { isActive, isSuccessful, planFile, planUser } from "../install/system.ts";
+import { findTarget, type Target } from "../install/target.ts";
+import type { Output } from "../output.ts";
+import { formatJoinHint } from "./server.ts";
+
+export interface InstallOptions extends ServiceOptions {
+  readonly config?: string;
+  readonly id?: string;
+  readonly join?: boolean;
+  readonly restore?: string;
+  readonly despiteClock?: boolean;
+  readonly backups?: string | true;
+  readonly dryRun?: boolean;
+}
+
+export async function install({ options, output }: Invocation<InstallOptions>): Promise<void> {
+  checkHost();
+  const target = findTarget(options, output);
+  const { id } = target.self;
+  const steps = await plan(target, await originOf(options, output), options);
+  const texts = steps.map(({ text }) => text);
+  const unchanged = "This host is up to date; nothing was changed.";
+  if (options.dryRun === true) {
+    const text = steps.length === 0 ? unchanged : texts.map((one) => `would ${one}`).join("\n");
+    return output.line({ id, dryRun: true, steps: texts }, text);
+  }
+  // Under a stricter umask, the service user could not read the program or the cluster file.
+  process.umask(0o022);
+  for (const step of steps) await perform(step, output);
+  const { state, text } = await describeNode(target);
+  output.line(
+    { id, dryRun: false, steps: texts, state },
+    steps.length === 0 ? `${unchanged}\n${text}` : text,
+  );
+}
+
+function checkHost(): void {
+  checkArchive();
+  if (process.geteuid?.() !== 0)
+    throw rejection("this command needs root", "Run it with sudo.", exitCodes.notAllowed);
+  if (!isSuccessful("systemctl", "show", "--property=Version"))
+    throw rejection(
+      "systemd is not running on this host",
+      "Use `holdfast init`, and run `holdfast server` under your service manager.",
+    );
+}
+
+async function originOf({ join, restore, despiteClock }: InstallOptions, output: Output): Promise<Origin> {
+  if (restore === undefined) return { kind: join === true ? "join" : "bootstrap" };
+  const { loaded, sha256 } = await readRestorable(restore, despiteClock === true);
+  output.note("warning", formatRestoreWarnings(loaded.state));
+  return { kind: "restore", path: restore, sha256 };
+}
+
+async function plan(target: Target, origin: Origin, options: InstallOptions): Promise<readonly Step[]> {
+  const { config, configSource, self } = target;
+  const certificates = planCertificates(target);
+  const program = planProgram();
+  const health = new Map(
+    await Promise.all(config.members.map(async (one) => [one.id, await probe(one)] as const)),
+  );
+  const established = [...health].flatMap(([id, state]) =>
+    id !== self.id && (state === "ready" || state === "unready") ? [id] : [],
+  );
+  const needRestart = [
+    ...planUser(stateDirectory),
+    ...program,
+    ...planFile(configPath, readFileSync(configSource)),
+    ...planUnit(nodeUnitFile),
+    ...planData(target, origin, { isActive: isActive(nodeUnitOf(self.id)), established }),
+  ];
+  return [
+    ...planService(target, { needRestart, needReload: certificates }, health, options),
+    ...planBackups(target, options.backups),
+  ];
+}
+
+async function perform({ text, run }: Step, output: Output): Promise<void> {
+  output.note("step", text);
+  try {
+    await run();
+  } catch (error) {
+    if (error instanceof CliError) throw error;
+    const detail = `could not ${text}: ${errorMessageOf(error)}\nFix the cause and run this command again: it resumes at this step.`;
+    throw new CliError({ exitCode: exitCodes.cannotCreate, code: "step-failed", detail }, error);
+  }
+}
+
+/** Reports the node's state, and the operator's next step. */
+async function describeNode({
+  config,
+  self,
+}: Target): Promise<{ readonly state: string; readonly text: string }> {
+  const { id } = self;
+  const health = await probe(self);
+  if (health === "ready") return { state: health, text: `${id} is ready.` };
+  const stored = readIdentity(dataPathOf(id))?.state;
+  if (stored === "joining") return { state: stored, text: `${id} is running. ${formatJoinHint(id)}` };
+  const others = config.members.flatMap((member) => (member.id === id ? [] : [member.id]));
+  const check = "`holdfast cluster status`";
+  if (stored !== "new" || others.length === 0)
+    return { state: "unready", text: `${id} is running, but is not ready yet. Check ${check}.` };
+  const text = `${id} is running. The cluster bootstraps once ${others.join(", ")} are installed the same way. Then check ${check}.`;
+  return { state: "bootstrapping", text };
+}

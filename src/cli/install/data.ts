@@ -1,0 +1,133 @@
+/** Plans the node's data directory. Never overwrites or deletes one: a restore moves the old directory aside. */
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { errorMessageOf } from "../../base/error-message.ts";
+import type { Identity } from "../../base/identity.ts";
+import { initDataDirectory } from "../../server/storage/data-directory.ts";
+import { replaceFile } from "../../server/storage/files.ts";
+import { readIdentity } from "../../server/storage/identity.ts";
+import { exitCodes } from "../exit-codes.ts";
+import { dataPathOf, nodeUnitOf, stateDirectory } from "./layout.ts";
+import { rejection, type Step } from "./step.ts";
+import { asServiceUser, createServiceDirectory, hasContent } from "./system.ts";
+import type { Target } from "./target.ts";
+
+/** How the node gets its first state. */
+export type Origin =
+  | { readonly kind: "bootstrap" }
+  | { readonly kind: "join" }
+  | { readonly kind: "restore"; readonly path: string; readonly sha256: string };
+
+export interface Running {
+  /** True if this node's unit is active. */
+  readonly isActive: boolean;
+  /** The other members that are running and belong to a cluster. */
+  readonly established: readonly string[];
+}
+
+/** Entries that do not count as data, as for `holdfast init`. */
+const ignoredNames: ReadonlySet<string> = new Set(["lost+found", "identity.json.tmp"]);
+
+export function planData(target: Target, origin: Origin, running: Running): readonly Step[] {
+  const path = dataPathOf(target.self.id);
+  const hasData = existsSync(path) && readdirSync(path).some((name) => !ignoredNames.has(name));
+  if (origin.kind === "restore") {
+    if (hasData && isRestoredFrom(path, origin.sha256)) return [];
+    checkStopped(target, running);
+    return [...(hasData ? [moveAsideStep(path)] : []), restoreStep(target, origin)];
+  }
+  if (hasData) {
+    checkUsable(target, origin);
+    return [];
+  }
+  if (origin.kind === "bootstrap" && running.established.length > 0)
+    throw rejection(
+      `the cluster already exists on ${running.established.join(", ")}, and this host has no data`,
+      "Pass --join to join it.",
+    );
+  const joins = origin.kind === "join";
+  const run = (): void => {
+    createServiceDirectory(stateDirectory);
+    asServiceUser(() => initDataDirectory({ ...directoryOf(target), joins }));
+  };
+  return [{ text: `initialize ${path} to ${origin.kind} the cluster`, run }];
+}
+
+function directoryOf({ config: { clusterName }, self: { id } }: Target) {
+  return { path: dataPathOf(id), clusterName, name: id };
+}
+
+function checkUsable({ config, self: { id } }: Target, origin: Origin): void {
+  const path = dataPathOf(id);
+  const reject = (problem: string, remedy: string): never => {
+    throw rejection(`${path} ${problem}`, remedy, exitCodes.cannotCreate);
+  };
+  const rejoin = `To join with empty data, stop ${nodeUnitOf(id)}, move the directory aside, and run this with --join.`;
+  let identity: Identity | undefined;
+  try {
+    identity = readIdentity(path);
+  } catch (error) {
+    return reject(`cannot be used: ${errorMessageOf(error)}`, `Inspect it with \`holdfast doctor ${path}\`.`);
+  }
+  if (identity === undefined) return reject("is not empty, and is not a data directory", "Move it aside.");
+  if (identity.clusterName !== config.clusterName || identity.name !== id)
+    reject(
+      `belongs to ${identity.name} of cluster ${identity.clusterName}`,
+      "Pass that cluster's file, or move the directory aside.",
+    );
+  if (identity.state === "removed") reject("belongs to a member that was removed from the cluster", rejoin);
+  if (identity.state === "new" && origin.kind === "join")
+    reject("was initialized to bootstrap a cluster", rejoin);
+}
+
+/** A node of the old cluster could still grant locks, and would reject the restored nodes. */
+function checkStopped({ self }: Target, { isActive, established }: Running): void {
+  const ids = [...(isActive ? [self.id] : []), ...established];
+  if (ids.length === 0) return;
+  throw rejection(
+    `the old cluster is still running on ${ids.join(", ")}`,
+    "Stop every node with `systemctl stop holdfast@ID`, then restore on each host.",
+  );
+}
+
+/** The identity names its backup only until the cluster bootstraps, so a receipt next to the directory does. */
+function isRestoredFrom(path: string, sha256: string): boolean {
+  try {
+    const identity = readIdentity(path);
+    return identity !== undefined && hasContent(`${path}.restored`, receiptOf(identity, sha256));
+  } catch {
+    // A damaged directory is moved aside like any other.
+    return false;
+  }
+}
+
+function receiptOf({ incarnation }: Identity, sha256: string): Uint8Array {
+  return Buffer.from(`incarnation ${incarnation}\nbackup ${sha256}\n`);
+}
+
+function moveAsideStep(path: string): Step {
+  let number = 1;
+  while (existsSync(`${path}.before-restore-${number}`)) number++;
+  const aside = `${path}.before-restore-${number}`;
+  const run = (): void => {
+    createServiceDirectory(stateDirectory);
+    asServiceUser(() => renameSync(path, aside));
+  };
+  return { text: `move ${path} to ${aside}`, run };
+}
+
+function restoreStep(target: Target, { path: source, sha256 }: Extract<Origin, { kind: "restore" }>): Step {
+  const directory = directoryOf(target);
+  const run = (): void => {
+    // The service user may be unable to read the original.
+    const content = readFileSync(source);
+    const copy = `${directory.path}.restoring`;
+    createServiceDirectory(stateDirectory);
+    asServiceUser(() => {
+      replaceFile(copy, content);
+      const identity = initDataDirectory({ ...directory, backup: { path: copy, sha256 } });
+      replaceFile(`${directory.path}.restored`, receiptOf(identity, sha256));
+      rmSync(copy);
+    });
+  };
+  return { text: `restore ${directory.path} from ${source}`, run };
+}

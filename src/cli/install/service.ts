@@ -1,0 +1,109 @@
+/** Starts, restarts or reloads the node's unit, and waits for the result. Never restarts at the quorum's cost. */
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { formatAddress } from "../../base/host-port.ts";
+import { sleep } from "../../clients/typescript/cli-requests.ts";
+import { readIdentity } from "../../server/storage/identity.ts";
+import { CliError, exitCodes } from "../exit-codes.ts";
+import { configDirectory, dataPathOf, nodeUnitOf } from "./layout.ts";
+import { type Health, probe } from "./probe.ts";
+import { rejection, type Step } from "./step.ts";
+import { isActive, isSuccessful, runCommand, systemctlStep } from "./system.ts";
+import type { Target } from "./target.ts";
+
+export interface ServiceOptions {
+  readonly force?: boolean;
+  /** In milliseconds. */
+  readonly within: number;
+}
+
+export interface Changes {
+  /** Steps that take effect only when the node starts. */
+  readonly needRestart: readonly Step[];
+  readonly needReload: readonly Step[];
+}
+
+const pollIntervalMs = 200;
+
+/** Returns the changes, followed by the steps that put them into effect. `health` has every member's. */
+export function planService(
+  target: Target,
+  { needRestart, needReload }: Changes,
+  health: ReadonlyMap<string, Health>,
+  options: ServiceOptions,
+): readonly Step[] {
+  const { id } = target.self;
+  const unit = nodeUnitOf(id);
+  const enable = isSuccessful("systemctl", "is-enabled", unit) ? [] : [systemctlStep("enable", unit)];
+  const isRunning = isActive(unit);
+  // The marker outlives an interrupted run. Without it, the next run would find all files up to date, and
+  // leave the old process running.
+  const marker = `${configDirectory}/${id}.restart-pending`;
+  if (isRunning && needRestart.length === 0 && !existsSync(marker))
+    return [...needReload, ...enable, ...(needReload.length === 0 ? [] : [systemctlStep("reload", unit)])];
+  if (isRunning && options.force !== true) checkQuorum(id, health);
+  const start = async (): Promise<void> => {
+    runCommand("systemctl", "daemon-reload");
+    runCommand("systemctl", "restart", unit);
+    await awaitStart(target, canBecomeReady(id, health), options.within);
+    rmSync(marker, { force: true });
+  };
+  return [
+    ...needRestart.map((step) => withMarker(step, marker)),
+    ...needReload,
+    ...enable,
+    { text: `${isRunning ? "restart" : "start"} ${unit}`, run: start },
+  ];
+}
+
+function withMarker({ text, run }: Step, marker: string): Step {
+  return {
+    text,
+    run: () => {
+      mkdirSync(configDirectory, { recursive: true, mode: 0o755 });
+      writeFileSync(marker, "");
+      return run();
+    },
+  };
+}
+
+/**
+ * Allows the restart if no member is ready, because there is no quorum to protect. Also allows it if all other
+ * members are ready, because a cluster of one or two has no better moment.
+ */
+function checkQuorum(self: string, health: ReadonlyMap<string, Health>): void {
+  if (![...health.values()].includes("ready")) return;
+  const others = [...health.keys()].filter((id) => id !== self);
+  const unready = others.filter((id) => health.get(id) !== "ready");
+  if (unready.length === 0 || others.length - unready.length > health.size / 2) return;
+  throw rejection(
+    `restarting ${self} would interrupt the quorum (not ready: ${unready.join(", ")})`,
+    "Repair or replace those members first. If the cluster file is outdated, pass the current one with --config. To restart anyway, pass --force.",
+    exitCodes.unavailable,
+  );
+}
+
+/** Returns false if the node may have to wait for an operator: to admit it, or to start other hosts. */
+function canBecomeReady(self: string, before: ReadonlyMap<string, Health>): boolean {
+  if (before.get(self) === "ready") return true;
+  if (readIdentity(dataPathOf(self))?.state === "joining") return false;
+  return [...before].every(([id, health]) => id === self || health !== "down");
+}
+
+async function awaitStart({ self }: Target, mustBeReady: boolean, withinMs: number): Promise<void> {
+  const unit = nodeUnitOf(self.id);
+  const deadlineMs = performance.now() + withinMs;
+  const failure = (problem: string): CliError => {
+    const detail = `${unit} ${problem}\nRead its log with \`journalctl -u ${unit}\`. Fix this host before you continue with another.`;
+    return new CliError({ exitCode: exitCodes.unavailable, code: "not-started", detail });
+  };
+  for (;;) {
+    const health = await probe(self);
+    if (!isActive(unit)) throw failure("exited during startup");
+    if (mustBeReady ? health === "ready" : health !== "down") return;
+    if (performance.now() > deadlineMs)
+      throw failure(
+        `${health === "down" ? `does not respond at ${formatAddress(self.http)}` : "is not ready"} (--within)`,
+      );
+    await sleep(pollIntervalMs);
+  }
+}
