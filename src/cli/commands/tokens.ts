@@ -52,7 +52,10 @@ export async function setToken({
   const permissions = granted.map(({ role, names }) => `${role} ${names}`).join(", ");
   const shown =
     options.to === undefined ? "The secret is shown only once" : `The secret was written to ${options.to}`;
-  const secret = token === undefined ? "The secret is unchanged; rotate it with --new-secret" : shown;
+  const unchanged = now
+    ? "Earlier secrets are invalid now, but the current one is unchanged"
+    : "The secret is unchanged";
+  const secret = token === undefined ? `${unchanged}; rotate it with --new-secret` : shown;
   const bare = grantArgs.find((word) => word === "read" || word === "acquire" || word === "operate");
   if (bare !== undefined)
     output.note(
