@@ -1,6 +1,6 @@
 /**
- * Checks the unit file in docs/deploy/systemd. If systemd is installed, it must accept the file. The exit
- * codes in the file must match the server's.
+ * Checks the unit files in docs/deploy/systemd. If systemd is installed, it must accept them. The exit
+ * codes in the node's unit must match the server's.
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -30,9 +30,12 @@ function sectionsOf(unit: string): Readonly<Record<string, Readonly<Record<strin
 }
 
 /** Runs `systemd-analyze verify` on a copy of the unit whose ExecStart points to an existing executable. */
-function verify(unit: string): { readonly status: number | null; readonly stderr: string } {
+function verify(
+  unit: string,
+  name = "holdfast@n1.service",
+): { readonly status: number | null; readonly stderr: string } {
   const temporary = temporaryDirectory();
-  const file = join(temporary.path, "holdfast@n1.service");
+  const file = join(temporary.path, name);
   writeFileSync(file, unit.replace(/^ExecStart=\S+/m, `ExecStart=${process.execPath}`));
   const { status, stderr } = spawnSync("systemd-analyze", ["verify", "--man=no", file], { encoding: "utf8" });
   temporary.remove();
@@ -109,4 +112,15 @@ describe("docs/deploy/systemd/holdfast@.service", () => {
     expect(verify(text)).toEqual({ status: 0, stderr: "" });
     expect(misspelled.stderr).toContain("ProtectHomes");
   });
+});
+
+describe.skipIf(!hasSystemd)("the backup units in docs/deploy/systemd", () => {
+  test.each(["holdfast-backup.service", "holdfast-backup.timer"])(
+    "%s passes systemd-analyze verify",
+    (name) => {
+      const unit = readFileSync(new URL(`../../docs/deploy/systemd/${name}`, import.meta.url), "utf8");
+
+      expect(verify(unit, name)).toEqual({ status: 0, stderr: "" });
+    },
+  );
 });

@@ -4,6 +4,7 @@ import { createLockState } from "../../../../src/core/locks/packed/state.ts";
 import type { HoldfastNode } from "../../../../src/server/node/contract.ts";
 import { SnapshotReader } from "../../../../src/server/node/snapshot-reader.ts";
 import {
+  followerOf,
   type ServedNode,
   type ServeOptions,
   type ServerFixture,
@@ -104,5 +105,57 @@ describe("a backup", () => {
 
     await expect(reading).rejects.toThrow();
     await node.server.close();
+  });
+});
+
+describe("a backup from a follower", () => {
+  const notLeading = { kind: "not-leader", leader: "n2" } as const;
+
+  async function fetchFromFollower(query: string, { missing = 0, isTruncated = false } = {}) {
+    let recorded = 0;
+    const follower = stubNode({
+      notLeading: () => notLeading,
+      read: (reply) => reply(notLeading),
+      status: () => ({ ...followerOf("n2"), missing }),
+      snapshot: (reply) => reply({ kind: "made", index: 7, bytes: 30 }),
+      snapshotPart: (_index, offset, _max, reply) =>
+        reply(isTruncated && offset > 0 ? undefined : { bytes: new Uint8Array(15), total: 30 }),
+    });
+    const metrics = { contentType: "text/plain", text: async () => "", noteBackup: () => void recorded++ };
+    const node = await serve(follower, { http: { metrics } });
+    const outcome = await fetch(`${node.url}/v1/cluster/backup${query}`, { redirect: "manual" })
+      .then(async (response) => {
+        await response.arrayBuffer();
+        return { status: response.status, staleness: response.headers.get("holdfast-staleness-ms") };
+      })
+      .catch(() => ({ status: "broken" }));
+    await node.server.close();
+    return { ...outcome, recorded };
+  }
+
+  it("is served with its staleness if the client accepts a stale read", async () => {
+    expect(await fetchFromFollower("?consistency=stale")).toEqual({
+      status: 200,
+      staleness: "12",
+      recorded: 1,
+    });
+  });
+
+  it("is redirected to the leader by default", async () => {
+    expect(await fetchFromFollower("")).toMatchObject({ status: 307, recorded: 0 });
+  });
+
+  it("is redirected to the leader if the follower is behind", async () => {
+    expect(await fetchFromFollower("?consistency=stale", { missing: 5 })).toMatchObject({
+      status: 307,
+      recorded: 0,
+    });
+  });
+
+  it("is not recorded in the metrics if the transfer breaks off", async () => {
+    expect(await fetchFromFollower("?consistency=stale", { isTruncated: true })).toEqual({
+      status: "broken",
+      recorded: 0,
+    });
   });
 });

@@ -1,0 +1,82 @@
+/** The destinations of `holdfast cluster backup`, against a real node. */
+import { mkdirSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { readBackup } from "../../src/server/snapshots/backup-file.ts";
+import { Cluster, holdfast } from "../support/cluster.ts";
+import { commandLine, startFile } from "./process.ts";
+
+let cluster: Cluster;
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ size: 1 });
+});
+
+afterAll(() => cluster.destroy());
+
+function backUpInShell(redirection: string) {
+  const script = `set -o pipefail; ${commandLine(["cluster", "backup", "-", "-o", "json"])} ${redirection}`;
+  return startFile("bash", ["-c", script], { environment: { HOLDFAST_ENDPOINTS: cluster.urls.join() } })
+    .ended;
+}
+
+async function lastBackupSeconds(): Promise<number> {
+  const metrics = await (await fetch(`${cluster.urls[0]}/metrics`)).text();
+  return Number(/^holdfast_last_backup_timestamp_seconds (.*)$/m.exec(metrics)?.[1]);
+}
+
+describe("cluster backup", () => {
+  it("is recorded in the metrics, unless its file cannot be created", async () => {
+    const before = await lastBackupSeconds();
+
+    const failed = await holdfast(["cluster", "backup", join(cluster.directory, "missing/a")], cluster.urls);
+    const afterFailure = await lastBackupSeconds();
+    await holdfast(["cluster", "backup", join(cluster.directory, "a")], cluster.urls);
+
+    expect([before, failed.code, afterFailure]).toEqual([0, 73, 0]);
+    expect(await lastBackupSeconds()).toBeGreaterThan(0);
+  });
+
+  it.each([">", "| cat >"])("writes nothing but the backup to stdout (%s)", async (redirection) => {
+    const file = join(cluster.directory, "stdout.backup");
+
+    const { code, stderr } = await backUpInShell(`${redirection} ${file}`);
+
+    expect(code, stderr).toBe(0);
+    expect(stderr).toContain(`"sha256":"${(await readBackup(file)).sha256}"`);
+  });
+
+  it("fails if the reader of stdout has exited", async () => {
+    const fifo = join(cluster.directory, "fifo");
+    await startFile("mkfifo", [fifo]).ended;
+
+    const { code, stderr } = await backUpInShell(`3<> ${fifo} > ${fifo} 3<&-`);
+
+    expect([code, stderr]).toEqual([73, expect.stringContaining("cannot write the backup to stdout")]);
+  });
+
+  it("keeps the latest files in a directory, and deletes none after a failure", async () => {
+    const directory = join(cluster.directory, "backups");
+    mkdirSync(directory);
+    const args = ["cluster", "backup", directory, "--keep", "1", "-o", "json"];
+
+    const first = JSON.parse((await holdfast(args, cluster.urls)).stdout);
+    const second = JSON.parse((await holdfast(args, cluster.urls)).stdout);
+    await cluster.node("n1").stop();
+    const failed = await holdfast(args, cluster.urls);
+
+    expect([first.removed, second.removed, failed.code]).toEqual([[], [first.file], 69]);
+    expect(readdirSync(directory).map((name) => join(directory, name))).toEqual([second.file]);
+  });
+
+  it.each([
+    [["."], 73, "add --keep"],
+    [["no-such-directory", "--keep", "2"], 73, "is not a directory"],
+    [["-", "--keep", "2"], 64, "--keep needs a directory"],
+    [[".", "--keep", "0"], 64, "Expected an integer"],
+  ])("rejects %j", async (args, code, message) => {
+    const result = await holdfast(["cluster", "backup", ...args], cluster.urls);
+
+    expect([result.code, result.stderr]).toEqual([code, expect.stringContaining(message)]);
+  });
+});

@@ -1,0 +1,20 @@
+/** Evaluates alerting rules with promtool, on the series in `alerts.test.yaml`. */
+import { spawnSync } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { expect, it } from "vitest";
+import { find } from "./programs.ts";
+
+const promtool = find("promtool");
+
+it.skipIf(promtool === undefined)(
+  "HoldfastBackupOverdue fires only while a running cluster lacks a backup",
+  () => {
+    const cases = fileURLToPath(new URL("./alerts.test.yaml", import.meta.url));
+
+    const { status, stdout, stderr } = spawnSync(promtool as string, ["test", "rules", cases], {
+      encoding: "utf8",
+    });
+
+    expect([status, stdout], stderr).toEqual([0, expect.stringContaining("SUCCESS")]);
+  },
+);

@@ -1,0 +1,32 @@
+# Cases for `promtool test rules`. Time starts at 0, and there are 12 samples per hour.
+rule_files: [../../docs/deploy/monitoring/alerts.yaml]
+evaluation_interval: 5m
+tests:
+  - name: backups stop, and then resume on another node
+    interval: 5m
+    input_series:
+      # A backup at hour 24, after which the node restarts.
+      - series: holdfast_last_backup_timestamp_seconds{job="prod", instance="n1"}
+        values: 0x287 86400x12 0x420
+      # A backup at hour 55.
+      - series: holdfast_last_backup_timestamp_seconds{job="prod", instance="n2"}
+        values: 0x659 198000x60
+    alert_rule_test:
+      - { alertname: HoldfastBackupOverdue, eval_time: 49h30m, exp_alerts: [] }
+      - alertname: HoldfastBackupOverdue
+        eval_time: 50h30m
+        exp_alerts: &overdue
+          - exp_labels: { job: prod, severity: warning }
+            exp_annotations:
+              summary: "prod: no backup has been taken for over a day."
+              runbook: docs/operations/backup-and-recovery.md#scheduled-backups
+      - { alertname: HoldfastBackupOverdue, eval_time: 54h, exp_alerts: *overdue }
+      - { alertname: HoldfastBackupOverdue, eval_time: 55h10m, exp_alerts: [] }
+  - name: a cluster is never backed up, and is then decommissioned
+    interval: 5m
+    input_series:
+      - series: holdfast_last_backup_timestamp_seconds{job="prod", instance="n1"}
+        values: 0x360
+    alert_rule_test:
+      - { alertname: HoldfastBackupOverdue, eval_time: 29h, exp_alerts: *overdue }
+      - { alertname: HoldfastBackupOverdue, eval_time: 31h, exp_alerts: [] }
