@@ -70,6 +70,8 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
   const fence = async (): Promise<number> =>
     Number(await admin.run("holdfast run billing/a --token-file billing.token -- printenv HOLDFAST_FENCE"));
   const status = async () => JSON.parse(await admin.run("holdfast cluster status -o json"));
+  const awaitReady = (number: number): Promise<string> =>
+    admin.run(`until curl -fs --cacert tls/ca.crt https://10.0.0.${number}:7400/readyz; do sleep 0.1; done`);
   const pidOn = (number: number): Promise<string> => host(number).run("cat /var/lib/systemctl/*.pid");
   /** Lists everything that the installer may touch, except the data of a running node. */
   const filesOn = (number: number): Promise<string> =>
@@ -209,9 +211,22 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
     expect(await host(1).run("holdfast install --backups backup.token")).toContain("nothing was changed");
   });
 
+  it("reports a backup token that lacks the role, on every attempt", async () => {
+    await admin.run("scp billing.token root@10.0.0.1:");
+    const attempt = (): Promise<string> => host(1).run("holdfast install --backups billing.token");
+    const failure = {
+      code: 73,
+      stderr: expect.stringContaining("could not run systemctl start holdfast-backup"),
+    };
+
+    await expect(attempt()).rejects.toMatchObject(failure);
+    await expect(attempt()).rejects.toMatchObject(failure);
+  });
+
   it("is backed up through a follower by a host that cannot reach the leader", async () => {
     const leader = Number((await status()).leader.slice(1));
     const follower = leader === 1 ? 2 : 1;
+    await awaitReady(follower);
     await admin.run(`ip route add unreachable 10.0.0.${leader}`);
 
     const printed = await admin
@@ -242,8 +257,8 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
   });
 
   it("rejects a restart that would interrupt the quorum", async () => {
-    await admin.run("holdfast cluster transfer-leadership --to n1");
     await host(3).powerOff();
+    await fence();
     await host(2).run("echo '# edited' >> cluster.yaml");
 
     await expectRejected(
@@ -284,7 +299,9 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
 
     expect(countCommands(blocks)).toBeLessThanOrEqual(15);
     expect(await fence()).toBeGreaterThan(before);
-    expect(JSON.parse(await admin.run("holdfast show latest -o json"))).toMatchObject({ capacity: 7 });
+    expect(JSON.parse(await admin.run("holdfast semaphore show latest -o json"))).toMatchObject({
+      capacity: 7,
+    });
     expect(await host(1).run("cd /var/lib/holdfast; dirname */identity.json | sort")).toBe(
       "n1\nn1.before-restore-1\nn1.before-restore-2\n",
     );
@@ -304,7 +321,7 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
     await host(7).run(install);
 
     expect(printed).toContain("Start it with:\n  systemctl enable --now holdfast@n1");
-    expect(JSON.parse(await admin.run(`holdfast show manual -o json ${single}`))).toMatchObject({
+    expect(JSON.parse(await admin.run(`holdfast semaphore show manual -o json ${single}`))).toMatchObject({
       capacity: 2,
     });
   });

@@ -41,7 +41,9 @@ start() {
   cd /
   umask "$(value UMask)"
   if [ "$(value Type)" = oneshot ]; then
+    touch "$state/$unit.failed"
     "${command[@]}" < /dev/null >> "$state/$unit.log" 2>&1
+    rm "$state/$unit.failed"
   else
     "${command[@]}" < /dev/null >> "$state/$unit.log" 2>&1 &
     echo $! > "$state/$unit.pid"
@@ -51,6 +53,7 @@ start() {
 case $verb in
   show | daemon-reload) ;;
   is-active) is_active ;;
+  is-failed) [ -e "$state/$unit.failed" ] ;;
   is-enabled) [ -e "$state/$unit.enabled" ] ;;
   enable)
     cp "$file" "$state/$unit.enabled"

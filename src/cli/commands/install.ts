@@ -13,7 +13,7 @@ import { planBackups } from "../install/backup-timer.ts";
 import { planCertificates } from "../install/certificates.ts";
 import { type Origin, planData } from "../install/data.ts";
 import { configPath, dataPathOf, nodeUnitFile, nodeUnitOf, stateDirectory } from "../install/layout.ts";
-import { probe } from "../install/probe.ts";
+import { probeSettled } from "../install/probe.ts";
 import { planService, type ServiceOptions } from "../install/service.ts";
 import { rejection, type Step } from "../install/step.ts";
 import { isActive, isSuccessful, planFile, planUser } from "../install/system.ts";
@@ -75,7 +75,7 @@ async function plan(target: Target, origin: Origin, options: InstallOptions): Pr
   const certificates = planCertificates(target);
   const program = planProgram();
   const health = new Map(
-    await Promise.all(config.members.map(async (one) => [one.id, await probe(one)] as const)),
+    await Promise.all(config.members.map(async (one) => [one.id, await probeSettled(one)] as const)),
   );
   const established = [...health].flatMap(([id, state]) =>
     id !== self.id && (state === "ready" || state === "unready") ? [id] : [],
@@ -110,7 +110,7 @@ async function describeNode({
   self,
 }: Target): Promise<{ readonly state: string; readonly text: string }> {
   const { id } = self;
-  const health = await probe(self);
+  const health = await probeSettled(self);
   if (health === "ready") return { state: health, text: `${id} is ready.` };
   const stored = readIdentity(dataPathOf(id))?.state;
   if (stored === "joining") return { state: stored, text: `${id} is running. ${formatJoinHint(id)}` };

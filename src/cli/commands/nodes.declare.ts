@@ -60,8 +60,10 @@ export const nodeCommands: CommandTable = {
         nonEmpty,
       ],
       "--despite-clock": "restore even if the backup's timestamp is in the future",
-      "--backups [token-file]":
+      "--backups [token-file]": [
         "schedule daily backups on this host; a secured cluster needs a token with the backup role",
+        (option) => option.conflicts(["join", "restore"]),
+      ],
       "--force": "restart the node even if that interrupts the quorum",
       "--within <duration>": [
         "how long to wait for the node to start",
@@ -93,9 +95,9 @@ export const nodeCommands: CommandTable = {
       ...overrides,
     },
     examples: {
-      "holdfast init --join --config cluster.yaml --id n4 --data /var/lib/holdfast":
+      "holdfast init --join --config cluster.yaml --id n4 --data /var/lib/holdfast/n4":
         "initialize a fourth node that will join the cluster",
-      "holdfast init --config cluster.yaml --id n1 --data /var/lib/holdfast":
+      "holdfast init --config cluster.yaml --id n1 --data /var/lib/holdfast/n1":
         "initialize the data directory of n1",
     },
     load: async () => (await import("./server.ts")).init,
@@ -116,7 +118,7 @@ export const nodeCommands: CommandTable = {
       ],
     },
     examples: {
-      "holdfast server --config cluster.yaml --id n1 --data /var/lib/holdfast": "run n1",
+      "holdfast server --config cluster.yaml --id n1 --data /var/lib/holdfast/n1": "run n1",
       "holdfast server --config cluster.yaml --id n1 --data d1 -o ndjson": "log as JSON",
     },
     load: async () => (await import("./server.ts")).server,
@@ -152,8 +154,8 @@ export const nodeCommands: CommandTable = {
     ],
     operands: { data: "data directory" },
     examples: {
-      "holdfast doctor /var/lib/holdfast": "find out why a node does not start",
-      "holdfast doctor /var/lib/holdfast -o json": "print the report as JSON",
+      "holdfast doctor /var/lib/holdfast/n1": "find out why a node does not start",
+      "holdfast doctor /var/lib/holdfast/n1 -o json": "print the report as JSON",
     },
     load: async () => (await import("./doctor.ts")).doctor,
   },
@@ -178,7 +180,7 @@ export const nodeCommands: CommandTable = {
   },
   log: {
     summary: "inspect the Raft log of a stopped node",
-    examples: { "holdfast log dump /var/lib/holdfast": "print the log entries" },
+    examples: { "holdfast log dump /var/lib/holdfast/n1": "print the log entries" },
   },
   "log dump <data>": {
     summary: "print a stopped node's log entries, one JSON object per line",
@@ -195,8 +197,8 @@ export const nodeCommands: CommandTable = {
       "--to <index>": ["last index to print (default: the last entry)", integerRange(0, 9007199254740991)],
     },
     examples: {
-      "holdfast log dump /var/lib/holdfast": "print all retained entries",
-      "holdfast log dump /var/lib/holdfast --from 120 --to 140 | jq .command":
+      "holdfast log dump /var/lib/holdfast/n1": "print all retained entries",
+      "holdfast log dump /var/lib/holdfast/n1 --from 120 --to 140 | jq .command":
         "print the commands of entries 120 to 140",
     },
     load: async () => (await import("./doctor.ts")).logDump,

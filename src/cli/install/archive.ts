@@ -24,6 +24,7 @@ import { rejection, type Step } from "./step.ts";
 import { planFile } from "./system.ts";
 
 const archivePath = dirname(fileURLToPath(new URL("../../../package.json", import.meta.url)));
+const installedPattern = new RegExp(`^${programsPath}/holdfast-[^/]+-[0-9a-f]{8}$`);
 /** Whatever else is in the directory, such as a cluster's keys, must not become world-readable in /opt. */
 const shippedNames = [
   "bin",
@@ -48,6 +49,7 @@ export function checkArchive(): void {
 }
 
 export function planProgram(): readonly Step[] {
+  if (installedPattern.test(archivePath)) return planLink(join(archivePath, "bin/holdfast"));
   const files = shippedNames.flatMap(filesIn);
   const target = join(programsPath, `holdfast-${version()}-${digestOf(files)}`);
   const copy = { text: `copy the program to ${target}`, run: () => copyFiles(files, target) };

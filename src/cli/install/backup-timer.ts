@@ -8,7 +8,7 @@ import { exitCodes } from "../exit-codes.ts";
 import { planUnit } from "./archive.ts";
 import { configDirectory, serviceUser } from "./layout.ts";
 import { rejection, type Step } from "./step.ts";
-import { hasContent, isActive, planFile, runCommand, systemctlStep } from "./system.ts";
+import { hasContent, isActive, isSuccessful, planFile, runCommand, systemctlStep } from "./system.ts";
 import type { Target } from "./target.ts";
 
 const serviceFile = "holdfast-backup.service";
@@ -34,7 +34,8 @@ export function planBackups(target: Target, requested: string | true | undefined
     ...units,
     ...(units.length === 0 ? [] : [systemctlStep("daemon-reload")]),
   ];
-  if (requested === undefined || (files.length === 0 && isActive(timerFile))) return files;
+  const isWorking = isActive(timerFile) && !isSuccessful("systemctl", "is-failed", serviceFile);
+  if (requested === undefined || (files.length === 0 && isWorking)) return files;
   // The first backup runs now, so that a wrong token is noticed by the operator who supplied it.
   return [...files, systemctlStep("start", serviceFile), systemctlStep("enable", "--now", timerFile)];
 }

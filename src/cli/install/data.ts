@@ -8,7 +8,7 @@ import { readIdentity } from "../../server/storage/identity.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { dataPathOf, nodeUnitOf, stateDirectory } from "./layout.ts";
 import { rejection, type Step } from "./step.ts";
-import { asServiceUser, createServiceDirectory, hasContent } from "./system.ts";
+import { asServiceUser, createServiceDirectory, hasContent, runCommand } from "./system.ts";
 import type { Target } from "./target.ts";
 
 /** How the node gets its first state. */
@@ -33,7 +33,7 @@ export function planData(target: Target, origin: Origin, running: Running): read
   if (origin.kind === "restore") {
     if (hasData && isRestoredFrom(path, origin.sha256)) return [];
     checkStopped(target, running);
-    return [...(hasData ? [moveAsideStep(path)] : []), restoreStep(target, origin)];
+    return [...(hasData ? [moveAsideStep(target.self.id)] : []), restoreStep(target, origin)];
   }
   if (hasData) {
     checkUsable(target, origin);
@@ -104,11 +104,14 @@ function receiptOf({ incarnation }: Identity, sha256: string): Uint8Array {
   return Buffer.from(`incarnation ${incarnation}\nbackup ${sha256}\n`);
 }
 
-function moveAsideStep(path: string): Step {
+function moveAsideStep(id: string): Step {
+  const path = dataPathOf(id);
   let number = 1;
   while (existsSync(`${path}.before-restore-${number}`)) number++;
   const aside = `${path}.before-restore-${number}`;
   const run = (): void => {
+    // A crashed node is not active, but systemd may be about to restart it.
+    runCommand("systemctl", "stop", nodeUnitOf(id));
     createServiceDirectory(stateDirectory);
     asServiceUser(() => renameSync(path, aside));
   };

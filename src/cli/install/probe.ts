@@ -2,12 +2,25 @@
 import { get as getPlain, type IncomingMessage } from "node:http";
 import { get as getSecure } from "node:https";
 import { formatAddress } from "../../base/host-port.ts";
+import { sleep } from "../../clients/typescript/cli-requests.ts";
 import type { MemberConfig } from "../../server/config/types.ts";
 
 /** `waiting`: running, but not in a cluster yet. `unready`: in a cluster, but leaderless or behind. */
 export type Health = "down" | "waiting" | "unready" | "ready";
 
+export const probeIntervalMs = 200;
 const probeTimeoutMs = 3_000;
+const settleMs = 5_000;
+
+/** Like `probe`, but gives an unready member a few seconds, because an election makes every member unready. */
+export async function probeSettled(member: MemberConfig): Promise<Health> {
+  const deadlineMs = performance.now() + settleMs;
+  for (;;) {
+    const health = await probe(member);
+    if (health !== "unready" || performance.now() > deadlineMs) return health;
+    await sleep(probeIntervalMs);
+  }
+}
 
 /** Tries both protocols, because a cluster that is being secured has members of both kinds. */
 export async function probe({ id, http }: MemberConfig): Promise<Health> {

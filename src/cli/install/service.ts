@@ -5,7 +5,7 @@ import { sleep } from "../../clients/typescript/cli-requests.ts";
 import { readIdentity } from "../../server/storage/identity.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { configDirectory, dataPathOf, nodeUnitOf } from "./layout.ts";
-import { type Health, probe } from "./probe.ts";
+import { type Health, probe, probeIntervalMs } from "./probe.ts";
 import { rejection, type Step } from "./step.ts";
 import { isActive, isSuccessful, runCommand, systemctlStep } from "./system.ts";
 import type { Target } from "./target.ts";
@@ -22,8 +22,6 @@ export interface Changes {
   readonly needReload: readonly Step[];
 }
 
-const pollIntervalMs = 200;
-
 /** Returns the changes, followed by the steps that put them into effect. `health` has every member's. */
 export function planService(
   target: Target,
@@ -35,6 +33,8 @@ export function planService(
   const unit = nodeUnitOf(id);
   const enable = isSuccessful("systemctl", "is-enabled", unit) ? [] : [systemctlStep("enable", unit)];
   const isRunning = isActive(unit);
+  if (!isRunning && health.get(id) !== "down")
+    throw rejection(`${id} is running, but not as the unit ${unit}`, "Stop that process first.");
   // The marker outlives an interrupted run. Without it, the next run would find all files up to date, and
   // leave the old process running.
   const marker = `${configDirectory}/${id}.restart-pending`;
@@ -104,6 +104,6 @@ async function awaitStart({ self }: Target, mustBeReady: boolean, withinMs: numb
       throw failure(
         `${health === "down" ? `does not respond at ${formatAddress(self.http)}` : "is not ready"} (--within)`,
       );
-    await sleep(pollIntervalMs);
+    await sleep(probeIntervalMs);
   }
 }
