@@ -36,18 +36,18 @@ export async function install({ options, output }: Invocation<InstallOptions>): 
   const target = findTarget(options, output);
   const { id } = target.self;
   const steps = await plan(target, await originOf(options, output), options);
-  const texts = steps.map(({ text }) => text);
+  const descriptions = steps.map(({ text }) => text);
   const unchanged = "This host is up to date; nothing was changed.";
   if (options.dryRun === true) {
-    const text = steps.length === 0 ? unchanged : texts.map((one) => `would ${one}`).join("\n");
-    return output.line({ id, dryRun: true, steps: texts }, text);
+    const text = steps.length === 0 ? unchanged : descriptions.map((one) => `would ${one}`).join("\n");
+    return output.line({ id, dryRun: true, steps: descriptions }, text);
   }
   // Under a stricter umask, the service user could not read the program or the cluster file.
   process.umask(0o022);
   for (const step of steps) await perform(step, output);
   const { state, text } = await describeNode(target);
   output.line(
-    { id, dryRun: false, steps: texts, state },
+    { id, dryRun: false, steps: descriptions, state },
     steps.length === 0 ? `${unchanged}\n${text}` : text,
   );
 }

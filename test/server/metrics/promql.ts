@@ -9,7 +9,7 @@ import { type MetricEntry, metricCatalog, metricPrefix } from "../../../src/serv
 /** Labels that Prometheus adds to every scraped series. */
 const scrapeLabels = ["job", "instance"];
 const keywords = new Set(
-  "sum max min count rate increase last_over_time histogram_quantile absent vector time by or and unless".split(
+  "sum max min count rate increase last_over_time max_over_time histogram_quantile absent vector time by or and unless".split(
     " ",
   ),
 );
