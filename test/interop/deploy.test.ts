@@ -62,6 +62,8 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
     for (const block of blocks) {
       const place = places[block.slice(0, block.indexOf("\n"))];
       if (place === undefined) throw new Error(`the block names no host:\n${block}`);
+      // The node that responds may learn of the first leader later than the node that was installed last.
+      if (block.includes("holdfast cluster status")) for (const number of members) await awaitReady(number);
       for (const one of place) printed += await one.run(`exec 2>&1\n${block}`);
     }
     return printed;
@@ -199,6 +201,7 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
   it("is backed up by the timer's service, which keeps the configured number of files", async () => {
     const { clusterId } = await status();
     await expectRejected(1, "holdfast install --backups", 64, "need a token");
+    await expectRejected(1, "holdfast install --backups /etc", 64, "/etc does not contain a token");
 
     await follow(blocksOf("backup-and-recovery.md", "## Backup", "## Scheduled"));
     await host(1).run(`echo KEEP=2 > /etc/holdfast/backup.local.env

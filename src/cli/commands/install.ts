@@ -35,7 +35,7 @@ export async function install({ options, output }: Invocation<InstallOptions>): 
   checkHost();
   const target = findTarget(options, output);
   const { id } = target.self;
-  const steps = await plan(target, await originOf(options, output), options);
+  const steps = await plan(target, await originOf(options, output), options).catch(rejectUnreadable);
   const descriptions = steps.map(({ text }) => text);
   const unchanged = "This host is up to date; nothing was changed.";
   if (options.dryRun === true) {
@@ -91,6 +91,12 @@ async function plan(target: Target, origin: Origin, options: InstallOptions): Pr
     ...planService(target, { needRestart, needReload: certificates }, health, options),
     ...planBackups(target, options.backups),
   ];
+}
+
+function rejectUnreadable(error: NodeJS.ErrnoException): never {
+  if (error.syscall === undefined) throw error;
+  const remedy = "Check the paths on the command line, and the files that the error names.";
+  throw rejection(`cannot inspect this host: ${error.message}`, remedy, exitCodes.cannotCreate);
 }
 
 async function perform({ text, run }: Step, output: Output): Promise<void> {

@@ -1,5 +1,5 @@
 /** Installs the systemd timer for daily backups, and keeps an installed one in step with the cluster file. */
-import { existsSync, readFileSync, renameSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { isToken } from "../../api/tokens.ts";
 import { formatAddress } from "../../base/host-port.ts";
@@ -41,7 +41,8 @@ export function planBackups(target: Target, requested: string | true | undefined
 }
 
 function planToken(source: string): readonly Step[] {
-  const token = existsSync(source) ? readFileSync(source, "utf8").trim() : "";
+  const token =
+    statSync(source, { throwIfNoEntry: false })?.isFile() === true ? readFileSync(source, "utf8").trim() : "";
   if (!isToken(token))
     throw rejection(
       `${source} does not contain a token`,
