@@ -20,6 +20,11 @@ const sessionRef = {
   pattern: "^[0-9a-f]{16}$",
   description: "Public identifier of the session.",
 } as const satisfies Schema;
+const token = {
+  ...text,
+  description:
+    "Name of the access token that opened the session, as verified by the server. Absent for the initial admin token, anonymous callers and Redis keys.",
+} as const satisfies Schema;
 const strings = { type: "object", additionalProperties: text } as const satisfies Schema;
 const numbers = { type: "object", additionalProperties: integer } as const satisfies Schema;
 const fence = {
@@ -106,7 +111,7 @@ const claimIdentity = { claimId: text, sessionRef } as const;
 const resources = listOf(ref("Resource"));
 
 const delayedBy = {
-  ...shape({ claimId: text, sessionRef, label: text, reason: text }, { owner: text, note: text }),
+  ...shape({ claimId: text, sessionRef, label: text, reason: text }, { token, owner: text, note: text }),
   description: "The ended hold that is delaying the next grant, and the reason it ended.",
 } as const;
 const waitsFor = {
@@ -149,6 +154,7 @@ export const responseSchemas = {
       type: "string",
       description: "Present only if the request identified the session by its ID.",
     },
+    token,
     lockDelayMs: count,
     claims: listOf(ref("Claim")),
     claimCount: count,
@@ -164,6 +170,7 @@ export const responseSchemas = {
       revision,
     },
     {
+      token,
       createdAt: wallTime,
       lostHolds: {
         type: "boolean",
@@ -243,7 +250,7 @@ export const responseSchemas = {
   ),
   Blocker: shape(
     { ...claimIdentity, label: text, metadata: strings },
-    { name: text, owner: text, heldMs: count, metadataOmitted, waitsFor },
+    { token, name: text, owner: text, heldMs: count, metadataOmitted, waitsFor },
   ),
   Wait: shape(
     { waitedMs: count, reason: text, blockedBy: listOf(ref("Blocker")), queueLength: count },
@@ -253,13 +260,15 @@ export const responseSchemas = {
     {
       lock: text,
       state: { type: "string", enum: ["free", "held", "delayed"] },
-      holders: listOf(shape(holder, { owner: text, metadataOmitted, revoke: shape(revoke), waitsFor })),
+      holders: listOf(
+        shape(holder, { token, owner: text, metadataOmitted, revoke: shape(revoke), waitsFor }),
+      ),
       queueLength: count,
       revision,
     },
     {
       mode,
-      queue: listOf(shape({ ...queued, mode }, { owner: text })),
+      queue: listOf(shape({ ...queued, mode }, { token, owner: text })),
       waitedMs,
       availableInMs,
       delayedBy,
@@ -305,13 +314,13 @@ export const responseSchemas = {
       holders: listOf(
         shape(
           { ...holder, permits: count },
-          { slots, owner: text, metadataOmitted, revoke: shape(revoke), waitsFor },
+          { token, slots, owner: text, metadataOmitted, revoke: shape(revoke), waitsFor },
         ),
       ),
       queueLength: count,
       revision,
     },
-    { queue: listOf(shape({ ...queued, permits: count }, { owner: text })), waitedMs },
+    { queue: listOf(shape({ ...queued, permits: count }, { token, owner: text })), waitedMs },
   ),
   Semaphores: page("Semaphore"),
   DeletedSemaphore: shape({ semaphore: text, state: literal("deleted"), revision }),
@@ -470,6 +479,7 @@ export const responseSchemas = {
     {
       reason: { ...text, description: "Why the claim ended." },
       note: { ...text, description: "The operator's reason for ending the claim." },
+      token,
       owner: text,
       fence,
       waitedMs: count,
@@ -492,7 +502,7 @@ export const responseSchemas = {
       label: text,
       ...claimIdentity,
     },
-    { owner: text, fence },
+    { token, owner: text, fence },
   ),
   Noted: shape(
     {
@@ -505,7 +515,7 @@ export const responseSchemas = {
       fence,
       ...claimIdentity,
     },
-    { owner: text },
+    { token, owner: text },
   ),
   Token: shape(
     {

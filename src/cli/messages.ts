@@ -33,6 +33,15 @@ export function age(ms: number | undefined): string | undefined {
   return formatDuration(Math.floor(ms / 1000) * 1000);
 }
 
+/** Names a client by the label that it chose and its verified token: `billing@host [token billing]`. */
+export function formatClient(client: Pick<HolderView, "label" | "sessionRef" | "token">): string {
+  return `${printable(client.label) || client.sessionRef}${tokenSuffix(client)}`;
+}
+
+function tokenSuffix({ token }: Pick<HolderView, "token">): string {
+  return token === undefined ? "" : ` [token ${printable(token)}]`;
+}
+
 /**
  * Formats a blocking claim: `held by billing@host (session 3f9a…) for 25s, which is waiting for db/9 (20s),
  * held by …`. The blocking claim may itself be a waiter rather than a holder.
@@ -43,8 +52,8 @@ function formatBlocker(one: HolderView | BlockerView, glue = ", "): string {
     sessionRef === keysRef
       ? `a Redis client (${printable(formatMetadataCell(metadata)).slice(0, 80)})`
       : label === ""
-        ? `session ${sessionRef}`
-        : `${printable(label)} (session ${sessionRef})`;
+        ? `session ${sessionRef}${tokenSuffix(one)}`
+        : `${formatClient(one)} (session ${sessionRef})`;
   const position = heldMs === undefined ? `behind ${who}` : `held by ${who} for ${age(heldMs)}`;
   if (waitsFor === undefined) return heldMs === undefined ? `${position}, which is also waiting` : position;
   const { lock, semaphore = "", waitedMs, blockedBy, availableInMs } = waitsFor;
@@ -89,17 +98,17 @@ const cleanEndReasons: ReadonlySet<string> = new Set(["released", "session-close
 export function formatAtLeast({ availableInMs, delayedBy }: Delay): string | undefined {
   if (availableInMs === undefined || delayedBy === undefined || !cleanEndReasons.has(delayedBy.reason))
     return undefined;
-  const { label, sessionRef } = delayedBy;
-  return `unavailable for another ${age(availableInMs)} (--at-least of ${printable(label) || sessionRef})`;
+  return `unavailable for another ${age(availableInMs)} (--at-least of ${formatClient(delayedBy)})`;
 }
 
 /**
  * Formats the previous holder of an unavailable lock and why that hold ended:
  * `billing@host (session-expired)`.
  */
-export function formatEndedHolder({ label, sessionRef, reason, note }: EndedHolderView): string {
+export function formatEndedHolder(holder: EndedHolderView): string {
+  const { reason, note } = holder;
   const why = note === undefined ? reason : `${reason}: ${printable(note)}`;
-  return `${printable(label) || sessionRef} (${why})`;
+  return `${formatClient(holder)} (${why})`;
 }
 
 /**
@@ -186,10 +195,9 @@ export function formatLeaseLoss(over: LeaseOver): string {
 
 /** Formats a change: `2026-11-23T09:55:53.780Z deploy/prod: held by ann after 3.4s`. */
 export function formatChangeLine(change: FeedEventView): string {
-  const { at, resources, label, sessionRef } = change;
+  const { at, resources } = change;
   const names = resources.map((one) => ("lock" in one ? one.lock : one.semaphore)).join(" + ");
-  const who = label === "" ? sessionRef : label;
-  return printable(`${at} ${names}: ${describeChange(change, who)}`);
+  return printable(`${at} ${names}: ${describeChange(change, formatClient(change))}`);
 }
 
 function describeChange(change: FeedEventView, who: string): string {

@@ -16,6 +16,7 @@ import {
   age,
   formatAtLeast,
   formatChangeLine,
+  formatClient,
   formatEndedHolder,
   formatLockState,
   formatMetadataCell,
@@ -94,10 +95,12 @@ async function lastChanges(
 /** Formats the tables of holders and waiters. */
 function claimants({ holders, queue = [], queueLength }: LockView | SemaphoreView): readonly string[] {
   const isNumbered = holders.some((one) => "slots" in one);
+  const hasTokens = [...holders, ...queue].some(({ token }) => token !== undefined);
   const held = holders.map((one) => ({
     claim: one.claimId,
     session: one.sessionRef,
     label: one.label,
+    ...(hasTokens && { token: one.token }),
     ...("permits" in one ? { permits: one.permits } : {}),
     ...(isNumbered && "permits" in one ? { slots: one.slots?.join(",") } : {}),
     fence: one.fence,
@@ -109,12 +112,13 @@ function claimants({ holders, queue = [], queueLength }: LockView | SemaphoreVie
     claim: one.claimId,
     session: one.sessionRef,
     label: one.label,
+    ...(hasTokens && { token: one.token }),
     ...("permits" in one ? { permits: one.permits } : { mode: one.mode }),
     for: age(one.waitedMs),
   }));
   const rest = queueLength - queue.length;
-  const revocations = holders.flatMap(({ label, sessionRef, revoke }) => {
-    const who = label === "" ? sessionRef : label;
+  const revocations = holders.flatMap(({ revoke, ...holder }) => {
+    const who = formatClient(holder);
     return revoke === undefined ? [] : [`  revoking from ${who} in ${age(revoke.leftMs)}: ${revoke.reason}`];
   });
   return [
@@ -150,6 +154,7 @@ export function listLocks(invocation: Online<ListOptions>): Promise<void> {
       fence: holder?.fence,
       waiting: queueLength,
       ...(invocation.options.state === "free" && { note: one.note }),
+      token: holder?.token,
     };
   };
   return listAll(invocation, "/v1/locks", row);

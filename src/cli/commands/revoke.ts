@@ -10,7 +10,7 @@ import { mustSucceed } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { connect, type HttpClient } from "../http-client.ts";
-import { age } from "../messages.ts";
+import { age, formatClient } from "../messages.ts";
 import { claimIdOf, lockNameOf } from "../operands.ts";
 import { lockPath, semaphorePath } from "./resources.ts";
 
@@ -36,7 +36,7 @@ export async function revoke({ operands, options, output }: Online<RevokeOptions
     }),
   );
   const { revoke: left } = response.body;
-  const who = printable(holder.label) || holder.sessionRef;
+  const who = formatClient(holder);
   const when = left === undefined ? "" : ` in ${age(left.leftMs)}`;
   const availability =
     left !== undefined
@@ -66,7 +66,7 @@ function selectHolder(name: string, holders: readonly Holder[], claimId: string 
       ? `lock "${printable(name)}" is not held${claimId === undefined ? "" : ` by claim ${claimId}`}`
       : `"${printable(name)}" has ${holders.length} holders: choose one with --claim\n${holders
           .slice(0, 10)
-          .map((one) => `  --claim ${one.claimId}  ${printable(one.label) || one.sessionRef}`)
+          .map((one) => `  --claim ${one.claimId}  ${formatClient(one)}`)
           .join("\n")}`;
   throw new CliError({
     exitCode: first === undefined ? exitCodes.failed : exitCodes.usage,

@@ -39,6 +39,7 @@ export function list(invocation: Online<ListOptions>): Promise<void> {
     ttl: age(session.ttlMs),
     "expires in": age(session.expiresInMs),
     created: session.createdAt,
+    token: session.token,
   }));
 }
 
@@ -51,6 +52,7 @@ export async function show({ operands, options, output }: Online): Promise<void>
   const fields = {
     ref: sessionRef,
     label: label === "" ? undefined : label,
+    token: response.body.token,
     ttl: age(ttlMs),
     "expires in": age(expiresInMs),
     "lock-delay": age(lockDelayMs),

@@ -211,9 +211,9 @@ async function listPages<Item>(
 
 function contended(kind: "lock" | "semaphore", name: string, one: LockView | SemaphoreView) {
   const { holders, queueLength: waiting } = one;
-  const { label: holder, sessionRef, heldMs } = holders[0] ?? {};
+  const { label: holder, token, sessionRef, heldMs } = holders[0] ?? {};
   const availableInMs = "lock" in one ? one.availableInMs : undefined;
-  return { name, kind, waiting, holders: holders.length, holder, sessionRef, heldMs, availableInMs };
+  return { name, kind, waiting, holders: holders.length, holder, token, sessionRef, heldMs, availableInMs };
 }
 
 /** The values of one `GET /metrics` response. Unparsable lines are skipped; never throws. */

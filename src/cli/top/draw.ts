@@ -94,6 +94,7 @@ function contended(
   const part = why === undefined ? "" : ` (scanned ${scanned} of ${all}: ${printable(why)})`;
   const none = why === undefined ? "no holders or waiters" : "nothing to show";
   const title = cut(`${items.length === 0 ? none : "most contended"}${part}`, width);
+  const hasTokens = items.some(({ token }) => token !== undefined);
   const rows = items.slice(0, rowsMax).map((item) => {
     const { name, kind, waiting, holders, sessionRef: session, heldMs, availableInMs } = item;
     const holder = availableInMs === undefined ? item.holder : `delayed, available in ${age(availableInMs)}`;
@@ -103,6 +104,7 @@ function contended(
       waiting,
       for: age(heldMs),
       holder,
+      ...(hasTokens && { token: item.token }),
       kind,
       holders,
       session,

@@ -20,6 +20,7 @@ export interface Change {
   readonly claimId: string;
   readonly sessionRef: string;
   readonly label: string;
+  readonly realm: string | undefined;
   readonly owner: string | undefined;
   readonly asked: readonly ResourceRequest[];
   /** For a claim on a single semaphore, the number of permits after this change. */
@@ -177,6 +178,7 @@ function copyOf(change: ClaimChange, revision: number, wallMs: number): Change {
     claimId: id,
     sessionRef: session.ref,
     label: session.label,
+    realm: session.realm,
     owner: terms.owner,
     asked: noted === undefined ? asked : asked.filter(({ name }) => name === noted.name),
     permits: resources.length === 1 && first?.mode === "permits" ? first.kept : undefined,

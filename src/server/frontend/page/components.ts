@@ -88,11 +88,23 @@ export function nameLink(kind: "lock" | "semaphore", name: string): Tree {
   return part("a", { href: hashOf({ kind, name }), class: "name" }, untrustedText(name));
 }
 
-/** Renders a link to a session. Shows the human-readable label, and the ref for use in commands. */
-export function sessionLink({ label, sessionRef }: Pick<BlockerView, "sessionRef" | "label">): Child {
+/** Renders a link to a session. Shows the label, the verified token, and the ref for use in commands. */
+export function sessionLink(client: Pick<BlockerView, "sessionRef" | "label" | "token">): Child {
+  const { label, sessionRef } = client;
   const attributes = { href: hashOf({ kind: "session", ref: sessionRef }), class: "who" };
-  if (label === "") return part("a", attributes, `session ${sessionRef}`);
-  return [part("a", attributes, untrustedText(label)), " ", part("span", { class: "ref" }, sessionRef)];
+  if (label === "") return [part("a", attributes, `session ${sessionRef}`), tokenBadge(client)];
+  return [
+    part("a", attributes, untrustedText(label)),
+    tokenBadge(client),
+    " ",
+    part("span", { class: "ref" }, sessionRef),
+  ];
+}
+
+/** Renders the token in a style that no label can imitate. */
+export function tokenBadge({ token }: Pick<BlockerView, "token">): Child {
+  const attributes = { class: "token", title: "Access token, verified by the server" };
+  return token === undefined ? undefined : [" ", part("span", attributes, "token ", untrustedText(token))];
 }
 
 /** Renders the heading of a detail page. The script focuses it after navigation. */

@@ -18,6 +18,7 @@ import {
   sessionLink,
   stateOf,
   table,
+  tokenBadge,
   under,
 } from "./components.ts";
 import { counted, duration, number, untrustedText } from "./format.ts";
@@ -181,7 +182,7 @@ function formatPermits({ permits, slots }: PermitHolderView): string {
 }
 
 /** Renders one step of the wait chain: a holder or an earlier waiter, and what blocks it. */
-function holderItem(one: Pick<BlockerView, "sessionRef" | "label" | "heldMs" | "waitsFor">): Tree {
+function holderItem(one: Pick<BlockerView, "sessionRef" | "label" | "token" | "heldMs" | "waitsFor">): Tree {
   const { heldMs, waitsFor } = one;
   if (waitsFor === undefined)
     return part(
@@ -221,6 +222,7 @@ export function sessionPage(session: SessionView, hasLeader: boolean): Child {
       "p",
       { class: "state" },
       `Session ${sessionRef}, created ${createdAt}. Lease left: ${leaseOf(session, hasLeader).join(" ")}.`,
+      tokenBadge(session),
     ),
     part("p", {}, metadataOf(metadata)),
     table(

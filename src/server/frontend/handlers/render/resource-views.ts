@@ -12,6 +12,7 @@ import {
   ownerView,
   revokeView,
   slotsView,
+  tokenView,
   waitsForView,
   wallTime,
 } from "./views.ts";
@@ -122,6 +123,7 @@ function holderView(claim: Claim, view: View, budget: ResponseBudget): HolderVie
     sessionRef,
     ...ownerView(owner),
     label,
+    ...tokenView(claim.session.realm),
     fence: claim.grant?.fence ?? 0,
     heldMs: Math.max(0, clusterTimeMs - (claim.grant?.at ?? clusterTimeMs)),
     metadata: fitsBudget ? holdMetadataView(sessionRef, metadata) : {},
@@ -139,13 +141,14 @@ function waited({ queue }: Resource, clusterTimeMs: number): { readonly waitedMs
 function queuedView(
   claim: Claim,
   clusterTimeMs: number,
-): { claimId: string; sessionRef: string; owner?: string; waitedMs: number; label: string } {
+): { claimId: string; sessionRef: string; owner?: string; waitedMs: number; label: string; token?: string } {
   return {
     claimId: claim.id,
     sessionRef: claim.session.ref,
     ...ownerView(claim.terms.owner),
     waitedMs: Math.max(0, clusterTimeMs - claim.enqueuedAt),
     label: claim.session.label,
+    ...tokenView(claim.session.realm),
   };
 }
 

@@ -33,6 +33,7 @@ import {
   type Lock,
   ownDeadline,
   type Session,
+  tokenNameIn,
 } from "../../../../core/locks/records.ts";
 import { claimRejectionOf } from "../../../../core/locks/resources.ts";
 import { marginMs } from "../../../../core/locks/settings.ts";
@@ -63,6 +64,11 @@ export function holdMetadataView(sessionRef: string, metadata: Metadata): WireMe
 
 export function wallTime(wallMs: number): string {
   return new Date(wallMs).toISOString();
+}
+
+/** Names the token that opened a session. Unlike the label, a client cannot choose it. */
+export function tokenView(realm: string | undefined): { readonly token: string } | undefined {
+  return realm === undefined ? undefined : { token: tokenNameIn(realm) };
 }
 
 // ---- sessions ---------------------------------------------------------------------------------------------
@@ -109,6 +115,7 @@ export function sessionView(session: Session, view: View, revision: number): Ses
     expiresInMs: Math.max(0, session.expiresAt - view.clusterTimeMs),
     ...(session.lockDelayMs === undefined ? undefined : { lockDelayMs: session.lockDelayMs }),
     label: session.label,
+    ...tokenView(session.realm),
     metadata: metadataView(session.metadata),
     createdAt: wallTime(session.createdWallMs),
     clusterTimeMs: view.clusterTimeMs,
@@ -134,7 +141,11 @@ export function sessionClaims(
 export function endedSessionView(session: Session): EndedSessionView | undefined {
   if (session.end === undefined) return undefined;
   const { reason, wallMs, revision, note, lost } = session.end;
-  const fields = { ...(note === "" ? undefined : { note }), ...(lost && { lostHolds: true }) };
+  const fields = {
+    ...tokenView(session.realm),
+    ...(note === "" ? undefined : { note }),
+    ...(lost && { lostHolds: true }),
+  };
   const createdAt = wallTime(session.createdWallMs);
   const endedAt = wallTime(wallMs);
   return { sessionRef: session.ref, state: "ended", reason, ...fields, createdAt, endedAt, revision };
@@ -397,7 +408,15 @@ function endedHolderView({ id, session, terms }: Claim, reason: string): EndedHo
   const { ref: sessionRef, label } = session;
   const note = endedSessionView(session)?.note;
   const noteField = note === undefined ? undefined : { note };
-  return { claimId: id, sessionRef, ...ownerView(terms.owner), label, reason, ...noteField };
+  return {
+    claimId: id,
+    sessionRef,
+    ...ownerView(terms.owner),
+    label,
+    ...tokenView(session.realm),
+    reason,
+    ...noteField,
+  };
 }
 
 /**
@@ -416,17 +435,19 @@ function blockerView(blocker: Blocker, view: View, budget: ResponseBudget, wante
   const claim = blocker.metadata.length > 0 ? undefined : state.claims.get(claimId);
   const metadata = claim?.session.ref === sessionRef ? claim.terms.metadata : blocker.metadata;
   const fitsBudget = budget.take(label, metadata);
+  const session = state.sessionsByRef.get(sessionRef);
   return {
     claimId,
     sessionRef,
     label,
+    ...tokenView(session?.realm),
     ...ownerView(owner),
     ...(heldAt === undefined ? undefined : { heldMs: Math.max(0, clusterTimeMs - heldAt) }),
     metadata: fitsBudget ? holdMetadataView(sessionRef, metadata) : {},
     ...(fitsBudget ? undefined : { metadataOmitted: true }),
     ...(name !== undefined && { name }),
     // In a wait-for cycle each claim waits for the next one, so `waitsFor` would be redundant.
-    ...(blocker.name === undefined && waitsForView(state.sessionsByRef.get(sessionRef), owner, view, budget)),
+    ...(blocker.name === undefined && waitsForView(session, owner, view, budget)),
   };
 }
 

@@ -2,7 +2,7 @@
 import type { ChangeView, NotedView, RevokedView } from "../../../../api/types.ts";
 import type { ResourceRequest } from "../../../../core/locks/commands.ts";
 import type { Change } from "../../../node/change-feed.ts";
-import { ownerView, wallTime } from "../render/views.ts";
+import { ownerView, tokenView, wallTime } from "../render/views.ts";
 
 const cacheCharactersMax = 4_000_000;
 
@@ -34,6 +34,7 @@ function changeView(change: Change, shown: Change["asked"]): ChangeView | Revoke
   const holder = {
     resources: shown.map((one) => resourceView(one, change)),
     label,
+    ...tokenView(change.realm),
     ...ownerView(owner),
     ...(fence === undefined ? undefined : { fence }),
   };
@@ -42,7 +43,14 @@ function changeView(change: Change, shown: Change["asked"]): ChangeView | Revoke
     const resources = shown.flatMap((one) =>
       one.kind === "lock" ? [{ lock: one.name, mode: one.mode }] : [],
     );
-    const writer = { label, ...ownerView(owner), fence: fence ?? 0, claimId, sessionRef };
+    const writer = {
+      label,
+      ...tokenView(change.realm),
+      ...ownerView(owner),
+      fence: fence ?? 0,
+      claimId,
+      sessionRef,
+    };
     return { revision, at, state: "noted", resources, note: change.noted, ...writer };
   }
   if (leftMs !== undefined) {
