@@ -517,6 +517,60 @@ export const responseSchemas = {
     },
     { token, owner: text },
   ),
+  History: shape(
+    {
+      node: { ...text, description: "The node whose journal was read." },
+      revision,
+      at: { ...wallTime, description: "The node's time when it began to read." },
+      items: listOf(ref("FinishedClaim")),
+      omitted: {
+        ...count,
+        description: "Number of short, uneventful claims on the requested names that were not recorded.",
+      },
+      gaps: { ...listOf(ref("HistoryGap")), description: "Periods from which this page may lack claims." },
+    },
+    {
+      mayOmitMore: {
+        type: "boolean",
+        description: "Too many names were busy to count each, so `omitted` is a lower bound.",
+      },
+      cursor: {
+        ...text,
+        description: "Cursor for the next page, valid on any node. Even an empty page may have one.",
+      },
+    },
+  ),
+  FinishedClaim: shape(
+    {
+      resources: listOf({ oneOf: [shape({ lock: text, mode }), shape({ semaphore: text, permits: count })] }),
+      label: text,
+      requestedAt: wallTime,
+      waitedMs: count,
+      endedAt: wallTime,
+      reason: { ...text, description: "Why the claim ended." },
+      ...claimIdentity,
+      revision,
+    },
+    {
+      token,
+      fence,
+      heldSince: wallTime,
+      heldMs: count,
+      exitCode: { ...count, description: "The exit code that the holder reported with its release." },
+    },
+  ),
+  HistoryGap: shape(
+    {
+      reason: {
+        ...text,
+        description: "`snapshot`, `write-error`, `overload`, `damaged`, `rotated` or `rotated-short`.",
+      },
+      to: wallTime,
+      afterRevision: count,
+      throughRevision: count,
+    },
+    { from: { ...wallTime, description: "Absent if the gap reaches back to the beginning." } },
+  ),
   Token: shape(
     {
       name: text,

@@ -19,6 +19,7 @@ import {
   claimBody,
   closeSessionBody,
   clusterQuery,
+  historyQuery,
   keepAliveBody,
   killSessionBody,
   lockListQuery,
@@ -31,6 +32,7 @@ import {
   openSessionBody,
   pollQuery,
   readQuery,
+  releaseBody,
   removeMemberBody,
   removeNotesBody,
   reserveNoteBody,
@@ -166,6 +168,13 @@ export const routes = {
     query: changesQuery,
     summary: "Watch for changes to locks and semaphores (served by any node)",
   },
+  "get-history": {
+    method: "GET",
+    needs: "read",
+    path: "/v1/history",
+    query: historyQuery,
+    summary: "List finished claims, newest first (served by any node)",
+  },
   "acquire-semaphore": {
     method: "POST",
     needs: "acquire",
@@ -225,7 +234,7 @@ export const routes = {
     needs: "acquire",
     path: "/v1/claims/{id}",
     query: noQuery,
-    body: sessionBody,
+    body: releaseBody,
     summary: "Release or cancel a claim",
   },
   "shrink-claim": {

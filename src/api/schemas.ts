@@ -90,6 +90,16 @@ export const keepAliveBody = object({
 
 export const sessionBody = object({ sessionId: presentedSessionId });
 
+export const releaseBody = object({
+  sessionId: presentedSessionId,
+  exitCode: {
+    type: "integer",
+    minimum: 0,
+    maximum: 255,
+    description: "Exit code of the command that ran under the hold, for the history.",
+  },
+});
+
 export const closeSessionBody = object({
   sessionId: presentedSessionId,
   createdAt: {
@@ -536,6 +546,28 @@ export const changesQuery = object({
   },
 });
 
+function timestamp(description: string) {
+  const pattern = "^\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d(:\\d\\d(\\.\\d{1,9})?)?(Z|[+-]\\d\\d:\\d\\d)$";
+  return { type: "string", pattern, description } as const;
+}
+
+export const historyQuery = object({
+  name: { type: "string", minLength: 1, maxLength: 512, description: "Name of one lock or semaphore." },
+  prefix: { type: "string", maxLength: 512, description: "Name prefix." },
+  since: timestamp("Matches claims that ended at or after this time, such as 2027-01-31T02:00:00Z."),
+  until: timestamp("Matches claims that were requested at or before this time."),
+  at: timestamp("Matches claims that were waiting or held at this time."),
+  token: { type: "string", minLength: 1, maxLength: 256, description: "Name of the claim's access token." },
+  fence: { type: "string", pattern: "^[0-9]{1,16}$", description: "Fencing token of the hold." },
+  latest: {
+    type: "string",
+    enum: ["true", "false"],
+    description: "Lists only the newest claim of each name on a page.",
+  },
+  cursor: { ...page.cursor, pattern: "^[0-9]{1,15}\\.[0-9]{1,10}$" },
+  limit: page.limit,
+});
+
 export const clusterQuery = object({
   afterTerm: {
     type: "string",
@@ -583,6 +615,7 @@ export const anyQuery: Schema = { type: "object" };
 export type OpenSessionBody = Value<typeof openSessionBody>;
 export type KeepAliveBody = Value<typeof keepAliveBody>;
 export type SessionBody = Value<typeof sessionBody>;
+export type ReleaseBody = Value<typeof releaseBody>;
 export type CloseSessionBody = Value<typeof closeSessionBody>;
 export type RevokeBody = Value<typeof revokeBody>;
 export type KillSessionBody = Value<typeof killSessionBody>;
@@ -608,4 +641,5 @@ export type TransferLeadershipBody = Value<typeof transferLeadershipBody>;
 export type MembersBody = Value<typeof membersBody>;
 export type RemoveMemberBody = Value<typeof removeMemberBody>;
 export type ChangesQuery = Value<typeof changesQuery>;
+export type HistoryRequest = Value<typeof historyQuery>;
 export type RequestFrame = Value<typeof requestFrame>;

@@ -74,6 +74,10 @@ export type NotedView = ResponseOf<"Noted">;
 /** Any event in a `GET /v1/changes` response. */
 export type FeedEventView = ChangeView | RevokedView | NotedView;
 export type ChangesView = ResponseOf<"Changes">;
+export type HistoryView = ResponseOf<"History">;
+/** A finished claim, as reported by `GET /v1/history`. */
+export type HistoryClaimView = ResponseOf<"FinishedClaim">;
+export type HistoryGapView = ResponseOf<"HistoryGap">;
 export type CheckView = ResponseOf<"CheckResult">;
 
 export type ClusterView = ResponseOf<"Cluster">;

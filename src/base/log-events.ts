@@ -48,6 +48,8 @@ export const logEvents = {
   "fetch-done": "A snapshot transfer completed.",
   "fetch-dropped": "A snapshot transfer failed and will be retried.",
   install: "A snapshot from another member was installed.",
+  "history-error":
+    "The history could not be read or written. Locking is unaffected. Logged at most once a minute.",
 
   late: "The process stalled because of garbage collection (`gc`), CPU-bound work (`cpu`), or an overloaded or paused host (`not-run`).",
   "slow-disk": "An fsync took longer than half an election timeout.",

@@ -38,6 +38,8 @@ import type { AuditEntry, HttpServer, HttpServerOptions } from "./frontend/handl
 import type { createHttpServer } from "./frontend/http/server.ts";
 import type { AccessOptions } from "./frontend/listener/authenticate.ts";
 import type { RedisServer } from "./frontend/redis/server.ts";
+import { type NodeHistory, openHistory } from "./history/node-history.ts";
+import { appliedChangesOf } from "./history/records.ts";
 import { checkNotLoopback } from "./loopback-check.ts";
 import type { createMetrics, Gauges, Metrics } from "./metrics/metrics.ts";
 import { OldestClaims } from "./metrics/oldest-claims.ts";
@@ -172,6 +174,7 @@ class RunningServer implements Server {
   #transport: TcpTransport | undefined;
   #http: HttpServer | undefined;
   #driver: NodeDriver | undefined;
+  #history: NodeHistory | undefined;
   readonly #metrics: Metrics;
   #ticker: NodeJS.Timeout | undefined;
   readonly #certificates: CertificateReloader | undefined;
@@ -216,6 +219,10 @@ class RunningServer implements Server {
       httpAddress: formatAddress(present(this.#http, "the HTTP server")),
       peerAddress: formatAddress(present(this.#transport, "the transport")),
     };
+  }
+
+  get #isStopped(): boolean {
+    return this.#isFailed || this.#closing !== undefined;
   }
 
   /** The TLS settings for both ports. */
@@ -307,6 +314,7 @@ class RunningServer implements Server {
       clusterName: config.clusterName,
       noteBytesMax,
       node: () => this.#driver,
+      history: () => this.#history?.journal,
       starting: () => this.#waitingFor,
       isStopping: () => this.#closing !== undefined,
       metrics: this.#metrics,
@@ -352,13 +360,17 @@ class RunningServer implements Server {
    * clients only to report that it is starting.
    */
   async #openThenDrive(directory: NewDirectory | FoundedDirectory): Promise<void> {
-    const { dataPath } = this.#options;
+    const { dataPath, config, log } = this.#options;
     try {
       const founded = directory.kind === "founded" ? directory : await this.#enterCluster(directory);
       this.#waitingFor = "its snapshot is loading";
       const opened = await this.#loader.load(founded);
       if (opened.kind === "closed" || this.#isFailed) return;
       if (opened.kind === "failed") return this.#fail(opened.failure);
+      const { clusterId } = opened;
+      const history = await openHistory({ dataPath, clusterId, bytesMax: config.node.historyBytes, log });
+      if (this.#isStopped) return;
+      this.#history = history;
       this.#drive(opened);
       if (directory.kind === "new") this.#transport?.enterCluster(founded.identity);
     } catch (error) {
@@ -406,6 +418,8 @@ class RunningServer implements Server {
       },
       gcMs: () => this.#metrics.gcMs,
     });
+    const history = this.#history;
+    history?.start(start.state);
     const driver = createNode({
       name: id,
       raft: {
@@ -430,7 +444,7 @@ class RunningServer implements Server {
         });
       }),
       snapshotFiles: files,
-      snapshotMaker: maker,
+      snapshotMaker: history?.flushingBefore(maker) ?? maker,
       start,
       tickMs,
       clusterId,
@@ -459,12 +473,17 @@ class RunningServer implements Server {
         },
         applied: (entry, outcome, changes, state) => {
           this.#metrics.noteApplied(entry, outcome, changes, state);
+          history?.journal.noteApplied(appliedChangesOf(outcome, changes, state));
           // Only the leader logs the effects of entries, and only for its own term. This avoids duplicates,
           // because all members apply the same entries.
           if (entry.term === driver.term && driver.notLeading() === undefined)
             eventLog.noteApplied(entry.index, outcome, changes);
         },
-        installed: () => this.#metrics.noteInstalled(countSessions(driver.staleView().state)),
+        installed: () => {
+          const { state } = driver.staleView();
+          this.#metrics.noteInstalled(countSessions(state));
+          history?.journal.noteSnapshot(state);
+        },
         guard: (input) => this.#guard(input),
         reconfigured: (committed, newest) => this.#reconfigured(committed, newest),
         removed: () => {
@@ -604,7 +623,7 @@ class RunningServer implements Server {
   }
 
   #fail({ exitCode, text }: ServerFailure): void {
-    if (this.#isFailed || this.#closing !== undefined) return;
+    if (this.#isStopped) return;
     this.#isFailed = true;
     this.#driver?.stop();
     clearInterval(this.#ticker);
@@ -628,6 +647,7 @@ class RunningServer implements Server {
     clearInterval(this.#ticker);
     this.#driver?.stop();
     await this.#transport?.close();
+    await this.#history?.close();
     await this.#loader.close();
     this.#metrics.close();
   }

@@ -316,6 +316,7 @@ describe("rendering in `holdfast top`", () => {
     holder: evil,
     sessionRef: "0011",
     heldMs: 1_000,
+    token: undefined,
     availableInMs: undefined,
   };
   const picture: TopSample = {

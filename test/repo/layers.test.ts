@@ -109,6 +109,18 @@ const layers: Readonly<Record<string, Layer>> = {
     ],
     packages: [],
   },
+  "server/history": {
+    pure: false,
+    imports: [
+      "base",
+      "core/locks/commands.ts",
+      "core/locks/outcomes.ts",
+      "core/locks/records.ts",
+      "server/node/rate-limit.ts",
+      "server/node/snapshot-maker.ts",
+    ],
+    packages: ["node:"],
+  },
   "server/metrics": {
     pure: false,
     imports: [
@@ -135,6 +147,8 @@ const layers: Readonly<Record<string, Layer>> = {
       "api",
       "server/certs/folder.ts",
       "server/frontend/listener",
+      "server/history/contract.ts",
+      "server/history/records.ts",
       "server/node/change-feed.ts",
       "server/node/contract.ts",
       "core/locks/commands.ts",
@@ -340,6 +354,7 @@ const layers: Readonly<Record<string, Layer>> = {
       "server/storage",
       "server/transport",
       "server/node",
+      "server/history",
       "server/metrics",
       "server/frontend/listener/authenticate.ts",
       "server/frontend/handlers/contract.ts",

@@ -6,7 +6,7 @@
 import { unreachable } from "../../base/assert.ts";
 import { printable } from "../../base/printable.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
-import { type ClientSession, endClaim, recordJob } from "../../clients/typescript/cli-claims.ts";
+import { type ClientSession, endRun, recordJob } from "../../clients/typescript/cli-claims.ts";
 import { sleep } from "../../clients/typescript/cli-requests.ts";
 import { type HeldClaim, outlivesCommand } from "../claims.ts";
 import { exitCodes } from "../exit-codes.ts";
@@ -136,9 +136,8 @@ async function endHold(ending: Ending, exitCode: number, wasHeld: boolean): Prom
 async function release(ending: Ending, exitCode: number, wasHeld: boolean): Promise<number> {
   const { client, report, hold, session, cause, stopped } = ending;
   const { name, claimId } = hold;
-  const outcome = await retryUntilDecided(session, stopped, ({ timeoutMs, signal }) =>
-    endClaim(client.request, session.id, claimId, timeoutMs, signal),
-  );
+  const run = { sessionId: session.id, claimId, exitCode: childExitCode(ending.child) };
+  const outcome = await retryUntilDecided(session, stopped, (limits) => endRun(client.request, run, limits));
   if (outcome.kind === "undecided") {
     if (!wasHeld) return reportUnprotected(ending, outcome.detail);
     const text = `could not release ${name}; it expires within ${age(outcome.leftMs)}: ${outcome.detail}`;

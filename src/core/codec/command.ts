@@ -118,7 +118,7 @@ const commands = new Kinds<UnstampedCommand>(
       ...terms,
       ...laterTerms,
     },
-    release: claimFields,
+    release: { ...claimFields, exitCode: added(count) },
     cancel: { claimId: id, fence: maybe(count) },
     "kill-session": killFields,
     shrink: { ...claimFields, permits: atLeastOne },

@@ -301,7 +301,8 @@ export function release(state: LockState, command: ReleaseCommand, touched: Touc
   if (claim.state === "ended") return isLost(claim) ? lostOutcome(claim) : { kind: "released", claim };
   const reason = claim.state === "held" ? "released" : "cancelled";
   endClaim(state, claim, { reason, at: state.now }, touched);
-  return { kind: "released", claim };
+  const { exitCode } = command;
+  return exitCode === undefined ? { kind: "released", claim } : { kind: "released", claim, exitCode };
 }
 
 /** Returns the session's live claim, or the outcome that rejects the command. */

@@ -230,6 +230,11 @@ export interface ReleaseCommand {
   readonly kind: "release";
   readonly sessionId: string;
   readonly claimId: string;
+  /**
+   * Exit code of the command that ran under the hold. It is not stored in the state, only in each node's
+   * history. Undefined before `exitCodeVersion`.
+   */
+  readonly exitCode?: number | undefined;
 }
 
 /** Releases some of a held claim's permits. */

@@ -26,8 +26,8 @@ export type Outcome =
   | { readonly kind: "claim-ended"; readonly claim: Claim }
   /** The claim was held, and the hold ended without the client releasing it. */
   | { readonly kind: "claim-lost"; readonly claim: Claim; readonly reason: ClaimEndReason }
-  /** The claim has ended, either through this release or earlier. */
-  | { readonly kind: "released"; readonly claim: Claim }
+  /** The claim has ended, either through this release or earlier. Only the former passes on `exitCode`. */
+  | { readonly kind: "released"; readonly claim: Claim; readonly exitCode?: number }
   /** No claim has this ID, or the claim has been forgotten. */
   | { readonly kind: "claim-unknown" }
   /** The owner already holds this lock in a mode that covers the requested one. */

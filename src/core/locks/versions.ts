@@ -61,3 +61,6 @@ export const onceVersion = 9;
 
 /** First version in which a progress note that equals a job's key does not mark that job as done. */
 export const progressNotesVersion = 10;
+
+/** First version in which a release can carry an exit code. */
+export const exitCodeVersion = 10;

@@ -50,6 +50,9 @@ function checkTiming({ timing }: ClusterConfig, report: Report): void {
   );
 }
 
+/** A smaller journal would have no room beside its manifest. */
+const historyBytesMin = 131_072;
+
 function checkLimits({ settings, node }: ClusterConfig, report: Report): void {
   const pairs = [
     ...settingOrder.map(
@@ -62,6 +65,9 @@ function checkLimits({ settings, node }: ClusterConfig, report: Report): void {
     const what = `must not exceed ${high} (${highValue}), got ${lowValue}`;
     report([low, high], what, `lower ${low} or raise ${high}`);
   }
+  if (node.historyBytes === 0 || node.historyBytes >= historyBytesMin) return;
+  const what = `must be at least ${historyBytesMin}, got ${node.historyBytes}`;
+  report(["node.historyBytes"], what, "raise it, or use 0 to disable history");
 }
 
 function checkMembers({ members, listen }: ClusterConfig, report: Report): void {

@@ -112,6 +112,11 @@ export const fields: readonly Field[] = [
         17_179_869_184,
         "Log growth since the last snapshot that triggers a new snapshot. Capped at a quarter of logBytes.",
       ],
+      historyBytes: [
+        0,
+        4_294_967_296,
+        "Disk space for the history of finished claims: at least 131072, or 0 to disable history.",
+      ],
     },
     defaultNode,
   ),

@@ -67,6 +67,7 @@ export interface NodeConfig {
   readonly redirectedClients: number;
   readonly logBytes: number;
   readonly snapshotEveryBytes: number;
+  readonly historyBytes: number;
 }
 
 export const defaultTiming: TimingConfig = {
@@ -83,6 +84,7 @@ export const defaultNode: NodeConfig = {
   redirectedClients: 250,
   logBytes: 1_073_741_824,
   snapshotEveryBytes: 33_554_432,
+  historyBytes: 268_435_456,
 };
 
 /** Returns the role of callers without a token. */

@@ -28,16 +28,17 @@ type Named<Paths, Name extends string> = Paths extends string ? `${Name}${Paths}
 type Direction = "given" | "taken" | "either";
 type Reversed = { readonly given: "taken"; readonly taken: "given"; readonly either: "either" };
 
-type Lost<Old, New, W extends Direction, At extends string> =
-  IsSame<Old, New> extends true
+type Lost<Old, New, W extends Direction, At extends string> = true extends IsSame<Old, New> | IsRepeated<At>
+  ? never
+  : // An application never constructs a client itself; it can only pass in one that the library created.
+    [W, New] extends ["taken", Holdfast]
     ? never
-    : // An application never constructs a client itself; it can only pass in one that the library created.
-      [W, New] extends ["taken", Holdfast]
-      ? never
-      :
-          | (Fits<Exclude<Old, object>, Exclude<New, object>, W> extends true ? never : At)
-          | LostObject<Extract<Old, object>, Extract<New, object>, W, At>;
+    :
+        | (Fits<Exclude<Old, object>, Exclude<New, object>, W> extends true ? never : At)
+        | LostObject<Extract<Old, object>, Extract<New, object>, W, At>;
 
+/** A wait chain is a recursive type. Comparing its first link covers all of them. */
+type IsRepeated<At> = At extends `${string}.waitsFor.${string}.waitsFor` ? true : false;
 type IsSame<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
 type IsWithin<A, B> = [A] extends [B] ? true : false;
 type Fits<Old, New, W extends Direction> = true extends

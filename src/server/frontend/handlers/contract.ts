@@ -1,5 +1,6 @@
 /** Options and interface of the HTTP server. The server accesses the node only through `node/contract.ts`. */
 import type { Caller } from "../../../api/access.ts";
+import type { HistoryReader } from "../../history/contract.ts";
 import type { HoldfastNode } from "../../node/contract.ts";
 import type { GateOptions } from "../listener/authenticate.ts";
 import type { OtherProtocol } from "../listener/listener.ts";
@@ -42,6 +43,8 @@ export interface HttpServerOptions extends GateOptions {
   node(): HoldfastNode | undefined;
   /** Returns a human-readable reason why `node()` is undefined, such as "waiting for n2, n3". */
   starting(): string;
+  /** Returns undefined if the node keeps no history, as does omitting this method. */
+  history?(): HistoryReader | undefined;
   /** Supplies the body of `GET /metrics`, which is empty if this option is omitted. */
   readonly metrics?: { readonly contentType: string; text(): Promise<string>; noteBackup?(): void };
   /** Called after each response. `route` is an ID from the route table, or `none`. */

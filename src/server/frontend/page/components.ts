@@ -38,7 +38,12 @@ export function stateOf(item: NamedView): Child {
     return "reserved for the first waiter, which also needs other resources";
   if (state === "delayed" && delayedBy !== undefined && !isAfterLoss(item)) {
     const holder = untrustedText(delayedBy.label || delayedBy.sessionRef);
-    return [`available in ${duration(availableInMs)}: minimum hold time set by `, holder, " (--at-least)"];
+    return [
+      `available in ${duration(availableInMs)}: minimum hold time set by `,
+      holder,
+      tokenBadge(delayedBy),
+      " (--at-least)",
+    ];
   }
   if (state === "delayed")
     return `available in ${duration(availableInMs)}: in lock-delay, because the last holder may still be running`;

@@ -13,12 +13,13 @@ import type {
   AcquireLockBody,
   AcquireSemaphoreBody,
   ClaimBody,
-  SessionBody,
+  ReleaseBody,
   ShrinkBody,
 } from "../../../../api/schemas.ts";
 import type { ResourceRequest } from "../../../../core/locks/commands.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
 import type { Claim } from "../../../../core/locks/records.ts";
+import { exitCodeVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import type { AppliedProposal, Exchange, ReadQuery } from "../exchange.ts";
 import { claimUnknown, endedClaim, problemForOutcome } from "../render/outcomes.ts";
@@ -155,8 +156,11 @@ function respondToPoll(exchange: Exchange, claim: Claim, view: View): void {
 
 export function releaseClaim(exchange: Exchange): void {
   const claimId = ownClaimId(exchange, claimIdParam(exchange));
-  const sessionId = presentedSession(exchange, (exchange.request.body as SessionBody).sessionId);
-  exchange.write({ kind: "release", sessionId, claimId }, ({ outcome, view }) => {
+  const body = exchange.request.body as ReleaseBody;
+  const sessionId = presentedSession(exchange, body.sessionId);
+  // An older member cannot decode the exit code. Drop it, because a release must not fail for its sake.
+  const exitCode = exchange.node.staleView().state.version >= exitCodeVersion ? body.exitCode : undefined;
+  exchange.write({ kind: "release", sessionId, claimId, exitCode }, ({ outcome, view }) => {
     if (outcome.kind === "released") exchange.respond(200, claimView(outcome.claim, view));
     else exchange.problem(problemForOutcome(outcome, view));
   });

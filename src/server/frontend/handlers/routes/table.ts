@@ -11,6 +11,7 @@ import { getChanges } from "./changes.ts";
 import { acquireLock, acquireSemaphore, claim, getClaim, releaseClaim, shrinkClaim } from "./claims.ts";
 import { getCluster, transferLeadership } from "./cluster.ts";
 import { connect } from "./connect.ts";
+import { getHistory } from "./history.ts";
 import { deleteMember, postMembers } from "./members.ts";
 import { listNotes, removeNotes } from "./note-lists.ts";
 import { reserveNote, writeNote } from "./notes.ts";
@@ -45,6 +46,7 @@ export const handlers: Readonly<
   "list-locks": listLocks,
   "get-oldest": getOldest,
   "get-changes": getChanges,
+  "get-history": getHistory,
   "get-lock": getLock,
   "acquire-semaphore": acquireSemaphore,
   "list-semaphores": listSemaphores,
