@@ -22,6 +22,7 @@ type Change struct {
 	Label    string
 	Fence    int64
 	Reason   string // Why the claim ended.
+	Token    string // As in Holder.
 }
 
 // Changes calls handle for every change after the revision since to the locks and semaphores whose names start with prefix. If since is
@@ -45,7 +46,7 @@ func (c *Client) Changes(ctx context.Context, prefix string, since int64, handle
 			if ctx.Err() != nil {
 				break
 			}
-			change := Change{State: v.State, Revision: v.Revision, At: v.At, ClaimID: v.ClaimID, Label: v.Label, Fence: v.Fence, Reason: v.Reason}
+			change := Change{State: v.State, Revision: v.Revision, At: v.At, ClaimID: v.ClaimID, Label: v.Label, Fence: v.Fence, Reason: v.Reason, Token: v.Token}
 			for _, r := range v.Resources {
 				change.Names = append(change.Names, r.Lock+r.Semaphore)
 			}

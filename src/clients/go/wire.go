@@ -69,6 +69,7 @@ func (r resourceView) name() string { return r.Lock + r.Semaphore }
 
 type holderView struct {
 	Label, SessionRef string
+	Token             string
 	Fence             int64
 	Metadata          map[string]string
 }
@@ -109,6 +110,7 @@ type changeView struct {
 	Revision, Fence               int64
 	At                            time.Time
 	State, Reason, Label, ClaimID string
+	Token                         string
 	Resources                     []struct{ Lock, Semaphore string }
 }
 

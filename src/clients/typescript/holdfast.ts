@@ -432,7 +432,12 @@ class Client implements Holdfast {
 
   async holders(name: string): Promise<readonly Holder[]> {
     const view = expectView<LockView>(await this.#get(`/v1/locks/${encodeLockName(normalizeName(name))}`));
-    return view.holders.map(({ label, fence, metadata }) => ({ label, fence, metadata }));
+    return view.holders.map(({ label, token, fence, metadata }) => ({
+      label,
+      ...(token !== undefined && { token }),
+      fence,
+      metadata,
+    }));
   }
 
   async lock(resources: string | readonly Resource[], options: LockOptions = {}): Promise<Lock> {

@@ -84,6 +84,8 @@ export interface WaitFailedEvent {
 /** A current holder of a lock. */
 export interface Holder {
   readonly label: string;
+  /** The name of the holder's access token, if it used one other than the initial admin token. */
+  readonly token?: string;
   readonly fence: number;
   readonly metadata: Readonly<Record<string, string>>;
 }

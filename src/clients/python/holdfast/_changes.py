@@ -38,11 +38,13 @@ class Holder:
     label: str
     fence: int
     metadata: dict[str, str]
+    # The name of the holder's access token, if it used one other than the initial admin token.
+    token: str | None = dataclasses.field(default=None, compare=False)
 
 
 def list_holders(nodes: Nodes, name: str) -> list[Holder]:
     holders = expect_success(nodes.request("GET", lock_path(name)))["holders"]
-    return [Holder(each["label"], each["fence"], each.get("metadata", {})) for each in holders]
+    return [Holder(each["label"], each["fence"], each.get("metadata", {}), each.get("token")) for each in holders]
 
 
 class ChangeSource:

@@ -74,6 +74,15 @@ public final class Change {
   }
 
   /**
+   * Identifies the client's access token, which the server has verified.
+   *
+   * @return its name, or an empty string for the initial admin token and for anonymous clients
+   */
+  public String token() {
+    return view.string("token");
+  }
+
+  /**
    * Returns the claim's fencing token.
    *
    * @return the token, or 0 if the claim was not granted

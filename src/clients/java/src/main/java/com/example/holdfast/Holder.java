@@ -20,6 +20,15 @@ public final class Holder {
   }
 
   /**
+   * Identifies the client's access token, which the server has verified.
+   *
+   * @return its name, or an empty string for the initial admin token and for anonymous clients
+   */
+  public String token() {
+    return holder.string("token");
+  }
+
+  /**
    * Identifies the grant.
    *
    * @return its fencing token
