@@ -64,7 +64,10 @@ export interface ProgramHost {
   ended(exitCode: number): void;
 }
 
-/** Declares a table's commands under a help heading. `shared` is appended to each command's own options. */
+/**
+ * Declares a table's commands under a help heading. `shared` is appended to each command's own options, which
+ * take precedence.
+ */
 export function declareAll(
   program: Command,
   host: ProgramHost,
@@ -74,7 +77,11 @@ export function declareAll(
 ): void {
   program.commandsGroup(heading);
   for (const [words, declaration] of Object.entries(table)) {
-    const options = declaration.isLocal ? declaration.options : { ...declaration.options, ...shared };
+    const own = Object.keys(declaration.options ?? {}).map((flags) => flags.split(" ")[0]);
+    const added = Object.entries(shared).filter(([flags]) => !own.includes(flags.split(" ")[0]));
+    const options = declaration.isLocal
+      ? declaration.options
+      : { ...declaration.options, ...Object.fromEntries(added) };
     declare(program, host, words, { ...declaration, options });
   }
 }
@@ -141,7 +148,6 @@ export function rejectUnknownCommands(group: Command): void {
  */
 const plannedCommands: ReadonlyMap<string, string> = new Map([
   ["why", "`holdfast show NAME` lists a lock's holders and waiters."],
-  ["history", "`holdfast watch NAME --since 0` prints the changes that the nodes retain."],
   ["graph", "`holdfast show NAME` lists a lock's holders and waiters."],
   ["freeze", "`holdfast semaphore set NAME --capacity 0` stops a semaphore from granting new permits."],
   ["unfreeze", "`holdfast semaphore set NAME --capacity N` allows new grants again."],

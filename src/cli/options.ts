@@ -53,6 +53,14 @@ export const nonEmpty: OptionSetup = (option) =>
     throw new InvalidArgumentError("The value must not be empty (is a variable unset?).");
   });
 
+/** Accepts the name of an access token, but not its secret. */
+export const tokenName: OptionSetup = (option) =>
+  option.argParser((text: string): string => {
+    if (text !== "" && !text.startsWith("hft_")) return text;
+    // Not an InvalidArgumentError, because commander would echo the secret in its message.
+    throw usageError("--token takes the name of a token to filter by. To authenticate, pass --token-file.");
+  });
+
 export function integerRange(min: number, max: number): OptionSetup {
   return (option) =>
     option.argParser((text: string): number => {

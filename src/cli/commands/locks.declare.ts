@@ -14,6 +14,7 @@ import {
   page,
   required,
   target,
+  tokenName,
 } from "../options.ts";
 import { endSignals, type ForwardedName, forwardedSignals, parseSignal } from "../signals.ts";
 
@@ -199,6 +200,34 @@ export const lockCommands: CommandTable = {
     operands: { name: "lock name" },
     examples: { "holdfast show billing/close": "inspect billing/close" },
     load: async () => (await import("./resources.ts")).showLock,
+  },
+  "history [name]": {
+    summary: "show who held a lock and who waited, how each claim ended, and exit codes",
+    details: [
+      "Lists claims, oldest first, including the current holders. A claim matches a time if it was waiting or held then. A time is",
+      'a duration ago (12h), a time of day (02:30, 3am), a date (2027-01-31, today, "yesterday 23:00") or an RFC 3339 timestamp.',
+      "Times are local unless they name a zone. Gaps in the history and omitted short claims are reported on stderr.",
+    ],
+    operands: { name: "a lock or semaphore, or a prefix that ends in / (default: all that you may read)" },
+    options: {
+      "--since <time>": "show claims from this time on",
+      "--until <time>": "show claims up to and including this time",
+      "--at <time>": "show the holders and waiters at this time",
+      "--fence <number>": ["show the hold with this fencing token", integerRange(0, Number.MAX_SAFE_INTEGER)],
+      "--token <name>": ["show only claims made with the access token of this name", tokenName],
+      "--prefix": "treat the name as a prefix even if it does not end in /",
+      "--limit <count>": [
+        "read at most this many finished claims (default: 50, or all with --since, --at or --stats)",
+        integerRange(1, Number.MAX_SAFE_INTEGER),
+      ],
+      "--stats": "summarize per name: holds, time held, median and longest wait, timeouts, losses, failures",
+    },
+    examples: {
+      "holdfast history backup": "check whether the backup ran and succeeded",
+      "holdfast history deploy/prod --at 02:30": "find out who held deploy/prod last night",
+      "holdfast history deploy/ --since 7d --stats": "summarize a week of deploys",
+    },
+    load: async () => (await import("./history.ts")).history,
   },
   "watch [prefix]": {
     summary: "stream changes to locks and semaphores, one per line",

@@ -1,0 +1,66 @@
+/** Summarizes finished claims by name, for `holdfast history --stats`. */
+import type { HistoryClaimView } from "../../api/types.ts";
+import { compareStrings } from "../../base/order.ts";
+
+export interface NameStats {
+  readonly name: string;
+  readonly holds: number;
+  readonly heldMs: number;
+  /** The waits of all claims count, whether or not they were granted. */
+  readonly medianWaitMs: number;
+  readonly longestWaitMs: number;
+  readonly timeouts: number;
+  readonly losses: number;
+  /** The number of commands that exited with a code other than 0. */
+  readonly failures: number;
+}
+
+/** The ways in which a hold ends without having been taken from its holder. */
+const cleanEnds: ReadonlySet<string> = new Set(["released", "session-closed", "cancelled"]);
+
+export function namesOf({ resources }: Pick<HistoryClaimView, "resources">): readonly string[] {
+  return resources.map((one) => ("lock" in one ? one.lock : one.semaphore));
+}
+
+export class HistoryStats {
+  readonly #isWanted: (name: string) => boolean;
+  readonly #byName = new Map<string, ReturnType<typeof emptyTotals>>();
+
+  constructor(isWanted: (name: string) => boolean) {
+    this.#isWanted = isWanted;
+  }
+
+  add(claim: HistoryClaimView): void {
+    const { heldMs, waitedMs, reason, exitCode = 0 } = claim;
+    for (const name of namesOf(claim).filter(this.#isWanted)) {
+      const totals = this.#byName.get(name) ?? emptyTotals();
+      this.#byName.set(name, totals);
+      totals.waits.push(waitedMs);
+      totals.heldMs += heldMs ?? 0;
+      if (heldMs !== undefined) totals.holds++;
+      if (heldMs !== undefined && !cleanEnds.has(reason)) totals.losses++;
+      if (reason === "wait-timeout") totals.timeouts++;
+      if (exitCode !== 0) totals.failures++;
+    }
+  }
+
+  /** Returns the summaries in name order. */
+  summarize(): readonly NameStats[] {
+    const all = Array.from(this.#byName, ([name, { waits, holds, heldMs, ...ends }]) => {
+      const sorted = Float64Array.from(waits).sort();
+      const middle = (sorted.length - 1) / 2;
+      const medianWaitMs = Math.round(
+        ((sorted[Math.floor(middle)] ?? 0) + (sorted[Math.ceil(middle)] ?? 0)) / 2,
+      );
+      return { name, holds, heldMs, medianWaitMs, longestWaitMs: sorted.at(-1) ?? 0, ...ends };
+    });
+    return all.sort((a, b) => compareStrings(a.name, b.name));
+  }
+}
+
+function emptyTotals(): { waits: number[] } & Record<
+  "holds" | "heldMs" | "timeouts" | "losses" | "failures",
+  number
+> {
+  return { waits: [], holds: 0, heldMs: 0, timeouts: 0, losses: 0, failures: 0 };
+}
