@@ -12,6 +12,7 @@ import {
   acquireByLongPoll,
   type ClientSession,
   endClaim,
+  endRun,
   type Hold,
 } from "../clients/typescript/cli-claims.ts";
 import { sleep } from "../clients/typescript/cli-requests.ts";
@@ -131,10 +132,19 @@ export async function claim(request: ClaimRequest): Promise<HeldClaim> {
 
 /**
  * Releases the claim and closes the session on a best-effort basis. Call this only after all work that relies
- * on them has stopped. `held` is undefined if no claim was granted.
+ * on them has stopped. `held` is undefined if no claim was granted. `exitCode` is set if the command
+ * could not be started.
  */
-export async function abandon(client: HttpClient, session: ClientSession, held?: HeldClaim): Promise<void> {
-  if (held?.ownership === "borrowed-session")
+export async function abandon(
+  client: HttpClient,
+  session: ClientSession,
+  held?: HeldClaim,
+  exitCode?: number,
+): Promise<void> {
+  if (held !== undefined && exitCode !== undefined && !outlivesCommand(held.ownership)) {
+    const run = { sessionId: session.id, claimId: held.hold.claimId, exitCode };
+    await endRun(client.request, run, { timeoutMs: releaseMsMax }).catch(() => {});
+  } else if (held?.ownership === "borrowed-session")
     await endClaim(client.request, session.id, held.hold.claimId, releaseMsMax).catch(() => {});
   await session.close();
 }

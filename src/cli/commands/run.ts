@@ -95,6 +95,12 @@ const verifyIntervalMs = 5_000;
 /** Polling interval for detecting that an enclosing run has released the hold that this run relies on. */
 const coveredPollIntervalMs = 1_000;
 
+/** Returns the exit code if the error means that the command could not be started. */
+function startFailureOf(error: unknown): number | undefined {
+  const exitCode = error instanceof CliError ? error.failure.exitCode : undefined;
+  return exitCode === exitCodes.notFound || exitCode === exitCodes.notExecutable ? exitCode : undefined;
+}
+
 class Run {
   readonly #parts: RunParts;
   readonly #acquisition: Acquisition;
@@ -124,7 +130,7 @@ class Run {
       await this.#acquisition.abandon();
       return exitCodes.ok;
     } catch (error) {
-      if (!this.#isStarted) await this.#acquisition.abandon();
+      if (!this.#isStarted) await this.#acquisition.abandon(startFailureOf(error));
       if (!stopped.aborted) throw error;
       const { signal, exitCode } = stopped.reason as StopReason;
       report.info("cancelled", `cancelled by ${signal}; the command was not run`, {

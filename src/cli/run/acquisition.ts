@@ -83,8 +83,8 @@ export class Acquisition {
   }
 
   /** Gives up the claim and the session. */
-  async abandon(): Promise<void> {
-    if (this.#session !== undefined) await abandon(this.#parts.client, this.#session, this.#held);
+  async abandon(exitCode?: number): Promise<void> {
+    if (this.#session !== undefined) await abandon(this.#parts.client, this.#session, this.#held, exitCode);
   }
 
   async releaseGuard(): Promise<void> {

@@ -115,7 +115,7 @@ export async function endRun(
     claimId,
     exitCode,
   }: { readonly sessionId: string; readonly claimId: string; readonly exitCode: number },
-  limits: { readonly timeoutMs: number; readonly signal: AbortSignal },
+  limits: { readonly timeoutMs: number; readonly signal?: AbortSignal },
 ): Promise<ApiResponse> {
   const request = { method: "DELETE", path: `/v1/claims/${claimId}`, sessionId, ...limits } as const;
   const response = await send({ ...request, body: { exitCode } });
