@@ -175,6 +175,11 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   "server/frontend/page": {
     pure: [
+      "bars.ts",
+      "idle-names.ts",
+      "time-axis.ts",
+      "timeline.ts",
+      "timeline-chart.ts",
       "detail.ts",
       "dom.ts",
       "health.ts",

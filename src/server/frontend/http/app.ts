@@ -190,7 +190,8 @@ function problemBeforeBody(context: HttpContext, request: FastifyRequest): Probl
   if (!isHealthCheck(match)) {
     if ("problem" in identified) return identified.problem;
     const error = identified.caller.id === undefined ? checkBrowserRequest(context, request.raw) : undefined;
-    if (error !== undefined && !(error.code === "foreign-origin" && isPageFile(match))) return error;
+    if (error !== undefined && !(error.code === "foreign-origin" && isOpenToOtherSites(match, message)))
+      return error;
   }
   if (wasDeniedSlot(message.socket) && !isHealthCheck(match)) return tooManyClients(context.options);
   const targetError = validateTarget(target, limits.urlCharacters);
@@ -299,12 +300,14 @@ function isHealthCheck(match: RouteMatch): boolean {
 }
 
 /**
- * Returns true for the status page's static files, which any origin may load because they contain no data.
- * This exemption is needed behind a proxy that rewrites `Host`: browsers send `Origin` for module scripts,
+ * Returns true for a link to the status page: the other site cannot read the tab that it opens. Also returns
+ * true for the page's static files, which any origin may load because they contain no data. That
+ * exemption is needed behind a proxy that rewrites `Host`: browsers send `Origin` for module scripts,
  * and it would not match the rewritten header.
  */
-function isPageFile(match: RouteMatch): boolean {
-  return match.kind === "route" && match.id === "get-page-file";
+function isOpenToOtherSites(match: RouteMatch, { headers }: Message): boolean {
+  const isLink = headers["sec-fetch-mode"] === "navigate" && headers["sec-fetch-dest"] === "document";
+  return match.kind === "route" && (match.id === "get-page-file" || (match.id === "get-page" && isLink));
 }
 
 /** Returns an error if a browser may have sent the request on behalf of another site. */

@@ -15,8 +15,8 @@ export type RunsOut = "all" | "no leases" | "nothing";
 
 export function advanceTimes<T>(value: T, ms: number, runsOut: RunsOut): T {
   const change = (inner: unknown, name?: string): unknown => {
-    // Durations in past change events must not advance.
-    if (name === "changes") return inner;
+    // Durations in past changes and finished claims must not advance.
+    if (name === "changes" || name === "latest") return inner;
     if (typeof inner === "number" && name !== undefined) {
       if (growing.has(name)) return inner + ms;
       const countsDown = runsOut === "all" || (runsOut === "no leases" && name !== "expiresInMs");

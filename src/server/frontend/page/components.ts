@@ -9,11 +9,24 @@ import { type Child, part, type Tree } from "./vdom.ts";
 export interface BannerContent {
   readonly title: string;
   readonly advice: readonly string[];
+  /** Other members, with the URLs of their status pages. */
+  readonly others?: readonly { readonly id: string; readonly url: string }[];
 }
 
-export function banner(level: ClusterHealth["level"], { title, advice }: BannerContent): Tree {
+export function banner(level: ClusterHealth["level"], { title, advice, others = [] }: BannerContent): Tree {
   const lines = advice.map((line) => part("p", {}, line));
-  return part("div", { class: `banner ${level}` }, part("strong", {}, title), lines);
+  const links = others.map(({ id, url }) => [
+    " ",
+    memberLink(url, `${id} (${url.replace(/\/(#.*)?$/s, "")})`),
+  ]);
+  const elsewhere =
+    links.length === 0 ? undefined : part("p", {}, "Another member may have newer data:", links);
+  return part("div", { class: `banner ${level}` }, part("strong", {}, title), lines, elsewhere);
+}
+
+/** Links to a member's status page. Anything but an HTTP URL stays text. */
+export function memberLink(url: string, text: string): Child {
+  return /^https?:\/\//.test(url) ? part("a", { href: url }, text) : text;
 }
 
 /**
@@ -48,10 +61,6 @@ export function stateOf(item: NamedView): Child {
   if (state === "delayed")
     return `available in ${duration(availableInMs)}: in lock-delay, because the last holder may still be running`;
   return state === "held" && mode === "shared" ? "shared" : state;
-}
-
-export function kindOf(item: NamedView): "lock" | "semaphore" {
-  return "lock" in item ? "lock" : "semaphore";
 }
 
 /** The API lists at most this many holders per resource, and does not report the total. */
@@ -141,6 +150,7 @@ export interface PageRow {
   /** Identifies the row's item, so that the row is moved rather than recreated when the order changes. */
   readonly key: string;
   readonly isBad?: boolean;
+  readonly isSelected?: boolean;
   readonly cells: readonly Child[];
 }
 
@@ -166,10 +176,13 @@ export function table(title: string, head: readonly string[], rows: readonly Pag
           part(
             "tbody",
             {},
-            rows.map(({ key, isBad, cells }) =>
+            rows.map(({ key, isBad, isSelected, cells }) =>
               part(
                 "tr",
-                { "data-key": key, class: isBad === true ? "bad" : undefined },
+                {
+                  "data-key": key,
+                  class: isBad === true ? "bad" : isSelected === true ? "selected" : undefined,
+                },
                 cells.map((cell) => part("td", {}, cell)),
               ),
             ),

@@ -29,7 +29,12 @@ import { type Child, part, type Tree } from "./vdom.ts";
  * Renders a lock or semaphore. `revokeStatus` is the result of the last revocation attempt. It is undefined
  * if the caller is not allowed to revoke holds.
  */
-export function namePage(item: NamedView, changes?: readonly FeedEventView[], revokeStatus?: string): Child {
+export function namePage(
+  item: NamedView,
+  changes?: readonly FeedEventView[],
+  revokeStatus?: string,
+  timeline?: Child,
+): Child {
   const { holders, queue = [], queueLength } = item;
   const [first] = holders;
   const many = manyHolders(item);
@@ -76,6 +81,7 @@ export function namePage(item: NamedView, changes?: readonly FeedEventView[], re
         "No waiters.",
       ),
     ),
+    timeline,
     changes &&
       table(
         "Recent events",

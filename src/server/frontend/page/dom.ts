@@ -21,11 +21,16 @@ export interface DomElement extends DomNode {
   getAttributeNames(): readonly string[];
   setAttribute(name: string, value: string): void;
   removeAttribute(name: string): void;
+  closest(selector: string): DomElement | null;
+  querySelectorAll(selector: string): ArrayLike<DomElement>;
+  getBoundingClientRect(): { readonly left: number };
   focus(options?: { readonly preventScroll: boolean }): void;
 }
 
 interface DomEvent {
   readonly target: DomElement;
+  /** Set for keyboard events. */
+  readonly key?: string;
   preventDefault(): void;
 }
 
@@ -35,6 +40,7 @@ export interface DomDocument {
   readonly visibilityState: "visible" | "hidden";
   title: string;
   createElement(tag: string): DomElement;
+  createElementNS(namespace: string, tag: string): DomElement;
   createTextNode(text: string): DomNode;
   getElementById(id: string): DomElement | null;
   addEventListener(event: string, listener: (event: DomEvent) => void): void;

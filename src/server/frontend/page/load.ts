@@ -7,6 +7,7 @@ import type {
   ChangesView,
   ClusterView,
   FeedEventView,
+  HistoryView,
   ListView,
   LockView,
   OldestView,
@@ -14,10 +15,11 @@ import type {
   SessionView,
   WhoamiView,
 } from "../../../api/types.ts";
-import type { PageLocation } from "./location.ts";
+import type { PageLocation, TimeRange } from "./location.ts";
 import {
   itemName,
   type NamedView,
+  type NamesContent,
   type PageContent,
   type PageData,
   PageLoadError,
@@ -31,6 +33,8 @@ export type HttpGet = (path: string) => Promise<{ readonly status: number; reado
 const itemsMax = 100;
 /** Maximum number of recent changes shown for a lock or semaphore. */
 const changesMax = 10;
+/** Maximum number of finished claims in a timeline. */
+const claimsMax = 200;
 
 /**
  * Loads the data for one page location. Rejects with PageLoadError if the node does not return the cluster
@@ -48,10 +52,12 @@ export async function loadPageData(get: HttpGet, location: PageLocation): Promis
   if (!isReader) return { ...seen, found: { kind: "nothing", why: "Viewing locks requires the read role." } };
   try {
     const found = await find(get, location, mayReadAll);
-    if (found.kind !== "name") return { ...seen, found };
+    // Read this second, so that a claim that ends in between appears in at least one response.
+    const history = await timelineHistory(get, location);
+    if (found.kind !== "name") return { ...seen, found, history };
     const name = itemName(found.item);
     const isOperator = identity.grants.some((grant) => isForOperators(grant) && covers(grant.names, name));
-    return { ...seen, found: { ...found, isOperator } };
+    return { ...seen, found: { ...found, isOperator }, history };
   } catch (error) {
     if (!(error instanceof PageLoadError)) throw error;
     return { ...seen, found: { kind: "nothing", why: explainError(error, location, cluster) } };
@@ -101,18 +107,8 @@ async function find(get: HttpGet, location: PageLocation, mayReadAll: boolean): 
       const { held, waited, closed } = oldest;
       return { kind: "overview", held, waited, closed, semaphores, sessions: sessions?.items };
     }
-    case "find": {
-      const query = { prefix: location.text, limit: itemsMax };
-      const [locks, semaphores] = await Promise.all([
-        mustGet<ListView<LockView>>(get, stale("v1/locks", query)),
-        mustGet<ListView<SemaphoreView>>(get, stale("v1/semaphores", query)),
-      ]);
-      const items = [...locks.items, ...semaphores.items].sort((a, b) =>
-        itemName(a) < itemName(b) ? -1 : 1,
-      );
-      const isAll = locks.cursor === undefined && semaphores.cursor === undefined && items.length <= itemsMax;
-      return { kind: "names", items: items.slice(0, itemsMax), isAll };
-    }
+    case "find":
+      return findNames(get, location.text, location.cursor);
     case "session": {
       // For callers that cannot read all names, the API reports every session as unknown, whether or not it
       // exists.
@@ -138,6 +134,50 @@ async function find(get: HttpGet, location: PageLocation, mayReadAll: boolean): 
   }
 }
 
+/** A later page, which `cursor` selects, lists only locks in use. */
+async function findNames(get: HttpGet, prefix: string, cursor: string | undefined): Promise<NamesContent> {
+  const query = { prefix, limit: itemsMax };
+  if (cursor !== undefined) {
+    const page = await mustGet<ListView<LockView>>(get, stale("v1/locks", { ...query, cursor }));
+    return { kind: "names", items: page.items, isAll: true, cursor: page.cursor };
+  }
+  const [locks, semaphores, free, latest] = await Promise.all([
+    mustGet<ListView<LockView>>(get, stale("v1/locks", query)),
+    mustGet<ListView<SemaphoreView>>(get, stale("v1/semaphores", query)),
+    mustGet<ListView<LockView>>(get, stale("v1/locks", { ...query, state: "free" })),
+    getHistory(get, { ...query, latest: "true" }),
+  ]);
+  return {
+    kind: "names",
+    items: [...locks.items, ...semaphores.items].sort((a, b) => (itemName(a) < itemName(b) ? -1 : 1)),
+    isAll: [semaphores, free, latest].every((list) => list?.cursor === undefined),
+    cursor: locks.cursor,
+    noted: free.items,
+    latest: latest?.items ?? [],
+  };
+}
+
+async function timelineHistory(get: HttpGet, location: PageLocation): Promise<HistoryView | undefined> {
+  if (location.kind === "overview" || location.kind === "session") return undefined;
+  if (location.kind === "find" && location.cursor !== undefined) return undefined;
+  const names = location.kind === "find" ? { prefix: location.text } : { name: location.name };
+  return getHistory(get, { ...names, ...periodOf(location.range), limit: claimsMax });
+}
+
+function periodOf(range: TimeRange | undefined): Query {
+  const timestampOf = (wallMs: number): string => new Date(wallMs).toISOString();
+  if (range === undefined) return {};
+  if ("fromMs" in range) return { since: timestampOf(range.fromMs), until: timestampOf(range.toMs) };
+  // Round down to a minute, so that refreshes repeat the same request and can be cached.
+  return { since: timestampOf(Math.floor((Date.now() - range.lastMs) / 60_000) * 60_000) };
+}
+
+/** Returns undefined if the node cannot provide history. The rest of the page does not depend on it. */
+async function getHistory(get: HttpGet, query: Query): Promise<HistoryView | undefined> {
+  const { status, body } = await get(pathWith("v1/history", query));
+  return status === 200 ? (body as HistoryView) : undefined;
+}
+
 /**
  * Merges all kinds of changes, newest first. Within one revision, items that are listed later count as newer.
  */
@@ -145,8 +185,14 @@ function mergeChanges({ changes, revoked = [], notes = [] }: ChangesView): reado
   return [...changes, ...revoked, ...notes].sort((a, b) => a.revision - b.revision).reverse();
 }
 
-function stale(path: string, query: Readonly<Record<string, string | number>>): string {
-  const pairs = Object.entries({ consistency: "stale", ...query });
+type Query = Readonly<Record<string, string | number>>;
+
+function stale(path: string, query: Query): string {
+  return pathWith(path, { consistency: "stale", ...query });
+}
+
+function pathWith(path: string, query: Query): string {
+  const pairs = Object.entries(query);
   return `${path}?${pairs.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&")}`;
 }
 

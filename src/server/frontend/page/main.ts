@@ -4,11 +4,12 @@
  * kept only in memory.
  */
 import type { ChangesView } from "../../../api/types.ts";
+import { watchChart } from "./chart-input.ts";
 import { advanceTimes } from "./clock.ts";
 import type { BannerContent } from "./components.ts";
 import type { DomDocument, DomWindow } from "./dom.ts";
-import { listed } from "./format.ts";
 import { healthOf } from "./health.ts";
+import { HistoryCache } from "./history-cache.ts";
 import { type HttpGet, loadPageData } from "./load.ts";
 import { hashOf, overview, type PageLocation, parseLocation } from "./location.ts";
 import { type PageData, PageLoadError } from "./model.ts";
@@ -70,6 +71,11 @@ let quietMs = 0;
 let revokeStatus = "";
 /** Aborts the refresh in flight. A newer refresh replaces it. */
 let current: AbortController | undefined;
+const historyCache = new HistoryCache();
+const { timeZone: zone } = Intl.DateTimeFormat().resolvedOptions();
+/** The node's wall time in its latest history response, and when that response arrived. */
+let nodeTime = { wallMs: 0, atMs: 0 };
+let selectedBar: string | undefined;
 
 function createGet(signal: AbortSignal): HttpGet {
   return async (path) => {
@@ -112,7 +118,9 @@ async function refresh(): Promise<void> {
   const limit = setTimeout(() => controller.abort(), timeoutMs);
   const startedMs = performance.now();
   const location = parseLocation(window.location.hash);
-  const result = await loadPageData(createGet(controller.signal), location).catch(toLoadError);
+  const result = await loadPageData(historyCache.wrap(createGet(controller.signal)), location).catch(
+    toLoadError,
+  );
   clearTimeout(limit);
   // A newer refresh has started, or the page is no longer visible.
   if (current !== controller) return;
@@ -124,7 +132,7 @@ async function refresh(): Promise<void> {
   const isHealthy = failure === undefined && seen !== undefined && healthOf(seen.cluster).level === "good";
   const nextAtMs = performance.now() + Math.max(pauseMs, (performance.now() - startedMs) / shareOfTime);
   // Keep polling an unhealthy cluster, because its status can change even when there are no lock changes.
-  if (isHealthy && !isUnauthorized) await waitForChange(controller);
+  if (isHealthy && !isUnauthorized && !historyCache.isInUse) await waitForChange(controller);
   if (current === controller) timer = setTimeout(startRefresh, Math.max(0, nextAtMs - performance.now()));
 }
 
@@ -151,6 +159,8 @@ function show(fresh: PageData): void {
   seen = upToDate(fresh);
   seenAt = new Date();
   seenAtMs = performance.now();
+  const wallMs = fresh.history && Date.parse(fresh.history.at);
+  if (wallMs !== undefined && wallMs > nodeTime.wallMs) nodeTime = { wallMs, atMs: seenAtMs };
   silentSince = undefined;
   failure = undefined;
   tokenError = "";
@@ -191,7 +201,9 @@ function recordError({ status, message }: PageLoadError): void {
   const since = silentSince.toLocaleTimeString();
   const others = seen?.cluster.members.filter(({ id }) => id !== seen?.cluster.node) ?? [];
   const reached = others.filter(({ state }) => state === "up");
-  const urls = (reached.length > 0 ? reached : others).flatMap(({ http }) => http ?? []);
+  const links = (reached.length > 0 ? reached : others).flatMap(({ id, http }) =>
+    http === undefined ? [] : [{ id, url: `${http.replace(/\/$/, "")}/${window.location.hash}` }],
+  );
   const name = seen?.cluster.node ?? "This node";
   failure = {
     title:
@@ -200,10 +212,8 @@ function recordError({ status, message }: PageLoadError): void {
         : status === notTheNode
           ? `Failing since ${since}. ${message}`
           : `${name} has been returning errors since ${since}. ${message}`,
-    advice: [
-      ...(seen === undefined ? [] : [`Showing data from ${seenAt.toLocaleTimeString()}.`]),
-      ...(urls.length === 0 ? [] : [`Another member may have newer data. See ${listed(urls)}.`]),
-    ],
+    advice: seen === undefined ? [] : [`Showing data from ${seenAt.toLocaleTimeString()}.`],
+    others: links,
   };
 }
 
@@ -214,6 +224,9 @@ function draw(): void {
     at: seen === undefined ? "" : seenAt.toLocaleTimeString(),
     failure,
     revokeStatus,
+    zone,
+    nowMs: nodeTime.wallMs + (failure === undefined ? performance.now() : seenAtMs) - nodeTime.atMs,
+    selectedBar,
     tokenPrompt: needsToken || cannotRead || isUnauthorized ? tokenError : undefined,
   };
   patch(document, document.body, pageOf(state));
@@ -282,6 +295,7 @@ document.addEventListener("submit", (event) => {
   if (event.target.id !== "token" || secret === null) return;
   token = secret.value.trim();
   secret.value = "";
+  historyCache.clear();
   needsToken = false;
   hadAccess = false;
   startRefresh();
@@ -290,8 +304,15 @@ document.addEventListener("visibilitychange", startRefresh);
 setInterval(() => {
   if (document.visibilityState === "visible" && seen !== undefined && failure === undefined) draw();
 }, everyMs);
+watchChart(document, (key) => {
+  if (key === selectedBar) return;
+  selectedBar = key;
+  draw();
+});
 window.addEventListener("hashchange", () => {
-  isNavigating = true;
+  const subjectOf = (hash: string): string => hash.replace(/&range=.*/, "");
+  // Choosing another period must not scroll away from the timeline.
+  isNavigating = seen === undefined || subjectOf(hashOf(seen.location)) !== subjectOf(window.location.hash);
   revokeStatus = "";
   showLocation();
 });

@@ -2,6 +2,8 @@
 import type {
   ClusterView,
   FeedEventView,
+  HistoryClaimView,
+  HistoryView,
   ListView,
   LockView,
   SemaphoreView,
@@ -17,6 +19,8 @@ export interface PageData {
   /** True if the caller may read at least some locks. */
   readonly isReader: boolean;
   readonly found: PageContent;
+  /** The finished claims for the location's timeline. Undefined if it has none, or the node keeps no history. */
+  readonly history?: HistoryView | undefined;
 }
 
 /** Maximum number of rows in the longest-held and longest-waiting lists. */
@@ -34,8 +38,7 @@ export type PageContent =
       /** Undefined if the caller is not allowed to list sessions. */
       readonly sessions: readonly SessionView[] | undefined;
     }
-  /** Sorted by name. `isAll` is false if the list is truncated. */
-  | { readonly kind: "names"; readonly items: readonly NamedView[]; readonly isAll: boolean }
+  | NamesContent
   | {
       readonly kind: "name";
       readonly item: NamedView;
@@ -50,6 +53,24 @@ export type PageContent =
   | { readonly kind: "session"; readonly session: SessionView }
   /** `why` is a sentence that explains why there is nothing to show. */
   | { readonly kind: "nothing"; readonly why: string };
+
+export interface NamesContent {
+  readonly kind: "names";
+  /** The resources in use, sorted by name. */
+  readonly items: readonly NamedView[];
+  /** False if a list is truncated. */
+  readonly isAll: boolean;
+  /** Leads to more locks in use. */
+  readonly cursor?: string | undefined;
+  /** Unused locks that have a note. */
+  readonly noted?: readonly LockView[];
+  /** The last finished claim of each name, newest first. */
+  readonly latest?: readonly HistoryClaimView[];
+}
+
+export function kindOf(item: NamedView): "lock" | "semaphore" {
+  return "lock" in item ? "lock" : "semaphore";
+}
 
 export function itemName(item: NamedView): string {
   return "lock" in item ? item.lock : item.semaphore;

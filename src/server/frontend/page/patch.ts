@@ -7,6 +7,7 @@ import type { Tree, VirtualElement } from "./vdom.ts";
 
 const elementType = 1;
 const textType = 3;
+const svgTags: ReadonlySet<string> = new Set(["svg", "g", "rect", "line", "circle", "text"]);
 
 export function patch(document: DomDocument, parent: DomElement, trees: readonly Tree[]): void {
   const focused = document.activeElement;
@@ -58,7 +59,11 @@ function isLike(node: DomNode, tree: Tree): boolean {
 }
 
 function createDomNode(document: DomDocument, tree: Tree): DomNode {
-  return typeof tree === "string" ? document.createTextNode(tree) : document.createElement(tree.tag);
+  if (typeof tree === "string") return document.createTextNode(tree);
+  const { tag } = tree;
+  return svgTags.has(tag)
+    ? document.createElementNS("http://www.w3.org/2000/svg", tag)
+    : document.createElement(tag);
 }
 
 function patchElement(

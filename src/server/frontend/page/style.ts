@@ -15,6 +15,11 @@ export const style = `:root {
   --bad: #fff;
   --bad-back: #b3161d;
   --alarm: #b3161d;
+  --hold: #2f6fd0;
+  --live: #1a8a4a;
+  --wait: #c77c02;
+  --failed: #c9252d;
+  --lost: #8b3fc4;
   font: 16px/1.45 system-ui, sans-serif;
   background: var(--back);
   color: var(--ink);
@@ -34,6 +39,11 @@ export const style = `:root {
     --bad: #fff;
     --bad-back: #a3161c;
     --alarm: #ff9a96;
+    --hold: #6ba3f5;
+    --live: #5cc687;
+    --wait: #e8ab45;
+    --failed: #ff8078;
+    --lost: #c99af5;
   }
 }
 * { box-sizing: border-box; }
@@ -66,6 +76,7 @@ section, .panel { background: var(--panel); border: 1px solid var(--line); borde
 .panel p { margin: 0.4rem 0; }
 .columns { display: grid; grid-template-columns: repeat(auto-fit, minmax(min(100%, 26rem), 1fr)); gap: 0 1rem; align-items: start; }
 .banner { border-radius: 8px; padding: 0.6rem 1rem; margin: 0 0 1rem; overflow-wrap: anywhere; }
+.banner a, .members a { color: inherit; }
 .banner p { margin: 0.25rem 0 0; }
 .good { color: var(--good); background: var(--good-back); }
 .weak { color: var(--weak); background: var(--weak-back); }
@@ -92,7 +103,7 @@ table { width: 100%; border-collapse: collapse; font-variant-numeric: tabular-nu
 caption { text-align: left; }
 th { text-align: left; font-size: 0.85rem; font-weight: 600; color: var(--soft); padding: 0.2rem 0.6rem 0.2rem 0; }
 td { vertical-align: top; border-top: 1px solid var(--line); padding: 0.4rem 0.6rem 0.4rem 0; overflow-wrap: anywhere; }
-td:not(:first-child), th:not(:first-child) { white-space: nowrap; width: 1%; }
+td:not(:first-child), th:not(:first-child) { white-space: nowrap; width: 1%; padding-left: 0.6rem; }
 td:last-child, th:last-child { padding-right: 0; }
 .name { font-weight: 600; white-space: pre-wrap; display: -webkit-box; -webkit-box-orient: vertical; -webkit-line-clamp: 3; overflow: hidden; }
 .unseen { font-size: 0.75em; border: 1px solid currentColor; border-radius: 3px; padding: 0 0.2em; margin: 0 0.1em; }
@@ -100,6 +111,51 @@ td:last-child, th:last-child { padding-right: 0; }
 .chain .name { display: inline; }
 .pair { margin-right: 0.5rem; }
 pre { margin: 0.4rem 0; padding: 0.5rem 0.7rem; background: var(--back); border-radius: 6px; overflow-x: auto; white-space: pre-wrap; overflow-wrap: anywhere; }
+.scrolling { min-width: 0; }
+.scrolling section { max-height: 30rem; overflow-y: auto; }
+tr.selected { background: color-mix(in srgb, var(--link) 12%, transparent); }
+.timeline { display: grid; grid-template-columns: minmax(0, 1fr); gap: 0 1rem; align-items: start; }
+@media (min-width: 62rem) {
+  .timeline { grid-template-columns: minmax(0, 1fr) 25rem; }
+}
+.title { display: flex; flex-wrap: wrap; justify-content: space-between; align-items: baseline; gap: 0 1rem; }
+.title a { display: inline-block; padding: 0.15rem 0.5rem; border-radius: 6px; font-size: 0.85rem; text-decoration: none; }
+.title a[aria-current] { color: var(--panel); background: var(--link); }
+.chart { display: grid; grid-template-columns: fit-content(30%) minmax(0, 1fr); margin-top: 0.5rem; padding-right: 0.6rem; }
+.chart svg { width: 100%; overflow: visible; box-sizing: content-box; }
+.axis { grid-column: -2; fill: var(--soft); font-size: 0.75rem; text-anchor: middle; font-variant-numeric: tabular-nums; }
+.row-name, .row { border-top: 1px solid var(--line); }
+.row-name { padding: 0.25rem 0.9rem 0.25rem 0; font-size: 0.85rem; overflow-wrap: anywhere; max-height: 5rem; overflow: hidden; }
+.row { min-height: calc(100% - 1px); }
+@media (max-width: 40rem) {
+  .chart { grid-template-columns: minmax(0, 1fr); }
+  .row-name { padding-bottom: 0; }
+  .row { border-top: 0; }
+}
+.row line { stroke: var(--line); }
+.gap { fill: var(--soft); opacity: 0.18; }
+.bar { --color: var(--hold); cursor: pointer; outline: none; }
+.bar.live { --color: var(--live); }
+.bar.failed { --color: var(--failed); }
+.bar.lost { --color: var(--lost); }
+.bar .target { fill: transparent; stroke: transparent; stroke-width: 8; }
+.bar.selected .target { stroke: color-mix(in srgb, var(--ink) 30%, transparent); }
+.bar:focus-visible .target { stroke: var(--ink); }
+.bar .hold { fill: var(--color); stroke: var(--color); stroke-width: 2; }
+.bar .wait { fill: var(--wait); }
+.bar circle { fill: var(--color); stroke: var(--panel); stroke-width: 1.5; }
+.bar.timeout circle { r: 5px; fill: var(--panel); stroke: var(--wait); stroke-width: 2.5; }
+.bar text { fill: var(--panel); font-size: 12px; font-weight: 700; text-anchor: middle; dominant-baseline: central; }
+.legend { display: flex; flex-wrap: wrap; gap: 0.2rem 1rem; margin: 0.6rem 0; }
+.legend span { display: flex; align-items: center; gap: 0.35rem; }
+.legend i { width: 14px; height: 14px; border-radius: 7px; color: var(--panel); font: 700 12px/14px system-ui, sans-serif; text-align: center; }
+.legend .hold { border-radius: 3px; background: var(--hold); }
+.legend .live { border-radius: 3px; background: var(--live); }
+.legend .wait { height: 4px; background: var(--wait); }
+.legend .failed { background: var(--failed); }
+.legend .lost { background: var(--lost); }
+.legend .timeout { width: 12px; height: 12px; border: 2.5px solid var(--wait); }
+.details { min-height: 3.9rem; margin-bottom: 0.3rem; padding: 0.5rem 0.7rem; border-radius: 6px; background: var(--back); overflow-wrap: anywhere; }
 `;
 
 /** A padlock favicon. Browsers request an icon whether or not the page has one. */

@@ -6,9 +6,9 @@ import {
   heading,
   isAfterLoss,
   isRenewalOverdue,
-  kindOf,
   leaseOf,
   manyHolders,
+  memberLink,
   nameLink,
   type PageRow,
   sessionLink,
@@ -19,8 +19,10 @@ import {
 import { namePage, sessionPage } from "./detail.ts";
 import { counted, duration, number, untrustedText } from "./format.ts";
 import { healthOf } from "./health.ts";
-import type { PageLocation } from "./location.ts";
-import { itemName, type NamedView, type PageContent, type PageData, rowsMax } from "./model.ts";
+import { idleTable } from "./idle-names.ts";
+import { hashOf, type PageLocation } from "./location.ts";
+import { itemName, kindOf, type NamedView, type NamesContent, type PageData, rowsMax } from "./model.ts";
+import { scrolling, timelineOf } from "./timeline.ts";
 import { type Child, part, type Tree } from "./vdom.ts";
 
 export interface PageState {
@@ -37,11 +39,17 @@ export interface PageState {
   readonly tokenPrompt?: string | undefined;
   /** Result of the last revoke attempt. */
   readonly revokeStatus?: string | undefined;
+  /** The viewer's time zone. Default: UTC. */
+  readonly zone?: string;
+  /** The node's wall time. Default: the time at which it read the history. */
+  readonly nowMs?: number;
+  /** The key of the timeline's selected bar. */
+  readonly selectedBar?: string | undefined;
 }
 
 /** Renders the contents of `<body>`. */
 export function pageOf(state: PageState): readonly Tree[] {
-  const { seen, at, failure, tokenPrompt, revokeStatus = "" } = state;
+  const { seen, at, failure, tokenPrompt } = state;
   const location = seen?.location ?? { kind: "overview" };
   return [
     part(
@@ -62,6 +70,9 @@ export function pageOf(state: PageState): readonly Tree[] {
           value: location.kind === "find" ? location.text : "",
         }),
       ),
+      seen?.isReader === true
+        ? part("a", { href: hashOf({ kind: "find", text: "" }) }, "All locks")
+        : undefined,
       part("p", { class: "at" }, seen === undefined ? at : `${seen.cluster.node}, ${at}`),
     ),
     part(
@@ -70,12 +81,12 @@ export function pageOf(state: PageState): readonly Tree[] {
       part(
         "div",
         { "aria-live": "polite", class: "banners" },
-        failure && banner("bad", failure),
-        health(seen),
+        // After a failure, the last known health is out of date and would contradict the error.
+        failure === undefined ? health(seen) : banner("bad", failure),
       ),
       tokenPrompt === undefined ? undefined : tokenForm(tokenPrompt),
       seen && location.kind === "overview" ? clusterOf(seen) : undefined,
-      seen && contentOf(seen, seen.found, revokeStatus),
+      seen && contentOf(seen, state),
     ),
   ];
 }
@@ -175,17 +186,20 @@ function memberItem({ id, role, state, leaving, lagEntries = 0, http, fetchedByt
     " ",
     isDown ? "unreachable" : role,
     leaving === true ? ", leaving" : undefined,
-    under(http?.replace(/^https?:\/\//, "")),
+    under(http && memberLink(http, http.replace(/^https?:\/\//, ""))),
     isDown ? undefined : under(behind),
   );
 }
 
 // ---- page content -----------------------------------------------------------------------------------------
 
-function contentOf({ cluster, location }: PageData, found: PageContent, revokeStatus: string): Child {
+function contentOf(seen: PageData, state: PageState): Child {
+  const { cluster, location, found } = seen;
+  const { revokeStatus = "", zone = "UTC" } = state;
+  const timeline = timelineIn(seen, state);
   switch (found.kind) {
     case "nothing":
-      return [headingOf(location), part("p", { class: "panel" }, found.why)];
+      return [headingOf(location), part("p", { class: "panel" }, found.why), timeline];
     case "overview": {
       const lost = found.closed?.filter(isAfterLoss) ?? [];
       const { held, waited } = found;
@@ -217,22 +231,51 @@ function contentOf({ cluster, location }: PageData, found: PageContent, revokeSt
         ),
       ];
     }
-    case "names": {
-      const none = "No lock or semaphore in use matches this prefix.";
-      const more = found.isAll
-        ? undefined
-        : part(
-            "p",
-            { class: "small" },
-            "Not all results are shown. Type a longer prefix to narrow the search.",
-          );
-      return [resourceTable("Search results", "held", found.items, none), more];
-    }
+    case "names":
+      return location.kind === "find" ? [namesOf(found, location, zone), timeline] : undefined;
     case "session":
       return sessionPage(found.session, cluster.leader !== undefined);
     default:
-      return namePage(found.item, found.changes, found.isOperator === true ? revokeStatus : undefined);
+      return namePage(
+        found.item,
+        found.changes,
+        found.isOperator === true ? revokeStatus : undefined,
+        timeline,
+      );
   }
+}
+
+function namesOf(
+  found: NamesContent,
+  location: PageLocation & { readonly kind: "find" },
+  zone: string,
+): Child {
+  const { items, cursor, isAll } = found;
+  const none = `No lock or semaphore ${location.text === "" ? "is in use" : "in use matches this prefix"}.`;
+  const next =
+    cursor && part("p", {}, part("a", { href: hashOf({ ...location, cursor }) }, "More locks in use"));
+  return [
+    part(
+      "div",
+      { class: "columns" },
+      part("div", {}, scrolling(resourceTable("In use", "held", items, none)), next),
+      location.cursor === undefined ? scrolling(idleTable(found, location.text, zone)) : undefined,
+    ),
+    isAll
+      ? undefined
+      : part(
+          "p",
+          { class: "small" },
+          "Not all results are shown. Type a longer prefix to narrow the search.",
+        ),
+  ];
+}
+
+function timelineIn({ location, found, history }: PageData, state: PageState): Child {
+  if (history === undefined || location.kind === "overview" || location.kind === "session") return undefined;
+  const { zone = "UTC", nowMs = Date.parse(history.at), selectedBar: selected } = state;
+  const live = found.kind === "names" ? found.items : found.kind === "name" ? [found.item] : [];
+  return timelineOf({ location, history, live, nowMs, zone, selected });
 }
 
 const demoCommand = part("pre", {}, "holdfast run demo -- sleep 60");

@@ -1,0 +1,117 @@
+/** Turns finished and live claims into the bars of a timeline, and arranges them in rows. Pure. */
+import type { HistoryClaimView } from "../../../api/types.ts";
+import { itemName, kindOf, type NamedView } from "./model.ts";
+import type { Span } from "./time-axis.ts";
+
+/** One claim on one name. It waits from `fromMs`, and holds from `grantedMs` until `toMs`. */
+export interface Bar extends Span {
+  readonly key: string;
+  readonly kind: "lock" | "semaphore";
+  readonly name: string;
+  readonly label: string;
+  readonly token?: string;
+  readonly sessionRef: string;
+  readonly grantedMs: number | undefined;
+  /** Unknown for a current holder. */
+  readonly waitedMs: number | undefined;
+  readonly heldMs: number | undefined;
+  readonly fence: number | undefined;
+  readonly outcome: "live" | "ok" | "failed" | "lost" | "timeout";
+  /** How the claim ended, in words. */
+  readonly ending: string;
+}
+
+export interface BarRow {
+  /** The row's first bar, which supplies its heading. */
+  readonly first: Bar;
+  /** Bars that overlap in time are on different tracks, as far as `tracksMax` allows. */
+  readonly bars: readonly { readonly bar: Bar; readonly track: number }[];
+  readonly tracks: number;
+}
+
+const tracksMax = 6;
+const cleanEnds: ReadonlySet<string> = new Set(["released", "session-closed", "cancelled"]);
+
+export function finishedBars(claim: HistoryClaimView): readonly Bar[] {
+  const { claimId, label, token, sessionRef, waitedMs, heldMs, heldSince, fence, reason, exitCode } = claim;
+  const outcome = outcomeOf(claim);
+  return claim.resources.map((resource) => {
+    const name = "lock" in resource ? resource.lock : resource.semaphore;
+    return {
+      key: `${claimId} ${fence ?? `at ${claim.revision}`} ${name}`,
+      kind: "lock" in resource ? "lock" : "semaphore",
+      name,
+      label,
+      ...(token !== undefined && { token }),
+      sessionRef,
+      fromMs: Date.parse(claim.requestedAt),
+      grantedMs: heldSince === undefined ? undefined : Date.parse(heldSince),
+      toMs: Date.parse(claim.endedAt),
+      waitedMs,
+      heldMs,
+      fence,
+      outcome,
+      ending:
+        outcome === "lost" ? `lost: ${reason}` : exitCode === undefined ? reason : `exit code ${exitCode}`,
+    };
+  });
+}
+
+function outcomeOf({ fence, reason, exitCode = 0 }: HistoryClaimView): Bar["outcome"] {
+  if (fence !== undefined && !cleanEnds.has(reason)) return "lost";
+  return exitCode !== 0 ? "failed" : reason === "wait-timeout" ? "timeout" : "ok";
+}
+
+export function liveBars(item: NamedView, nowMs: number): readonly Bar[] {
+  const name = itemName(item);
+  return [...item.holders, ...(item.queue ?? [])].map((one) => {
+    const { claimId, label, token, sessionRef } = one;
+    const isHeld = "fence" in one;
+    const fromMs = nowMs - (isHeld ? one.heldMs : one.waitedMs);
+    return {
+      key: `${claimId} ${isHeld ? one.fence : "waiting"} ${name}`,
+      kind: kindOf(item),
+      name,
+      label,
+      ...(token !== undefined && { token }),
+      sessionRef,
+      fromMs,
+      grantedMs: isHeld ? fromMs : undefined,
+      toMs: nowMs,
+      waitedMs: isHeld ? undefined : one.waitedMs,
+      heldMs: isHeld ? one.heldMs : undefined,
+      fence: isHeld ? one.fence : undefined,
+      outcome: "live",
+      ending: isHeld ? "still held" : "still waiting",
+    };
+  });
+}
+
+/** Groups the bars by `keyOf`, keeping the `rowsMax` groups that were active last, in key order. */
+export function rowsOf(
+  bars: readonly Bar[],
+  keyOf: (bar: Bar) => string,
+  rowsMax: number,
+): readonly BarRow[] {
+  const keys = new Set(bars.toSorted((a, b) => b.toMs - a.toMs).map(keyOf));
+  const ordered = bars.toSorted((a, b) => a.fromMs - b.fromMs);
+  return [...keys]
+    .slice(0, rowsMax)
+    .sort()
+    .flatMap((key) => {
+      const [first, ...rest] = ordered.filter((bar) => keyOf(bar) === key);
+      return first === undefined ? [] : [{ first, ...packed([first, ...rest]) }];
+    });
+}
+
+/** `bars` must be ordered by their start. */
+function packed(bars: readonly Bar[]): Omit<BarRow, "first"> {
+  const ends: number[] = [];
+  const placed = bars.map((bar) => {
+    const free = ends.findIndex((endMs) => endMs <= bar.fromMs);
+    const track = free >= 0 ? free : ends.length < tracksMax ? ends.length : ends.indexOf(Math.min(...ends));
+    ends[track] = Math.max(ends[track] ?? 0, bar.toMs);
+    return { bar, track };
+  });
+  return { bars: placed, tracks: ends.length };
+}

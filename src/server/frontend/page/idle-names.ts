@@ -1,0 +1,41 @@
+/** Lists the names that are not in use, but have a history or a note. Pure. */
+import { type Bar, finishedBars } from "./bars.ts";
+import { nameLink, type PageRow, table, under } from "./components.ts";
+import { untrustedText } from "./format.ts";
+import { itemName, type NamesContent } from "./model.ts";
+import { localTime } from "./time-axis.ts";
+import { clientOf, endingOf } from "./timeline.ts";
+import type { Tree } from "./vdom.ts";
+
+export function idleTable(
+  { items, noted = [], latest = [] }: NamesContent,
+  prefix: string,
+  zone: string,
+): Tree {
+  const inUse = new Set(items.map(itemName));
+  const notes = new Map(noted.map(({ lock, note }) => [lock, note]));
+  const lastBars = new Map(
+    latest
+      .toReversed()
+      .flatMap(finishedBars)
+      .map((bar) => [bar.name, bar]),
+  );
+  const names = [...new Set([...lastBars.keys(), ...notes.keys()])];
+  const idle = names.filter((name) => name.startsWith(prefix) && !inUse.has(name)).sort();
+  const rows = idle.map((name) => rowOf(name, lastBars.get(name), notes.get(name), zone));
+  return table("Idle", ["Name", `Last used (${zone})`], rows, "No other name has a history or a note.");
+}
+
+function rowOf(name: string, last: Bar | undefined, note: string | undefined, zone: string): PageRow {
+  return {
+    key: name,
+    cells: [
+      [
+        nameLink(last?.kind ?? "lock", name),
+        last && under(clientOf(last), ", ", endingOf(last)),
+        note === undefined ? undefined : under("Note: ", untrustedText(note)),
+      ],
+      last === undefined ? "–" : localTime(last.toMs, zone).slice(0, -3),
+    ],
+  };
+}
