@@ -402,7 +402,7 @@ async function flip(
 
 function flipBytes(path: string, draws: readonly number[]): string {
   const files = readdirSync(path, { recursive: true, encoding: "utf8" })
-    .filter((name) => !/(^|\/)(LOCK|LOG|LOG\.old)$/.test(name))
+    .filter((name) => !/(^|\/)(LOCK|LOG|LOG\.old)$|^history\//.test(name))
     .map((name) => ({ name, path: join(path, name) }))
     .filter((file) => statSync(file.path).isFile() && statSync(file.path).size > 0)
     .sort((a, b) => (a.name < b.name ? -1 : 1));
