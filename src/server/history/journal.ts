@@ -67,6 +67,16 @@ export class Journal implements HistoryReader {
     this.#applied = { revision, wallMs };
     this.#written = this.#applied;
     this.#obsolete = options.names.filter((name) => isSegmentName(name) && !listed.has(name));
+    this.#finishRotation(new Set(options.names));
+  }
+
+  /** A write removes the oldest files before it replaces the manifest, and a crash can come in between. */
+  #finishRotation(names: ReadonlySet<string>): void {
+    const present = this.#segments.all.filter(({ stored }) => names.has(segmentName(stored)));
+    const isGone = ({ stored: { id, lane } }: Segment): boolean =>
+      id < (present.find(({ stored }) => stored.lane === lane)?.stored.id ?? Infinity);
+    for (const { stored } of this.#segments.drop(isGone))
+      this.#gaps = withGap(this.#gaps, rotationGap(stored));
   }
 
   /** The size of the segments in bytes. */

@@ -257,8 +257,8 @@ export class Members {
       timing,
       settings: { disconnectGraceMs: 3_000 },
       // Frequent snapshots force a member to install a snapshot after a few seconds of downtime. Clients are
-      // not redirected away from the node that they connect to.
-      node: { snapshotEveryBytes: 65_536, redirectedClients: 0 },
+      // not redirected away from the node that they connect to. The history is small enough to be rotated.
+      node: { snapshotEveryBytes: 65_536, redirectedClients: 0, historyBytes: 262_144 },
       listen: { http: `127.0.0.1:${self.httpPort}`, peer: `127.0.0.1:${self.peerPort}` },
     };
     // JSON is valid YAML.

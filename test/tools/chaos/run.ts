@@ -14,6 +14,7 @@ import { nowMs } from "./clock.ts";
 import type { DiskCapabilities } from "./disks.ts";
 import { type FaultContext, type Injection, injectFault } from "./faults.ts";
 import { type FaultWindow, type Figures, figuresOf } from "./figures.ts";
+import { judgeJournals, readJournal } from "./journals.ts";
 import { Languages } from "./languages.ts";
 import { formatExit, Members, timing, ttlMs } from "./members.ts";
 import type { WorkloadSpec } from "./messages.ts";
@@ -341,6 +342,7 @@ class Run {
     const { members, workers, languages, spec, quiet, recoveryMs } = input;
     const reports = [...(await workers.reports()), languages.report];
     await workers.end();
+    const journals = await Promise.all(members.remaining.map(({ node }) => readJournal(node.url)));
     await members.stop();
     const history = historyOf({ reports, uses: workers.uses, healthy: this.#healthy, spec });
     this.#options.onHistory(history);
@@ -359,6 +361,8 @@ class Run {
     this.#checkThresholds(figures);
     this.#checkAfterHealing(history);
     this.#check("no guarantee is violated", findings.length === 0, firstOf(findings));
+    const { isKept, detail } = judgeJournals(history, journals);
+    this.#check("every member's history agrees with the clients", isKept, detail);
     this.#check(
       "faults have their expected effects",
       this.#violations.length === 0,

@@ -29,6 +29,7 @@ import { defaultLimits } from "../../../src/server/frontend/listener/limits.ts";
 import { RedisConnection, type RedisConnectionHost } from "../../../src/server/frontend/redis/connection.ts";
 import { Keys } from "../../../src/server/frontend/redis/keys.ts";
 import { Scripts } from "../../../src/server/frontend/redis/scripts.ts";
+import { appliedChangesOf } from "../../../src/server/history/records.ts";
 import type { NodeDriver } from "../../../src/server/node/host.ts";
 import { loadStart, type StartState } from "../../../src/server/node/snapshot-loader.ts";
 import { createInlineMaker } from "../../../src/server/node/snapshot-maker.ts";
@@ -36,6 +37,7 @@ import { type RaftStorage, type SnapshotFiles, withWrites } from "../../../src/s
 import type { PeerStatus } from "../../../src/server/transport/contract.ts";
 import { createTestNode } from "../../../src/testing/node.ts";
 import type { SimDisk } from "./disk.ts";
+import type { MemberJournal } from "./journals.ts";
 import { type Recorder, Violation } from "./recorder.ts";
 import type { Scheduler } from "./scheduler.ts";
 
@@ -72,6 +74,7 @@ export interface MemberOptions {
   readonly scheduler: Scheduler;
   readonly disk: SimDisk;
   readonly recorder: Recorder;
+  readonly journal?: MemberJournal;
   readonly settings: Settings;
   readonly tickMs: number;
   readonly electionTicks: number;
@@ -217,7 +220,8 @@ export class SimMember {
   }
 
   #begin(boot: number, storage: RaftStorage, snapshotFiles: SnapshotFiles, start: StartState): void {
-    const { scheduler, recorder, seed, id, tickMs, clockRate } = this.#o;
+    const { scheduler, recorder, seed, id, tickMs, clockRate, journal } = this.#o;
+    journal?.started(start.state);
     this.#http = this.#httpContext(boot);
     this.#redis = this.#redisSurroundings(boot);
     this.#driver = createTestNode({
@@ -256,14 +260,19 @@ export class SimMember {
         },
         probe: (member) => this.#o.probe(this, member),
         peers: () => this.#o.peers(this),
-        trace: (event) => recorder.traced(this, event),
-        applied: (entry, outcome, changes) => {
+        trace: (event) => {
+          journal?.traced(event);
+          recorder.traced(this, event);
+        },
+        applied: (entry, outcome, changes, state) => {
           recorder.applied(this, entry, outcome);
           this.#o.changed(entry.index, changes);
+          journal?.applied(appliedChangesOf(outcome, changes, state));
           this.#burnFuse();
         },
         installed: (last) => {
           recorder.installed(this, last);
+          if (this.#driver !== undefined) journal?.installed(this.#driver.staleView().state);
           this.#burnFuse();
         },
         removed: () => this.#leave(),

@@ -1591,4 +1591,22 @@ export const mutants: readonly Mutant[] = [
     // Any request logs the time, so the cluster has to be idle.
     plan: { ...onlySick, faults: ["short-terms"], clients: 0, faultyMs: 90_000, everyMs: 50 },
   },
+  {
+    name: "the journal records a replayed entry again",
+    file: "src/server/history/journal.ts",
+    changes: [["covers.\n    if (revision <= this.#applied.revision) return;", "covers."]],
+    killedBy: ["journal-doubled", "journal-missing"],
+  },
+  {
+    name: "the journal drops the lines that arrive during a write",
+    file: "src/server/history/journal.ts",
+    changes: [["segment.unwritten.splice(0, lines);", "segment.unwritten.splice(0, lines + 1);"]],
+    killedBy: ["journal-missing"],
+  },
+  {
+    name: "the journal reports no gap after a snapshot install",
+    file: "src/server/history/journal.ts",
+    changes: [['this.#addGap("snapshot", this.#applied, { revision, wallMs });', ""]],
+    killedBy: ["journal-missing"],
+  },
 ];

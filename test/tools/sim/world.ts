@@ -22,6 +22,7 @@ import { SimClient } from "./client.ts";
 import { SimDisk } from "./disk.ts";
 import { Faults, type FaultWorld } from "./faults.ts";
 import { JobRunner, SharedHolder } from "./job-runner.ts";
+import { Journals } from "./journals.ts";
 import { LivenessCheck } from "./liveness.ts";
 import { SimMember } from "./member.ts";
 import { MembershipChanger } from "./membership-changes.ts";
@@ -129,6 +130,7 @@ export class World implements FaultWorld {
   readonly #names = new NamedHolderCheck();
   readonly #operators: TokenOperator[] = [];
   readonly #changeWatcher: ChangeWatcher;
+  readonly #journals: Journals;
   readonly #resource: Resource;
   readonly #faults: Faults;
   #servingSince: number | undefined;
@@ -166,6 +168,7 @@ export class World implements FaultWorld {
     });
     const { scheduler, recorder, members } = this;
     this.#changeWatcher = new ChangeWatcher({ seed, scheduler, recorder, members });
+    this.#journals = new Journals(seed);
     this.#createMembers();
     this.#createClients();
     this.#createRedisClients();
@@ -253,6 +256,7 @@ export class World implements FaultWorld {
             );
           },
           probe: (from, member) => this.#showDeath(from, this.#member(member)),
+          journal: this.#journals.of(id),
           changed: (revision, changes) => this.#changeWatcher.applied(revision, changes),
           ended: (member, isPermanent) => this.#handleEnd(member, isPermanent),
         }),
@@ -556,6 +560,7 @@ export class World implements FaultWorld {
     const history = this.#finishHistory();
     const [finding] = isBrokenOff || isTimeUp ? [] : checkHistory(history);
     if (finding !== undefined) violation = new Violation(finding.rule, finding.detail);
+    if (!isTimeUp) violation ??= this.#journals.check(history, (event) => this.recorder.count(event));
     if (violation !== undefined) this.recorder.note("run", `VIOLATION ${violation.message}`);
     const { operations } = this.history;
     return {
