@@ -56,6 +56,7 @@ node:
   redirectedClients: 250 # clients that a follower redirects to the leader per 10 s; use 0 behind a load balancer
   logBytes: 1073741824 # writes are rejected once the log reaches this size
   snapshotEveryBytes: 33554432 # log growth that triggers a snapshot, and compaction up to the previous one
+  historyBytes: 268435456 # disk space for `holdfast history`; 0 disables it
 
 # Addresses to bind, if they differ from this node's entry in `members` (for example, behind a port mapping).
 # listen: { http: 127.0.0.1:7400, peer: 127.0.0.1:7410 }

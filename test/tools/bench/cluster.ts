@@ -20,6 +20,8 @@ export interface ClusterOptions {
   readonly connections?: number;
   /** If set, the ports also accept TLS, as in a secured cluster. */
   readonly speaksTls?: boolean;
+  /** Defaults to true, as in the example cluster file. */
+  readonly keepsHistory?: boolean;
 }
 
 export class BenchCluster {
@@ -48,9 +50,13 @@ export class BenchCluster {
 
   /** Resolves once the cluster is serving requests. */
   static async start(options: ClusterOptions): Promise<BenchCluster> {
-    const { data, nodes = 3, connections, speaksTls = false } = options;
+    const { data, nodes = 3, connections, speaksTls = false, keepsHistory = true } = options;
     const edit = (yaml: string): string =>
-      connections === undefined ? yaml : yaml.replace(/connections: \d+/, `connections: ${connections}`);
+      yaml
+        .replace(/connections: \d+/, (line) =>
+          connections === undefined ? line : `connections: ${connections}`,
+        )
+        .replace(/historyBytes: \d+/, (line) => (keepsHistory ? line : "historyBytes: 0"));
     const cluster = await Cluster.create({ parent: data, size: nodes, edit });
     const bench = new BenchCluster(cluster, options);
     if (speaksTls) {

@@ -151,7 +151,7 @@ interface WindowPlan {
 
 let serial = 0;
 
-async function measureWindow(
+export async function measureWindow(
   cluster: BenchCluster,
   { cleanUps }: ClusterOptions,
   plan: WindowPlan,
