@@ -55,7 +55,7 @@ export function encodeManifest(manifest: Manifest): string {
 }
 
 export function decodeManifest(text: string): DecodedManifest {
-  const [, format, checksum, body] = /^holdfast-history (\d+) (\d+)\n(.*)$/s.exec(text) ?? [];
+  const [, format, checksum, body] = /^holdfast-history (\d+)(?: (\d+)\n(.*))?/s.exec(text) ?? [];
   if (Number(format) > journalFormat) return { kind: "newer", format: Number(format) };
   if (body === undefined || crc32(body) !== Number(checksum)) return { kind: "damaged" };
   return { kind: "manifest", manifest: JSON.parse(body) as Manifest };

@@ -8,6 +8,11 @@ export function watchChart(document: DomDocument, select: (key: string) => void)
       const key = target.closest("[data-bar]")?.getAttribute("data-bar");
       if (typeof key === "string") select(key);
     });
+  // A clicked bar stays selected, so that the pointer can cross other bars on its way to the details.
+  document.addEventListener("mouseout", () => {
+    const key = document.activeElement?.getAttribute("data-bar");
+    if (typeof key === "string") select(key);
+  });
   document.addEventListener("keydown", (event) => {
     const next =
       event.target.getAttribute("data-bar") === null ? undefined : neighborOf(event.target, event.key);

@@ -23,6 +23,7 @@ import {
 } from "./components.ts";
 import { counted, duration, number, untrustedText } from "./format.ts";
 import { itemName, type NamedView } from "./model.ts";
+import { localTime } from "./time-axis.ts";
 import { type Child, part, type Tree } from "./vdom.ts";
 
 /**
@@ -33,7 +34,7 @@ export function namePage(
   item: NamedView,
   changes?: readonly FeedEventView[],
   revokeStatus?: string,
-  timeline?: Child,
+  { timeline, zone = "UTC" }: { readonly timeline?: Child; readonly zone?: string } = {},
 ): Child {
   const { holders, queue = [], queueLength } = item;
   const [first] = holders;
@@ -85,8 +86,8 @@ export function namePage(
     changes &&
       table(
         "Recent events",
-        ["Event", "Time (UTC)"],
-        changes.map(changeRow),
+        ["Event", `Time (${zone})`],
+        changes.map((change) => changeRow(change, zone)),
         "No recent events on this node.",
       ),
     first && howToRevoke(itemName(item)),
@@ -139,7 +140,7 @@ function advice(text: string, command: string): Tree {
   );
 }
 
-function changeRow(change: FeedEventView): PageRow {
+function changeRow(change: FeedEventView, zone: string): PageRow {
   const { claimId, revision, state, at } = change;
   const note = change.state === "revoked" ? change.revoke.reason : change.note;
   return {
@@ -150,7 +151,7 @@ function changeRow(change: FeedEventView): PageRow {
         ` ${describeChange(change)}`,
         note === undefined ? undefined : under(untrustedText(note)),
       ],
-      `${at.slice(0, 10)} ${at.slice(11, 19)}`,
+      localTime(Date.parse(at), zone),
     ],
   };
 }

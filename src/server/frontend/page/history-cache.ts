@@ -6,6 +6,9 @@ import type { HttpGet } from "./load.ts";
 
 /** A response is reused for this many times as long as it took. */
 const reuseFactor = 20;
+const reuseMsMax = 10_000;
+/** Faster responses are not cached, so that a small history is always current. */
+const slowMs = 200;
 
 export class HistoryCache {
   readonly #entries = new Map<
@@ -24,7 +27,10 @@ export class HistoryCache {
       const response = await get(path);
       const tookMs = performance.now() - startedMs;
       if (response.status === 200 && tookMs > slowMs)
-        this.#entries.set(path, { response, untilMs: startedMs + tookMs * reuseFactor });
+        this.#entries.set(path, {
+          response,
+          untilMs: startedMs + Math.min(tookMs * reuseFactor, reuseMsMax),
+        });
       return response;
     };
   }
@@ -39,5 +45,3 @@ export class HistoryCache {
     return this.#entries.size > 0;
   }
 }
-
-const slowMs = 200;

@@ -8,7 +8,7 @@ import { clientOf, endingOf } from "./timeline.ts";
 import type { Tree } from "./vdom.ts";
 
 export function idleTable(
-  { items, noted = [], latest = [] }: NamesContent,
+  { items, cursor, noted = [], latest = [] }: NamesContent,
   prefix: string,
   zone: string,
 ): Tree {
@@ -21,12 +21,17 @@ export function idleTable(
       .map((bar) => [bar.name, bar]),
   );
   const names = [...new Set([...lastBars.keys(), ...notes.keys()])];
-  const idle = names.filter((name) => name.startsWith(prefix) && !inUse.has(name)).sort();
+  // If the list of locks in use is truncated, a name beyond its end may be in use.
+  const lastListed = cursor && items.findLast((item) => "lock" in item)?.lock;
+  const isIdle = (name: string): boolean =>
+    !inUse.has(name) && (lastListed === undefined || name < lastListed);
+  const idle = names.filter((name) => name.startsWith(prefix) && isIdle(name)).sort();
   const rows = idle.map((name) => rowOf(name, lastBars.get(name), notes.get(name), zone));
-  return table("Idle", ["Name", `Last used (${zone})`], rows, "No other name has a history or a note.");
+  return table("Idle", ["Name", "Last used"], rows, "No other name has a history or a note.");
 }
 
 function rowOf(name: string, last: Bar | undefined, note: string | undefined, zone: string): PageRow {
+  const time = localTime(last?.toMs ?? 0, zone);
   return {
     key: name,
     cells: [
@@ -35,7 +40,7 @@ function rowOf(name: string, last: Bar | undefined, note: string | undefined, zo
         last && under(clientOf(last), ", ", endingOf(last)),
         note === undefined ? undefined : under("Note: ", untrustedText(note)),
       ],
-      last === undefined ? "–" : localTime(last.toMs, zone).slice(0, -3),
+      last === undefined ? "–" : [time.slice(0, 10), under(time.slice(11))],
     ],
   };
 }

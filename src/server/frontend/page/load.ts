@@ -150,7 +150,7 @@ async function findNames(get: HttpGet, prefix: string, cursor: string | undefine
   return {
     kind: "names",
     items: [...locks.items, ...semaphores.items].sort((a, b) => (itemName(a) < itemName(b) ? -1 : 1)),
-    isAll: [semaphores, free, latest].every((list) => list?.cursor === undefined),
+    isAll: [locks, semaphores, free, latest].every((list) => list?.cursor === undefined),
     cursor: locks.cursor,
     noted: free.items,
     latest: latest?.items ?? [],

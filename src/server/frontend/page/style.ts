@@ -86,7 +86,7 @@ section, .panel { background: var(--panel); border: 1px solid var(--line); borde
 .small { font-size: 0.85rem; color: var(--soft); overflow-wrap: anywhere; }
 .small .who { color: inherit; }
 .ref { font: 0.85em ui-monospace, monospace; color: var(--soft); white-space: nowrap; }
-.token { font-size: 0.8rem; padding: 0 0.4em; border-radius: 4px; color: var(--good); background: var(--good-back); }
+.token { display: inline-block; font-size: 0.8rem; padding: 0 0.4em; border-radius: 4px; color: var(--good); background: var(--good-back); }
 .none { margin: 0; color: var(--soft); }
 .state { margin: 0 0 1rem; overflow-wrap: anywhere; }
 .line { display: flex; gap: 0.5rem; margin: 0.4rem 0; }

@@ -165,7 +165,7 @@ function detailsOf(bar: Bar | undefined, { location, zone }: Timeline): Tree {
     return part(
       "div",
       { class: "details none" },
-      "Point at a bar for details, or tab to the chart and use the arrow keys.",
+      "Point at or click a bar for details, or tab to the chart and use the arrow keys.",
     );
   return part(
     "div",

@@ -236,12 +236,10 @@ function contentOf(seen: PageData, state: PageState): Child {
     case "session":
       return sessionPage(found.session, cluster.leader !== undefined);
     default:
-      return namePage(
-        found.item,
-        found.changes,
-        found.isOperator === true ? revokeStatus : undefined,
+      return namePage(found.item, found.changes, found.isOperator === true ? revokeStatus : undefined, {
         timeline,
-      );
+        zone,
+      });
   }
 }
 
