@@ -122,7 +122,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
         .click();
       await page.getByRole("heading", { name: names[3] as string }).waitFor();
       expect(await page.evaluate(fitsViewport)).toBe(true);
-      expect(await page.locator("img, svg, main script").count()).toBe(0);
+      expect(await page.locator("img, svg:not(.chart > svg), main script").count()).toBe(0);
       expect(complaints).toEqual([]);
       await page.close();
     });
@@ -134,8 +134,8 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
 
       const { page, complaints } = await open(`${follower.url}/`);
       await page.getByRole("searchbox").fill("a/");
-      await page.getByRole("heading", { name: "Search results" }).waitFor();
-      await page.getByRole("link", { name: "a/1" }).click();
+      await page.getByRole("heading", { name: "In use" }).waitFor();
+      await page.getByRole("link", { name: "a/1" }).first().click();
 
       const last = page.getByRole("table", { name: "Recent events" });
       await last.getByRole("row", { name: /first [0-9a-f]{16} acquired/ }).waitFor();
@@ -168,6 +168,48 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       }
     });
 
+    it("opens from a link on another site", async () => {
+      const { page } = await open("about:blank");
+      await page.setContent(`<a href="${follower.url}/">status</a>`);
+      const navigation = page.waitForRequest(`${follower.url}/`);
+
+      await page.getByRole("link").click();
+
+      await page.getByText("Healthy: 3 of 3 members reachable").waitFor();
+      expect(await (await navigation).headerValue("sec-fetch-site")).toBe("cross-site");
+      await page.close();
+    });
+
+    it("finds an idle lock, and draws its timeline as text that the keyboard can explore", async () => {
+      const name = `idle/<img src=x onerror="alert(1)">`;
+      const label = "<script>alert(2)</script>";
+      const sessionId = await claim(leader.url, label);
+      for (const exitCode of [0, 7]) {
+        const { claimId } = await post(leader.url, "/v1/claims", { sessionId, lock: name });
+        const headers = { "content-type": "application/json" };
+        const body = JSON.stringify({ sessionId, exitCode });
+        await fetch(`${leader.url}/v1/claims/${claimId}`, { method: "DELETE", headers, body });
+      }
+      const { page, complaints } = await open(`${leader.url}/`, 390);
+
+      await page.getByRole("link", { name: "All locks" }).click();
+      await page.getByRole("table", { name: "Idle" }).getByRole("link", { name }).click();
+      await page.getByRole("heading", { name }).waitFor();
+      const details = page.locator(".details");
+      await page.getByRole("link", { name: "30 d" }).focus();
+      await page.keyboard.press("Tab");
+      await details.getByText("exit code 0").waitFor();
+      await page.keyboard.press("ArrowRight");
+      await details.getByText("exit code 7").waitFor();
+
+      expect(await details.textContent()).toContain(`${name}: ${label}, exit code 7`);
+      expect(await page.locator(".bar.failed").count()).toBe(1);
+      expect(await page.locator("img, main script").count()).toBe(0);
+      expect(await page.evaluate(fitsViewport)).toBe(true);
+      expect(complaints).toEqual([]);
+      await page.close();
+    });
+
     it("debounces search input and throttles refreshes", async () => {
       const { page } = await open(`${follower.url}/`);
       await page.clock.install({ time: 0 });
@@ -183,7 +225,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await page.getByRole("searchbox").pressSequentially("none/");
       const waits = page.waitForRequest(/v1\/changes/);
       await page.clock.runFor(250);
-      await page.getByRole("heading", { name: "Search results" }).waitFor();
+      await page.getByRole("heading", { name: "In use" }).waitFor();
       await waits;
       const changed = page.waitForResponse(/v1\/changes/);
       await claim(leader.url, "news", "another/name");
@@ -287,6 +329,11 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await leader.kill();
 
       await atLeader.page.getByText(`${leader.id} has not responded since`).waitFor();
+      const banners = atLeader.page.locator(".banners");
+      expect(await banners.textContent()).not.toContain("Healthy");
+      expect(await banners.getByRole("link", { name: follower.id }).getAttribute("href")).toBe(
+        `${follower.url}/`,
+      );
       expect(await atLeader.page.getByText("orders/42").count()).toBeGreaterThan(0);
       const next = await cluster.leader();
       await atFollower.page
@@ -351,7 +398,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await field.fill(token);
       await page.keyboard.press("Enter");
 
-      await page.getByRole("link", { name: "secret/name" }).click();
+      await page.getByRole("link", { name: "secret/name" }).first().click();
       await page.getByText("If the holder is stuck").waitFor();
       expect(await page.getByRole("button", { name: "Revoke" }).count()).toBe(0);
       await page.getByRole("link", { name: "Holdfast" }).click();

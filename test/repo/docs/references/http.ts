@@ -1,7 +1,13 @@
 /** The reference page for HTTP endpoints and their fields. */
 import { routeIds, routeOf } from "../../../../src/api/routes.ts";
 import type { Schema } from "../../../../src/api/schema.ts";
-import { changesQuery, claimBody, lockListQuery, openSessionBody } from "../../../../src/api/schemas.ts";
+import {
+  changesQuery,
+  claimBody,
+  historyQuery,
+  lockListQuery,
+  openSessionBody,
+} from "../../../../src/api/schemas.ts";
 import { code, page, table } from "./markdown.ts";
 
 function typeOf({ type = "object", enum: values, maximum = Number.MAX_SAFE_INTEGER }: Schema): string {
@@ -39,5 +45,7 @@ export function endpointsPage(): string {
     fieldTable(lockListQuery),
     "## Change parameters",
     fieldTable(changesQuery),
+    "## History parameters",
+    fieldTable(historyQuery),
   );
 }
