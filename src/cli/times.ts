@@ -34,12 +34,9 @@ export function parseTime(written: string, nowMs: number): Period | undefined {
       ? Date.parse(`${on}T${clock.text}`)
       : Date.parse(`${on}T${clock.text}Z`) - offsetMs;
   const fromMs = day === undefined && startOn(date) > nowMs ? startOn(addDays(date, -1)) : startOn(date);
-  if (Number.isNaN(fromMs)) return undefined;
   // A day is not always 24 hours long.
-  return {
-    fromMs,
-    toMs: (clock.lengthMs === undefined ? startOn(addDays(date, 1)) : fromMs + clock.lengthMs) - 1,
-  };
+  const toMs = (clock.lengthMs === undefined ? startOn(addDays(date, 1)) : fromMs + clock.lengthMs) - 1;
+  return Number.isNaN(toMs) ? undefined : { fromMs, toMs };
 }
 
 /** Returns the time of day as `hh:mm:ss`, and how long it lasts. Without an hour, it stands for the day. */

@@ -22,7 +22,7 @@ export interface LiveClaims {
 export type NameFilter = { readonly name: string } | { readonly prefix: string };
 
 /** History must stay readable while there is no leader, so this is much shorter than `--timeout`. */
-const timeoutMs = 2_000;
+const timeoutMs = 5_000;
 
 /** Lists the holders, and for a single name also the waiters. */
 export async function fetchLiveClaims(client: HttpClient, filter: NameFilter): Promise<LiveClaims> {

@@ -6,7 +6,7 @@
  * belongs to the page only once no remaining segment can hold a newer one.
  */
 import type { ClaimRecord, Gap, HistoryPage, HistoryQuery, HistorySearch, Position } from "./contract.ts";
-import { withGap } from "./gaps.ts";
+import { damageGap, withGap } from "./gaps.ts";
 import type { Omissions } from "./omissions.ts";
 import { comparePositions, recordedName } from "./records.ts";
 import type { LineSpan, Segment } from "./segments.ts";
@@ -66,8 +66,13 @@ export class Search implements HistorySearch {
     const next = this.#remaining.pop();
     if (next === undefined) return done(this.#maybePage());
     this.#source.read(next.segment, (result) => {
-      if ("reason" in result) this.#unreadable = withGap(this.#unreadable, result);
-      else this.#scan(result, next.last);
+      try {
+        if ("reason" in result) this.#unreadable = withGap(this.#unreadable, result);
+        else this.#scan(result, next.last);
+      } catch {
+        // A malformed line passed the checksum. That costs the segment, and must not stop the node.
+        this.#unreadable = withGap(this.#unreadable, damageGap(next.segment.stored));
+      }
       done(this.#maybePage());
     });
   }

@@ -71,7 +71,7 @@ let quietMs = 0;
 let revokeStatus = "";
 /** Aborts the refresh in flight. A newer refresh replaces it. */
 let current: AbortController | undefined;
-const historyCache = new HistoryCache();
+const historyCache = new HistoryCache(createGet);
 const { timeZone: zone } = Intl.DateTimeFormat().resolvedOptions();
 /** The node's wall time in its latest history response, and when that response arrived. */
 let nodeTime = { wallMs: 0, atMs: 0 };
@@ -132,7 +132,7 @@ async function refresh(): Promise<void> {
   const isHealthy = failure === undefined && seen !== undefined && healthOf(seen.cluster).level === "good";
   const nextAtMs = performance.now() + Math.max(pauseMs, (performance.now() - startedMs) / shareOfTime);
   // Keep polling an unhealthy cluster, because its status can change even when there are no lock changes.
-  if (isHealthy && !isUnauthorized && !historyCache.isInUse) await waitForChange(controller);
+  if (isHealthy && !isUnauthorized && !historyCache.isBehind) await waitForChange(controller);
   if (current === controller) timer = setTimeout(startRefresh, Math.max(0, nextAtMs - performance.now()));
 }
 
