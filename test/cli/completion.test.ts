@@ -21,6 +21,9 @@ function isInstalled(shell: string): boolean {
 describe.each(shells)("the %s completion script", (shell) => {
   const script = completionScript(shell, program);
 
+  // `history` offers a `--token` of its own, which the other commands hide.
+  const withoutHistory = script.replaceAll(/^.*\bhistory\b.*$/gm, "");
+
   test("includes every command and flag shown in the help", () => {
     for (const command of allCommands(program)) {
       if (command !== program) expect(script).toContain(command.name());
@@ -28,7 +31,7 @@ describe.each(shells)("the %s completion script", (shell) => {
         const words = [long, short].filter((word) => word !== undefined && word !== null);
         for (const word of words) {
           const written = shell === "fish" ? word.replace(/^--/, "-l ").replace(/^-(?=\w$)/, "-s ") : word;
-          if (hidden) expect(script, word).not.toMatch(new RegExp(`${written}(?![\\w-])`));
+          if (hidden) expect(withoutHistory, word).not.toMatch(new RegExp(`${written}(?![\\w-])`));
           else expect(script, word).toContain(written);
         }
       }

@@ -51,6 +51,7 @@ test("the CLI has exactly the expected commands", () => {
     "holdfast try",
     "holdfast ls",
     "holdfast show",
+    "holdfast history",
     "holdfast watch",
     "holdfast check",
     "holdfast revoke",

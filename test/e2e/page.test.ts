@@ -198,6 +198,7 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       const details = page.locator(".details");
       await page.getByRole("link", { name: "30 d" }).focus();
       await page.keyboard.press("Tab");
+      await page.keyboard.press("Home");
       await details.getByText("exit code 0").waitFor();
       await page.keyboard.press("ArrowRight");
       await details.getByText("exit code 7").waitFor();

@@ -288,8 +288,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/core/locks/claims.ts",
     changes: [
       [
-        'endClaim(state, claim, { reason, at: state.now }, touched);\n  return { kind: "released", claim };',
-        'endClaim(state, claim, { reason, at: state.now }, new Set());\n  return { kind: "released", claim };',
+        "endClaim(state, claim, { reason, at: state.now }, touched);\n  const { exitCode }",
+        "endClaim(state, claim, { reason, at: state.now }, new Set());\n  const { exitCode }",
       ],
     ],
     killedBy: ["lock-invariants", "I6-handed-on"],

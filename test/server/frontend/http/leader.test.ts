@@ -74,9 +74,9 @@ describe("a follower", () => {
       if (match.kind === "route") covered.add(match.id);
     }
     const localRoutes = routeIds.filter((id) => ["node", "process"].includes(routeResponses[id].by));
-    // Any node serves the change feed. A follower redirects the request only for a token that the follower
-    // does not recognize.
-    localRoutes.push("get-changes");
+    // Any node serves the change feed and the history. A follower redirects the request only for a token that
+    // the follower does not recognize.
+    localRoutes.push("get-changes", "get-history");
 
     expect([...covered, ...localRoutes].sort()).toEqual([...routeIds].sort());
   });

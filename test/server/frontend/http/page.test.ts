@@ -71,7 +71,7 @@ describe("the status page", () => {
         "text/javascript; charset=utf-8",
       ]);
       for (const [, imported = ""] of text.matchAll(/^(?:import|export) .*?from "([^"]+)";$/gms)) {
-        expect(imported).toMatch(/^\.\/[a-z]+\.js$/);
+        expect(imported).toMatch(/^\.\/[a-z-]+\.js$/);
         found.add(imported.slice(2));
       }
     }
