@@ -22,7 +22,7 @@ describe.each(shells)("the %s completion script", (shell) => {
   const script = completionScript(shell, program);
 
   // `history` offers a `--token` of its own, which the other commands hide.
-  const withoutHistory = script.replaceAll(/^.*\bhistory\b.*$/gm, "");
+  const withoutHistory = script.replaceAll(/^.*(\bhistory\b|token of this name).*$/gm, "");
 
   test("includes every command and flag shown in the help", () => {
     for (const command of allCommands(program)) {

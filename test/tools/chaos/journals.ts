@@ -3,7 +3,12 @@ import type { HistoryView } from "../../../src/api/types.ts";
 import type { History } from "../check/history.ts";
 import { checkJournal, type NodeJournal } from "../check/journal.ts";
 
-export async function readJournal(url: string): Promise<NodeJournal> {
+/** Resolves with the error's message if a member does not respond, so that the other checks still run. */
+export function readJournals(urls: readonly string[]): Promise<readonly NodeJournal[] | string> {
+  return Promise.all(urls.map(readJournal)).catch((error: Error) => error.message);
+}
+
+async function readJournal(url: string): Promise<NodeJournal> {
   const pages: HistoryView[] = [];
   let cursor: string | undefined;
   do {
@@ -35,8 +40,9 @@ export async function readJournal(url: string): Promise<NodeJournal> {
 
 export function judgeJournals(
   history: History,
-  journals: readonly NodeJournal[],
+  journals: readonly NodeJournal[] | string,
 ): { readonly isKept: boolean; readonly detail: string } {
+  if (typeof journals === "string") return { isKept: false, detail: journals };
   const [finding] = journals.flatMap((journal) => checkJournal(history, journal));
   const summaries = journals.map(({ node, claims, omitted, gaps }) => {
     const ranges = new Set(gaps.map((gap) => `${gap.afterRevision}-${gap.throughRevision}`));

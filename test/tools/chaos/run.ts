@@ -14,7 +14,7 @@ import { nowMs } from "./clock.ts";
 import type { DiskCapabilities } from "./disks.ts";
 import { type FaultContext, type Injection, injectFault } from "./faults.ts";
 import { type FaultWindow, type Figures, figuresOf } from "./figures.ts";
-import { judgeJournals, readJournal } from "./journals.ts";
+import { judgeJournals, readJournals } from "./journals.ts";
 import { Languages } from "./languages.ts";
 import { formatExit, Members, timing, ttlMs } from "./members.ts";
 import type { WorkloadSpec } from "./messages.ts";
@@ -342,7 +342,7 @@ class Run {
     const { members, workers, languages, spec, quiet, recoveryMs } = input;
     const reports = [...(await workers.reports()), languages.report];
     await workers.end();
-    const journals = await Promise.all(members.remaining.map(({ node }) => readJournal(node.url)));
+    const journals = await readJournals(members.remaining.map(({ node }) => node.url));
     await members.stop();
     const history = historyOf({ reports, uses: workers.uses, healthy: this.#healthy, spec });
     this.#options.onHistory(history);
