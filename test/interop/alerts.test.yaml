@@ -30,3 +30,20 @@ tests:
     alert_rule_test:
       - { alertname: HoldfastBackupOverdue, eval_time: 29h, exp_alerts: *overdue }
       - { alertname: HoldfastBackupOverdue, eval_time: 31h, exp_alerts: [] }
+  - name: one node catches up after a restart, and another has a stalled disk
+    interval: 5m
+    input_series:
+      - series: holdfast_member_problem{job="prod", instance="n1", problem="behind"}
+        values: 0 1 0 0 0
+      - series: holdfast_member_problem{job="prod", instance="n2", problem="disk-stalled"}
+        values: 0 1 1 1 0
+    alert_rule_test:
+      - { alertname: HoldfastMemberUnhealthy, eval_time: 5m, exp_alerts: [] }
+      - alertname: HoldfastMemberUnhealthy
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { job: prod, instance: n2, problem: disk-stalled, severity: warning }
+            exp_annotations:
+              summary: "n2: the node is running but unhealthy: disk-stalled."
+              runbook: docs/operations/troubleshooting.md#unhealthy-member
+      - { alertname: HoldfastMemberUnhealthy, eval_time: 20m, exp_alerts: [] }

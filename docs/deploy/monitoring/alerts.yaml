@@ -32,7 +32,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} is running but unhealthy: {{ $labels.problem }}."
+          summary: "{{ $labels.instance }}: the node is running but unhealthy: {{ $labels.problem }}."
           runbook: docs/operations/troubleshooting.md#unhealthy-member
       - alert: HoldfastMembersDisagree
         expr: sum by (job) (increase(holdfast_state_disagreements_total[1h])) > 0
