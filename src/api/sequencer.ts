@@ -6,7 +6,7 @@
  *    hf1.<base64url of clusterId ␊ mode ␊ fence ␊ claimId ␊ name>.<CRC of the preceding part, 8 hex digits>
  *
  * The CRC detects truncation and typos. It is not a signature, so a sequencer is only as trustworthy as the
- * client that sends it. Signed sequencers begin with hf2 (certs/sequencers.ts); this module parses their
+ * client that sends it. Signed sequencers begin with hf2 (fencing/signature.ts); this module parses their
  * fields but does not verify their signatures. Pure.
  */
 import { crc32 } from "../base/hash.ts";

@@ -55,7 +55,11 @@ import { BackupError } from "./snapshots/backup-file.ts";
 import { StateLoader, type StateLoadResult } from "./state-loader.ts";
 import { handOver } from "./step-down.ts";
 import { withWrites } from "./storage/contract.ts";
-import { type FoundedDirectory, type NewDirectory, openDataDirectory } from "./storage/data-directory.ts";
+import {
+  type BootstrappedDirectory,
+  type NewDirectory,
+  openDataDirectory,
+} from "./storage/data-directory.ts";
 import { recordLate } from "./storage/rejoin.ts";
 import type { TransportRejection } from "./transport/contract.ts";
 import { removedMemberMessage } from "./transport/rejection.ts";
@@ -203,7 +207,7 @@ class RunningServer implements Server {
     this.#addresses = new AddressBook(options.config);
     this.#loader = new StateLoader(directoryOptionsOf(options), options.log);
     this.#metrics = modules.createMetrics({ version: options.version, readGauges: () => this.#readGauges() });
-    certificates?.follow((loaded) => this.#metrics.noteCertificates(loaded));
+    certificates?.follow((loaded) => this.#metrics.recordCertificates(loaded));
   }
 
   get httpPort(): number {
@@ -318,8 +322,8 @@ class RunningServer implements Server {
       starting: () => this.#waitingFor,
       isStopping: () => this.#closing !== undefined,
       metrics: this.#metrics,
-      onResponse: (route, status, ms) => this.#metrics.noteResponse(route, status, ms),
-      onRejection: (code) => this.#metrics.noteProblem(code),
+      onResponse: (route, status, ms) => this.#metrics.recordResponse(route, status, ms),
+      onRejection: (code) => this.#metrics.recordProblem(code),
       urlOf: (name) => this.#urlOf(name),
       tls: this.#tls,
       access: () => this.#access,
@@ -359,7 +363,7 @@ class RunningServer implements Server {
    * Loads the state and starts the driver. While a large state is loading, the node responds to peers and
    * clients only to report that it is starting.
    */
-  async #openThenDrive(directory: NewDirectory | FoundedDirectory): Promise<void> {
+  async #openThenDrive(directory: NewDirectory | BootstrappedDirectory): Promise<void> {
     const { dataPath, config, log } = this.#options;
     try {
       const founded = directory.kind === "founded" ? directory : await this.#enterCluster(directory);
@@ -381,7 +385,7 @@ class RunningServer implements Server {
   }
 
   /** Waits until a new node has bootstrapped or joined a cluster, and records that cluster on disk. */
-  async #enterCluster(directory: NewDirectory): Promise<FoundedDirectory> {
+  async #enterCluster(directory: NewDirectory): Promise<BootstrappedDirectory> {
     const foundation = await present(this.#transport, "the transport").foundation();
     const founded = await this.#loader.bind(directory, foundation);
     const { clusterId, roster, since } = foundation;
@@ -396,7 +400,7 @@ class RunningServer implements Server {
     const transport = present(this.#transport, "the transport");
     const { tickMs, heartbeatMs, electionTimeoutMs } = config.timing;
     const { boundary, entries } = storage.restored;
-    this.#metrics.noteStart(
+    this.#metrics.recordStart(
       entries.at(-1) ?? boundary,
       countSessions(start.state),
       start.snapshot?.index ?? 0,
@@ -437,8 +441,8 @@ class RunningServer implements Server {
         storage.write(step, (error) => {
           const ms = performance.now() - startMs;
           if (error === undefined) {
-            this.#metrics.noteWrite(step.entries.length, ms);
-            stallDetector.noteWrite(step.entries.length, ms);
+            this.#metrics.recordWrite(step.entries.length, ms);
+            stallDetector.recordWrite(step.entries.length, ms);
           }
           done(error);
         });
@@ -468,20 +472,20 @@ class RunningServer implements Server {
         problems: () => this.#certificates?.problems() ?? [],
         timings: this.#metrics,
         trace: (event) => {
-          this.#metrics.noteEvent(event);
+          this.#metrics.recordEvent(event);
           eventLog.note(event);
         },
         applied: (entry, outcome, changes, state) => {
-          this.#metrics.noteApplied(entry, outcome, changes, state);
-          history?.journal.noteApplied(appliedChangesOf(outcome, changes, state));
+          this.#metrics.recordApplied(entry, outcome, changes, state);
+          history?.journal.recordApplied(appliedChangesOf(outcome, changes, state));
           // Only the leader logs the effects of entries, and only for its own term. This avoids duplicates,
           // because all members apply the same entries.
           if (entry.term === driver.term && driver.notLeading() === undefined)
-            eventLog.noteApplied(entry.index, outcome, changes);
+            eventLog.recordApplied(entry.index, outcome, changes);
         },
         installed: () => {
           const { state } = driver.staleView();
-          this.#metrics.noteInstalled(countSessions(state));
+          this.#metrics.recordInstalled(countSessions(state));
           history?.journal.noteSnapshot(state);
         },
         guard: (input) => this.#guard(input),
@@ -499,8 +503,8 @@ class RunningServer implements Server {
     const ticksPerCheck = Math.max(1, Math.round(reachabilityCheckMs / tickMs));
     let ticks = 0;
     this.#ticker = setInterval(() => {
-      const tick = stallDetector.noteTick();
-      this.#metrics.noteTick(tick);
+      const tick = stallDetector.recordTick();
+      this.#metrics.recordTick(tick);
       if (++ticks % ticksPerCheck === 0) reachabilityLog.check(driver.status());
       const deliverTick = (): void => this.#guard(() => this.#driver?.tick());
       // After a stall, drain the socket backlog first. Then deliver a single tick, regardless of how many

@@ -16,7 +16,11 @@ import type { SnapshotMaker } from "./node/snapshot-maker.ts";
 import { readBackup } from "./snapshots/backup-file.ts";
 import { createProcessMaker } from "./snapshots/snapshot-process.ts";
 import type { SnapshotFiles } from "./storage/contract.ts";
-import { type FoundedDirectory, type NewDirectory, openDataDirectory } from "./storage/data-directory.ts";
+import {
+  type BootstrappedDirectory,
+  type NewDirectory,
+  openDataDirectory,
+} from "./storage/data-directory.ts";
 import { DataDirectoryError } from "./storage/failure.ts";
 import { openSnapshotFiles } from "./storage/snapshot-files.ts";
 import type { ClusterEnrollment } from "./transport/bootstrap-decision.ts";
@@ -24,7 +28,7 @@ import type { ClusterEnrollment } from "./transport/bootstrap-decision.ts";
 export type StateLoadResult =
   | {
       readonly kind: "opened";
-      readonly directory: FoundedDirectory;
+      readonly directory: BootstrappedDirectory;
       readonly clusterId: string;
       readonly files: SnapshotFiles;
       readonly maker: SnapshotMaker;
@@ -36,13 +40,13 @@ export type StateLoadResult =
 
 export class StateLoader {
   /** The open directory. */
-  directory: FoundedDirectory | undefined;
+  directory: BootstrappedDirectory | undefined;
   readonly #directoryOptions: Parameters<typeof openDataDirectory>[0];
   readonly #log: Logger;
   #files: SnapshotFiles | undefined;
   #maker: SnapshotMaker | undefined;
   /** Set while the directory is being reopened. `close` must wait for this promise. */
-  #reopening: Promise<FoundedDirectory> | undefined;
+  #reopening: Promise<BootstrappedDirectory> | undefined;
   #isClosed = false;
 
   constructor(directoryOptions: Parameters<typeof openDataDirectory>[0], log: Logger) {
@@ -56,7 +60,7 @@ export class StateLoader {
   async bind(
     directory: NewDirectory,
     { clusterId, roster: founders, since }: ClusterEnrollment,
-  ): Promise<FoundedDirectory> {
+  ): Promise<BootstrappedDirectory> {
     const start = await this.#restore(directory, { clusterId, founders });
     return directory.bind({ clusterId, founders, since }, start);
   }
@@ -78,7 +82,7 @@ export class StateLoader {
     }
   }
 
-  async load(directory: FoundedDirectory): Promise<StateLoadResult> {
+  async load(directory: BootstrappedDirectory): Promise<StateLoadResult> {
     this.directory = directory;
     if (this.#isClosed) {
       await directory.storage.close();
@@ -95,7 +99,7 @@ export class StateLoader {
       loadStart(files, storage.restored, scope, resolve),
     );
     if (this.#isClosed) return { kind: "closed" };
-    if (load.kind === "outgrown") return failed(newerVersionFailure(path, load.error));
+    if (load.kind === "newer-version") return failed(newerVersionFailure(path, load.error));
     if (load.kind === "failed") return failed(diskFailure(load.error));
     if (load.kind === "damaged" && load.isMoreHeld) return this.#loadAll(load.why);
     if (load.kind === "damaged") {

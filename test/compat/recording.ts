@@ -54,8 +54,22 @@ export function backupPath(release: string): string {
 export function readRecording(release: string): Recording {
   const features = readFileSync(join(recordingsFolder, release, "features.txt"), "utf8");
   const histories = brotliDecompressSync(readFileSync(join(recordingsFolder, release, "histories.json.br")));
-  return { features: features.trimEnd().split("\n"), histories: JSON.parse(histories.toString()) };
+  const rename = (text: string, name: RegExp): string =>
+    text.replace(name, (old) => renamedFields[old] ?? old);
+  return {
+    features: rename(features, /(?<=\.)\w+/g)
+      .trimEnd()
+      .split("\n"),
+    histories: JSON.parse(rename(histories.toString(), /(?<=[{,]")\w+(?=":)/g)),
+  };
 }
+
+/** The current names of fields that a release named differently. They are stored by position. */
+const renamedFields: Readonly<Record<string, string>> = Object.assign(Object.create(null), {
+  asked: "requested",
+  refusal: "rejection",
+  turn: "queueOrder",
+});
 
 /** Throws if the release is already recorded: a recording is never replaced to make a test pass. */
 export function writeRecording(release: string, { features, histories }: Recording): void {

@@ -89,7 +89,7 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   "server/transport": {
     pure: false,
-    imports: ["base", "server/certs", "core/codec", "core/raft/types.ts"],
+    imports: ["base", "server/certs", "server/sniff-protocol.ts", "core/codec", "core/raft/types.ts"],
     packages: ["node:"],
   },
   "server/config": {
@@ -137,7 +137,14 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   "server/frontend/listener": {
     pure: ["timeouts.ts", "limits.ts"],
-    imports: ["api", "base", "server/certs", "core/locks/records.ts", "server/node/contract.ts"],
+    imports: [
+      "api",
+      "base",
+      "server/certs",
+      "server/sniff-protocol.ts",
+      "core/locks/records.ts",
+      "server/node/contract.ts",
+    ],
     packages: ["node:"],
   },
   "server/frontend/handlers": {
@@ -454,7 +461,7 @@ function isPure({ pure }: Layer, file: string): boolean {
 }
 
 /**
- * Returns true if the import target is a package or a pure file. Pure files, such as client/lease.ts, may not
+ * Returns true if the import target is a package or a pure file. Pure files, such as base/order.ts, may not
  * import anything else.
  */
 function isPureTarget(file: string, target: string): boolean {

@@ -12,7 +12,7 @@ import {
 } from "../../server/node/snapshot-loader.ts";
 import type { SnapshotFiles } from "../../server/storage/contract.ts";
 import {
-  type FoundedDirectory,
+  type BootstrappedDirectory,
   type NewDirectory,
   openDataDirectory,
 } from "../../server/storage/data-directory.ts";
@@ -21,7 +21,7 @@ import { openSnapshotFiles } from "../../server/storage/snapshot-files.ts";
 
 export type TrialStart =
   | { readonly directory: NewDirectory; readonly start: undefined }
-  | { readonly directory: FoundedDirectory; readonly start: StartState };
+  | { readonly directory: BootstrappedDirectory; readonly start: StartState };
 
 /**
  * Resolves once the directory is open, or rejects with the error that a real startup would fail with.
@@ -51,7 +51,7 @@ async function startWith(
   const load = await new Promise<StartLoad>((resolve) => loadStart(files, restored, scope, resolve));
   if (load.kind === "loaded") return { directory, start: load.start };
   await directory.storage.close();
-  if (load.kind === "outgrown") throw new NewerFormatError(load.error.message);
+  if (load.kind === "newer-version") throw new NewerFormatError(load.error.message);
   if (load.kind === "failed") throw load.error;
   if (load.isMoreHeld) return startWith(target, files, Infinity);
   throw new DamageError(load.why);

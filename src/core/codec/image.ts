@@ -107,7 +107,7 @@ const claimEnd = maybe(
       ]),
       at: count,
       revision: count,
-      refusal: maybe(array(rejection)),
+      rejection: maybe(array(rejection)),
       denial: maybe(array(denial)),
     }),
   ),
@@ -219,7 +219,7 @@ const records = new Kinds<ImageRecord>({
     place: word(claimLocations),
     id,
     state: word(states),
-    asked: list(array(resource)),
+    requested: list(array(resource)),
     kept: list(count),
     terms: firstTerms,
     enqueuedRevision: count,
@@ -230,7 +230,7 @@ const records = new Kinds<ImageRecord>({
     end: claimEnd,
     locks: marksOrNone,
     slots: deferred as Shape<ClaimImage["slots"]>,
-    turn: deferred as Shape<ClaimImage["turn"]>,
+    queueOrder: deferred as Shape<ClaimImage["queueOrder"]>,
     revocation: deferred as Shape<ClaimImage["revocation"]>,
   },
   remembered: { claimIds: ids },
@@ -270,9 +270,9 @@ const records = new Kinds<ImageRecord>({
 });
 
 const anyRecord = oneOf(records);
-const lastFields = record<Pick<ClaimImage, "slots" | "turn" | "revocation">>({
+const lastFields = record<Pick<ClaimImage, "slots" | "queueOrder" | "revocation">>({
   slots,
-  turn: added(count),
+  queueOrder: added(count),
   revocation: added(array(record<Revocation>({ until: count, note, isGone: flag }))),
 });
 

@@ -101,7 +101,7 @@ export function lowerBarrier(state: LockState, barrier: Barrier, touched: Touche
     freeSlots(claimed);
     resource.revision = state.revision;
     touched.add(resource);
-    state.eased.add(resource);
+    state.mayUnblock.add(resource);
   }
 }
 

@@ -41,7 +41,7 @@ export function checkGrant(
 function matchesGrant(claim: Claim, { fence, name, mode }: GrantIdentity): boolean {
   const isRequested = (request: ResourceRequest): boolean =>
     request.name === name && mode === (request.kind === "lock" ? request.mode : "permits");
-  return claim.grant?.fence === fence && claim.asked.some(isRequested);
+  return claim.grant?.fence === fence && claim.requested.some(isRequested);
 }
 
 /**

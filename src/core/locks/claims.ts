@@ -26,10 +26,10 @@ import {
   createClaim,
   type Denial,
   type LockState,
+  queueOrderOf,
   type ResourceDenial,
   type Session,
   type Touched,
-  turnOf,
 } from "./records.ts";
 import {
   claimedPartOf,
@@ -65,7 +65,9 @@ export function acquire(state: LockState, command: AcquireCommand, touched: Touc
  * lost the hold (Guarantees §9).
  */
 function unacknowledgedLoss({ unseenEnds }: Session, wanted: readonly ResourceRequest[]): Claim | undefined {
-  return unseenEnds.find(({ asked }) => asked.some(({ name }) => wanted.some((one) => one.name === name)));
+  return unseenEnds.find(({ requested }) =>
+    requested.some(({ name }) => wanted.some((one) => one.name === name)),
+  );
 }
 
 /**
@@ -115,11 +117,11 @@ function wasRejected({ end }: Claim): boolean {
  * before its acquire command arrived has no recorded request, so it matches any command.
  */
 function isSameRequest(claim: Claim, command: AcquireCommand): boolean {
-  if (claim.asked.length === 0) return true;
+  if (claim.requested.length === 0) return true;
   return (
     claim.terms.owner === command.owner &&
-    claim.asked.length === command.resources.length &&
-    claim.asked.every((first, i) => isSameResource(first, command.resources[i]))
+    claim.requested.length === command.resources.length &&
+    claim.requested.every((first, i) => isSameResource(first, command.resources[i]))
   );
 }
 
@@ -160,7 +162,12 @@ function acquireNew(state: LockState, session: Session, command: AcquireCommand,
     touched.add(claimed.resource);
   }
   const terms = termsOf(isBesideHold(state, session, command) ? command : { ...command, beside: undefined });
-  const claim = newClaim(state, session, { id: command.claimId, asked: command.resources, resources, terms });
+  const claim = newClaim(state, session, {
+    id: command.claimId,
+    requested: command.resources,
+    resources,
+    terms,
+  });
   const rejection = claimRejectionOf(claim);
   const wouldWait = rejection !== undefined && command.waitMs > 0;
   const rival = wouldWait ? rivalOf(claim) : undefined;
@@ -179,12 +186,12 @@ function acquireNew(state: LockState, session: Session, command: AcquireCommand,
   if (rejection === undefined) {
     if (maybeGrant(state, claim)) endServed(state, claim, touched);
   } else if (!waits)
-    endClaim(state, claim, { reason: "refused", at: state.now, refusal: deadlock ?? rejection }, touched);
+    endClaim(state, claim, { reason: "refused", at: state.now, rejection: deadlock ?? rejection }, touched);
   else if (!isNewest)
     endClaim(
       state,
       claim,
-      { reason: "superseded", at: state.now, refusal: supersededRejection(rival) },
+      { reason: "superseded", at: state.now, rejection: supersededRejection(rival) },
       touched,
     );
   return { kind: "claim", claim };
@@ -238,11 +245,11 @@ function supersede(
   touched: Touched,
 ): readonly (Claim | undefined)[] {
   const behind = newer.resources.map(({ resource }) => resource.queue.after(older));
-  newer.turn = turnOf(older);
+  newer.queueOrder = queueOrderOf(older);
   endClaim(
     state,
     older,
-    { reason: "superseded", at: state.now, refusal: supersededRejection(newer) },
+    { reason: "superseded", at: state.now, rejection: supersededRejection(newer) },
     touched,
   );
   return behind;
@@ -338,7 +345,7 @@ export function shrink(state: LockState, command: ShrinkCommand, touched: Touche
     claim.revision = state.revision;
     state.changes.push({ claim, state: "held" });
     touched.add(claimed.resource);
-    state.eased.add(claimed.resource);
+    state.mayUnblock.add(claimed.resource);
   }
   return { kind: "shrunk", claim };
 }
@@ -374,13 +381,13 @@ function recordEnded(
   denied?: { readonly command: AcquireCommand; readonly denial: Denial },
 ): Claim {
   const { now: at, revision } = state;
-  const { resources: asked = [], owner } = denied?.command ?? {};
+  const { resources: requested = [], owner } = denied?.command ?? {};
   const reason = denied === undefined ? "cancelled" : "refused";
   const claim = newClaim(state, session, {
     id,
-    asked,
+    requested,
     terms: termsOf({ owner }),
-    end: { reason, at, revision, refusal: undefined, denial: denied?.denial },
+    end: { reason, at, revision, rejection: undefined, denial: denied?.denial },
   });
   rememberEnded(state, claim);
   return claim;
@@ -393,16 +400,16 @@ function recordEnded(
 export function newClaim(
   { revision, now }: LockState,
   session: Session,
-  fields: Pick<Claim, "id" | "asked" | "terms"> & Partial<Pick<Claim, "resources" | "end">>,
+  fields: Pick<Claim, "id" | "requested" | "terms"> & Partial<Pick<Claim, "resources" | "end">>,
 ): Claim {
-  const { id, asked, terms, resources = [], end } = fields;
+  const { id, requested, terms, resources = [], end } = fields;
   const state = end === undefined ? "waiting" : "ended";
-  const dates = { turn: undefined, enqueuedRevision: revision, enqueuedAt: now, revision } as const;
+  const dates = { queueOrder: undefined, enqueuedRevision: revision, enqueuedAt: now, revision } as const;
   return createClaim(
     session,
     {
       id,
-      asked,
+      requested,
       terms,
       ...dates,
       waitDeadline: undefined,
@@ -426,7 +433,7 @@ export function cancel(state: LockState, command: CancelCommand, touched: Touche
       ? claim?.state === "waiting"
       : claim?.state === "held" && claim.grant?.fence === command.fence;
   if (claim === undefined || !isUnchanged) return { kind: "done" };
-  const isUnheard = command.fence !== undefined;
-  endClaim(state, claim, { reason: "cancelled", at: state.now, isUnheard }, touched);
+  const isUndelivered = command.fence !== undefined;
+  endClaim(state, claim, { reason: "cancelled", at: state.now, isUndelivered }, touched);
   return { kind: "done" };
 }

@@ -86,7 +86,7 @@ function endByOwnDeadline(state: LockState, claim: Claim, at: number, touched: T
     const reason = isKey(claim) ? "lease-over" : claim.revocation?.until === at ? "revoked" : "max-hold";
     return endClaim(state, claim, { reason, at }, touched);
   }
-  endClaim(state, claim, { reason: "wait-timeout", at, refusal: claimRejectionOf(claim) }, touched);
+  endClaim(state, claim, { reason: "wait-timeout", at, rejection: claimRejectionOf(claim) }, touched);
 }
 
 /**
@@ -190,14 +190,14 @@ export function endClaim(
     readonly reason: ClaimEndReason;
     readonly at: number;
     /** Why the claim was not granted. */
-    readonly refusal?: ClaimRejection | undefined;
+    readonly rejection?: ClaimRejection | undefined;
     /** Identifies the existing hold that already satisfies this claim, for the client to use instead. */
     readonly denial?: Denial | undefined;
     /**
      * True if the grant was never reported to the client. The session is still notified that the claim ended,
      * but no barrier is raised.
      */
-    readonly isUnheard?: boolean;
+    readonly isUndelivered?: boolean;
   },
   touched: Touched,
 ): void {
@@ -210,18 +210,18 @@ export function endClaim(
     assert(removed, "a live claim must be a waiter or a holder of its resources", { claim: claim.id });
     claimed.resource.revision = state.revision;
     touched.add(claimed.resource);
-    state.eased.add(claimed.resource);
+    state.mayUnblock.add(claimed.resource);
   }
   dropMetadata(state, claim);
   claim.state = "ended";
-  claim.turn = undefined;
+  claim.queueOrder = undefined;
   claim.revision = state.revision;
-  const rejection = withoutBlockerMetadata(state, details.refusal);
+  const rejection = withoutBlockerMetadata(state, details.rejection);
   claim.end = {
     reason: details.reason,
     at: details.at,
     revision: state.revision,
-    refusal: rejection,
+    rejection: rejection,
     denial: details.denial,
   };
   state.table.end(claim);
@@ -237,7 +237,7 @@ export function endClaim(
   const barrierKind = !wasHeld ? "nothing" : isHolderGone ? "delay" : barrierAfter[details.reason];
   const isHandedBack = barrierKind === "hand-back";
   // A client that never learned of its hold has done no work under it.
-  const isWithinMinHold = wasHeld && details.isUnheard !== true && minHoldEnd(claim) > state.now;
+  const isWithinMinHold = wasHeld && details.isUndelivered !== true && minHoldEnd(claim) > state.now;
   let hasBarrier = false;
   if (barrierKind !== "nothing" || isWithinMinHold) {
     const delayMs = barrierKind === "nothing" ? 0 : lockDelayOf(state, claim);
@@ -250,7 +250,7 @@ export function endClaim(
   if (isKey(claim)) return state.table.drop(claim);
   // Keep reporting the ended claim to a live session until the session acknowledges it. An ended session is
   // told only that the session itself has ended.
-  const mustNotify = isHandedBack || isHolderGone || details.isUnheard === true;
+  const mustNotify = isHandedBack || isHolderGone || details.isUndelivered === true;
   if (mustNotify && session.end === undefined) session.unseenEnds.push(claim);
   else rememberEnded(state, claim);
 }
@@ -263,7 +263,7 @@ export function rememberEnded(state: LockState, claim: Claim): void {
   const { session } = claim;
   claim.revocation = undefined;
   state.table.remember(claim);
-  const count = forgetBatchMax * Math.max(1, claim.asked.length);
+  const count = forgetBatchMax * Math.max(1, claim.requested.length);
   // The per-session retention limit does not apply to an ended session. Only the cluster-wide limit evicts
   // its claims.
   if (session.end === undefined) forgetBeyond(state, rememberedClaimsPerSession, count, session);

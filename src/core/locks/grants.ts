@@ -15,9 +15,9 @@ import {
   type ClaimedResource,
   type LockState,
   ownDeadline,
+  queueOrderOf,
   type Resource,
   type Touched,
-  turnOf,
 } from "./records.ts";
 import { dropIfIdle, isGrantable, joinHolders, joinQueue, leaveQueue } from "./resources.ts";
 import { assignSlots } from "./slots.ts";
@@ -58,12 +58,12 @@ export function maybeGrant(state: LockState, claim: Claim): boolean {
     if (claimed.mode === "exclusive") claimed.resource.exclusiveMark = state.fence;
     else if (claimed.mode === "shared") claimed.resource.sharedMark = state.fence;
     // The next waiter may fit in the remaining permits. Granting a lock never unblocks another waiter.
-    else state.eased.add(claimed.resource);
+    else state.mayUnblock.add(claimed.resource);
     claimed.resource.revision = state.revision;
   }
   unindexClaim(state, claim);
   claim.state = "held";
-  claim.turn = undefined;
+  claim.queueOrder = undefined;
   claim.revision = state.revision;
   claim.grant = { fence: state.fence, at: state.now, wallMs: state.wallMs, revision: state.revision };
   indexClaim(state, claim);
@@ -128,7 +128,7 @@ function grantUntilDue(state: LockState, touched: Touched): boolean {
   let isAnyDue = false;
   // A grant only reduces what is available, so one pass over each queue is enough.
   const queues = new Map<Resource, Iterator<Claim>>();
-  const next = new Heap<Claim>((a, b) => turnOf(a) - turnOf(b));
+  const next = new Heap<Claim>((a, b) => queueOrderOf(a) - queueOrderOf(b));
   const addNextOf = (resource: Resource): void => {
     if (resource.queue.size === 0) return;
     const queue = queues.get(resource) ?? waitersIn(state, resource)[Symbol.iterator]();

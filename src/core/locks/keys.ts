@@ -110,7 +110,7 @@ function createKey(state: LockState, { name, value, leaseMs }: KeyChange, touche
   const claim = newClaim(state, keysSession(state), {
     // No request can refer to this ID, because client claim IDs cannot contain a colon.
     id: `key:${state.fence + 1}`,
-    asked: [{ kind: "lock", name, mode: "exclusive" }],
+    requested: [{ kind: "lock", name, mode: "exclusive" }],
     resources: [{ resource, mode: "exclusive" }],
     terms: termsOf({ lockDelayMs: 0, maxHoldMs: leaseMs, metadata: value }),
   });

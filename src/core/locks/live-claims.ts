@@ -21,11 +21,15 @@ export function unindexClaim(state: LockState, claim: Claim): void {
   count(state, claim, -1);
 }
 
-function count(state: LockState, { state: claimState, session, terms, asked }: Claim, delta: 1 | -1): void {
+function count(
+  state: LockState,
+  { state: claimState, session, terms, requested }: Claim,
+  delta: 1 | -1,
+): void {
   if (claimState === "waiting") state.waitingCount += delta;
   else state.heldCount += delta;
   addTokenUsage(state, session.realm, "claims", delta);
-  state.textLength += delta * claimTextLength(terms, asked);
+  state.textLength += delta * claimTextLength(terms, requested);
 }
 
 /** Adds a mark for the claim's own deadline, if it has one. */

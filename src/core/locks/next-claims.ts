@@ -15,8 +15,8 @@ import {
   type ClaimedResource,
   type Lock,
   type LockState,
+  queueOrderOf,
   type Resource,
-  turnOf,
 } from "./records.ts";
 import { advanceFirstUnpassed, claimedPartOf, isClear, isExclusive, isGrantable } from "./resources.ts";
 
@@ -67,7 +67,7 @@ export function waitersIn(state: LockState, resource: Resource): Iterable<Claim>
 function* unpassedIn(state: LockState, resource: Lock): Generator<Claim, void, undefined> {
   for (let next = nextAwake(state, resource, 0); next !== undefined; ) {
     yield next.claim;
-    next = nextAwake(state, resource, next.turn);
+    next = nextAwake(state, resource, next.queueOrder);
   }
   if (resource.firstUnpassed !== undefined) yield* resource.queue.from(resource.firstUnpassed);
 }
@@ -87,21 +87,21 @@ function maybeSkip(claim: Claim, resource: Resource): boolean {
 
 /** Wakes a waiter that queue scans have been skipping, so that it is checked again in all of its queues. */
 export function wake({ awake }: LockState, claim: Claim): void {
-  const turn = turnOf(claim);
-  const index = indexAfter(awake, turn);
-  if (awake[index - 1]?.claim !== claim) awake.splice(index, 0, { turn, claim });
+  const queueOrder = queueOrderOf(claim);
+  const index = indexAfter(awake, queueOrder);
+  if (awake[index - 1]?.claim !== claim) awake.splice(index, 0, { queueOrder, claim });
 }
 
 /**
- * Wakes the multi-resource claims that are grantable now that the resources in `state.eased` are available.
+ * Wakes the multi-resource claims that are grantable now that the resources in `state.mayUnblock` are available.
  */
-function wakeEased(state: LockState): void {
-  for (const resource of state.eased) {
+function wakeUnblocked(state: LockState): void {
+  for (const resource of state.mayUnblock) {
     if (resource.severalWaiters === 0) continue;
     for (const claim of unblockedWaiters(resource))
       if (claim.resources.length > 1 && isGrantable(claim)) wake(state, claim);
   }
-  state.eased.clear();
+  state.mayUnblock.clear();
 }
 
 /** Yields the waiters that this resource no longer blocks, excluding those already skipped in its queue. */
@@ -121,24 +121,24 @@ function* unblockedWaiters(resource: Resource): Generator<Claim, void, undefined
  * queue ordering key `after`.
  */
 function nextAwake(state: LockState, { queue, firstUnpassed }: Lock, after: number): AwakeWaiter | undefined {
-  wakeEased(state);
+  wakeUnblocked(state);
   const { awake } = state;
-  const end = firstUnpassed === undefined ? Infinity : turnOf(firstUnpassed);
+  const end = firstUnpassed === undefined ? Infinity : queueOrderOf(firstUnpassed);
   for (let index = indexAfter(awake, after); index < awake.length; index++) {
     const next = awake[index] as AwakeWaiter;
-    if (next.turn >= end) return undefined;
+    if (next.queueOrder >= end) return undefined;
     if (queue.has(next.claim)) return next;
   }
   return undefined;
 }
 
-/** Returns the index of the first waiter whose ordering key is greater than `turn` (binary search). */
-function indexAfter(awake: readonly AwakeWaiter[], turn: number): number {
+/** Returns the index of the first waiter whose ordering key is greater than `queueOrder` (binary search). */
+function indexAfter(awake: readonly AwakeWaiter[], queueOrder: number): number {
   let from = 0;
   let to = awake.length;
   while (from < to) {
     const middle = (from + to) >>> 1;
-    if ((awake[middle] as AwakeWaiter).turn <= turn) from = middle + 1;
+    if ((awake[middle] as AwakeWaiter).queueOrder <= queueOrder) from = middle + 1;
     else to = middle;
   }
   return from;
@@ -149,7 +149,7 @@ function indexAfter(awake: readonly AwakeWaiter[], turn: number): number {
  * Call after a round of grants. The remaining claims may still be granted during the current entry.
  */
 export function pruneAwake(state: LockState): void {
-  wakeEased(state);
+  wakeUnblocked(state);
   if (state.awake.length === 0) return;
   state.awake = state.awake.filter(({ claim }) => claim.state === "waiting" && isGrantable(claim));
 }

@@ -27,17 +27,17 @@ const namedHolderKey = "";
  * Returns the owner of a held or waiting claim. Returns undefined if the claim has no owner and therefore
  * counts as its own thread.
  */
-export function ownerOf({ session, terms, asked }: Claim): Owner | undefined {
-  return session.owners.get(keyOf(session, terms.owner, asked) ?? namedHolderKey);
+export function ownerOf({ session, terms, requested }: Claim): Owner | undefined {
+  return session.owners.get(keyOf(session, terms.owner, requested) ?? namedHolderKey);
 }
 
 function keyOf(
   { isOneHolder }: Session,
   owner: string | undefined,
-  asked: readonly ResourceRequest[],
+  requested: readonly ResourceRequest[],
 ): string | undefined {
   if (!isOneHolder) return owner;
-  return owner !== undefined && asked.every(({ kind }) => kind === "semaphore") ? owner : namedHolderKey;
+  return owner !== undefined && requested.every(({ kind }) => kind === "semaphore") ? owner : namedHolderKey;
 }
 
 /** Returns the keys of all owners that are blocked while this claim waits. */
@@ -50,8 +50,8 @@ function keysOfWait({ session, terms: { owner } }: Claim): readonly string[] {
  * Returns true if `waiting` blocks the owner of the given hold, so that the hold cannot be released while
  * `waiting` is queued.
  */
-export function isWaitOf(waiting: Claim, { session, terms, asked }: Claim): boolean {
-  const key = keyOf(session, terms.owner, asked);
+export function isWaitOf(waiting: Claim, { session, terms, requested }: Claim): boolean {
+  const key = keyOf(session, terms.owner, requested);
   return waiting.session === session && key !== undefined && keysOfWait(waiting).includes(key);
 }
 
@@ -85,9 +85,9 @@ export function ownerConflict(
 
 /** Adds a claim that has started waiting or holding to the owner index. */
 export function indexOwner(claim: Claim): void {
-  const { session, state, terms, asked } = claim;
+  const { session, state, terms, requested } = claim;
   if (state === "held") {
-    const key = keyOf(session, terms.owner, asked);
+    const key = keyOf(session, terms.owner, requested);
     if (key !== undefined) ensureOwner(session, key).holds.add(claim);
     return;
   }
@@ -102,9 +102,9 @@ export function indexOwner(claim: Claim): void {
 
 /** Removes a claim from the owner index. Call while the claim is still waiting or held. */
 export function unindexOwner(claim: Claim): void {
-  const { session, terms, asked, state } = claim;
+  const { session, terms, requested, state } = claim;
   if (state === "waiting") for (const key of keysOfWait(claim)) remove(session, key, "waits", claim);
-  const key = keyOf(session, terms.owner, asked);
+  const key = keyOf(session, terms.owner, requested);
   if (key !== undefined) remove(session, key, "holds", claim);
 }
 
@@ -137,31 +137,31 @@ export function waitOf({ owners, isOneHolder }: Session, owner: string | undefin
 export function namedHolderConflict(
   state: LockState,
   session: Session,
-  { resources: asked }: AcquireCommand,
+  { resources: requested }: AcquireCommand,
 ): Denial | undefined {
   let partial: Claim | undefined;
-  for (const request of asked) {
+  for (const request of requested) {
     const resource = state.table.resource(request.name);
     if (resource === undefined) continue;
     for (const hold of holdsIn(resource, session)) {
       if (!isSharedByNamedHolder(hold) || !hasPart(hold, request)) continue;
-      if (covers(hold, asked)) return { kind: "already-held", claimId: hold.id };
+      if (covers(hold, requested)) return { kind: "already-held", claimId: hold.id };
       // This hold covers only part of the request. Do not report it if it lists every requested name, because
       // the client would then assume that it covers the whole request.
-      if (asked.some(({ name }) => hold.asked.every((had) => had.name !== name))) partial ??= hold;
+      if (requested.some(({ name }) => hold.requested.every((had) => had.name !== name))) partial ??= hold;
     }
   }
   return partial && { kind: "already-held", claimId: partial.id };
 }
 
 /** Returns true if the claim is shared by all processes of its named holder. */
-function isSharedByNamedHolder({ session, terms, asked }: Claim): boolean {
-  return session.isOneHolder && keyOf(session, terms.owner, asked) === namedHolderKey;
+function isSharedByNamedHolder({ session, terms, requested }: Claim): boolean {
+  return session.isOneHolder && keyOf(session, terms.owner, requested) === namedHolderKey;
 }
 
 /** Returns true if `claim` satisfies the whole request of another claim of the same named holder. */
-export function serves(claim: Claim, { session, asked }: Claim): boolean {
-  return session === claim.session && isSharedByNamedHolder(claim) && covers(claim, asked);
+export function serves(claim: Claim, { session, requested }: Claim): boolean {
+  return session === claim.session && isSharedByNamedHolder(claim) && covers(claim, requested);
 }
 
 /** Returns the named holder's waiting claims that this claim satisfies. */
@@ -177,8 +177,8 @@ export function servedBy(claim: Claim): ReadonlySet<Claim> {
   return served;
 }
 
-function covers(claim: Claim, asked: readonly ResourceRequest[]): boolean {
-  return asked.every((request) => hasPart(claim, request));
+function covers(claim: Claim, requested: readonly ResourceRequest[]): boolean {
+  return requested.every((request) => hasPart(claim, request));
 }
 
 function hasPart({ resources }: Claim, request: ResourceRequest): boolean {

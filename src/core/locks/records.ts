@@ -115,8 +115,8 @@ export interface Claim {
   readonly id: string;
   readonly session: Session;
   /** The requested resources. Empty for a claim that was cancelled before its acquire request arrived. */
-  readonly asked: readonly ResourceRequest[];
-  /** The resource records for `asked`, in the same order. Empty once the claim has ended. */
+  readonly requested: readonly ResourceRequest[];
+  /** The resource records for `requested`, in the same order. Empty once the claim has ended. */
   resources: readonly ClaimedResource[];
   /**
    * Set by the acquire command. The terms of a held claim never change, except for Redis keys (`keys.ts`).
@@ -126,7 +126,7 @@ export interface Claim {
    * Queue position inherited from a superseded claim, given as the revision of the claim that first occupied
    * it. Set only while the claim is waiting.
    */
-  turn: number | undefined;
+  queueOrder: number | undefined;
   /** Revision and cluster time of the acquire command. */
   readonly enqueuedRevision: number;
   readonly enqueuedAt: number;
@@ -173,8 +173,8 @@ export function ownDeadline({ state, waitDeadline, grant, terms, revocation }: C
 }
 
 /** Returns the claim's queue ordering key. A lower value is further ahead. */
-export function turnOf({ turn, enqueuedRevision }: Claim): number {
-  return turn ?? enqueuedRevision;
+export function queueOrderOf({ queueOrder, enqueuedRevision }: Claim): number {
+  return queueOrder ?? enqueuedRevision;
 }
 
 /**
@@ -223,7 +223,7 @@ export interface ClaimEnd {
   readonly at: number;
   readonly revision: number;
   /** Why the claim was never granted. Stored so that a retry gets the same response. */
-  readonly refusal: ClaimRejection | undefined;
+  readonly rejection: ClaimRejection | undefined;
   /** Why the claim was never enqueued. */
   readonly denial?: Denial | undefined;
 }
@@ -345,7 +345,7 @@ export interface Lock extends ResourceState {
  * A waiter and its queue ordering key. The key is copied because a claim loses its key when it stops waiting.
  */
 export interface AwakeWaiter {
-  readonly turn: number;
+  readonly queueOrder: number;
   readonly claim: Claim;
 }
 
@@ -370,8 +370,9 @@ export interface Semaphore extends ResourceState {
 }
 
 /**
- * A barrier is left by a hold that ended uncleanly. The hold's resources are not granted until both
- * `delayUntil` and `handBackUntil` have passed. Until then, the old holder may still be using the resources.
+ * A barrier is left by a hold that ended uncleanly, or that was released within its `minHoldMs`. The hold's
+ * resources are not granted until both `delayUntil` and `handBackUntil` have passed. After an unclean end, the
+ * old holder may be using them until then.
  */
 export interface Barrier {
   /** Fencing token of the ended hold. */
@@ -634,7 +635,7 @@ export interface LockState {
    * Resources that may have unblocked waiters since they were last checked (`next-claims.ts`). Empty between
    * entries.
    */
-  readonly eased: Set<Resource>;
+  readonly mayUnblock: Set<Resource>;
   /** Skipped waiters that must be checked again, in queue order. Empty between entries. */
   awake: AwakeWaiter[];
   /** Resources and waiters whose expired deadlines the current entry has already handled. */
@@ -688,10 +689,10 @@ export function createClaim(
   return {
     id: fields.id,
     session,
-    asked: fields.asked,
+    requested: fields.requested,
     resources,
     terms: fields.terms,
-    turn: fields.turn,
+    queueOrder: fields.queueOrder,
     enqueuedRevision: fields.enqueuedRevision,
     enqueuedAt: fields.enqueuedAt,
     waitDeadline: fields.waitDeadline,

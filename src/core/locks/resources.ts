@@ -15,10 +15,10 @@ import {
   type Lock,
   type LockMarks,
   type LockState,
+  queueOrderOf,
   type Resource,
   type Semaphore,
   type Session,
-  turnOf,
 } from "./records.ts";
 
 /** Maximum number of blocking claims listed in a rejection. */
@@ -211,7 +211,7 @@ function isAnyoneAhead(claimed: ClaimedResource, claim: Claim): boolean {
     return first !== undefined && first !== claim;
   }
   if (claimed.resource.exclusiveWaiters === 0) return false;
-  const isBehind = turnOf(firstExclusive(claimed.resource)) < turnOf(claim);
+  const isBehind = queueOrderOf(firstExclusive(claimed.resource)) < queueOrderOf(claim);
   return isBehind && !isJoined(claimed.resource, claim);
 }
 

@@ -31,10 +31,10 @@ export function setSemaphore(state: LockState, command: SetSemaphoreCommand, tou
     const claimed = present(claimedPartOf(claim, semaphore), "waiter's part of the semaphore");
     if (claimed.mode !== "permits" || claimed.permits <= capacity) continue;
     const rejection = resourceRejectionOf(claimed, claim);
-    endClaim(state, claim, { reason: "exceeds-capacity", at: state.now, refusal: rejection }, touched);
+    endClaim(state, claim, { reason: "exceeds-capacity", at: state.now, rejection: rejection }, touched);
   }
   touched.add(semaphore);
-  state.eased.add(semaphore);
+  state.mayUnblock.add(semaphore);
   return { kind: "semaphore", semaphore, created: known === undefined };
 }
 

@@ -47,7 +47,7 @@ import {
   sendAppends,
   sendHeartbeats,
 } from "./replication.ts";
-import { noteLeaderMessage } from "./silence.ts";
+import { recordLeaderMessage } from "./silence.ts";
 import { maybeTransferFromSlowDisk, recordOwnWrite } from "./slow-leader.ts";
 import { handleSnapshotFetched, handleSnapshotOffer, handleSnapshotTaken } from "./snapshots.ts";
 import {
@@ -103,7 +103,7 @@ function step(state: RaftState, from: MemberId, message: Message): void {
         send(state, from, { kind: "term-over", term: state.currentTerm });
         return;
       }
-      noteLeaderMessage(state, message);
+      recordLeaderMessage(state, message);
       followLeader(state, from, message.term);
       if (message.kind === "append") return handleAppend(state, from, message);
       if (message.kind === "snapshot-offer") return handleSnapshotOffer(state, from, message);

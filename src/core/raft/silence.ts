@@ -18,7 +18,7 @@ const missedHeartbeats = 3;
 const decayTimeouts = 40;
 
 /** Records a message from the leader. Must be called before the message changes any other state. */
-export function noteLeaderMessage(
+export function recordLeaderMessage(
   state: RaftState,
   message: AppendRequest | Heartbeat | SnapshotOffer,
 ): void {
@@ -30,7 +30,7 @@ export function noteLeaderMessage(
     const gapTicks = isNewLeader ? config.electionTicks : state.ticks - state.heardLeaderTick;
     // The leader's and the follower's ticks are not synchronized, so an on-time message can appear one tick
     // late.
-    if (isNewLeader || gapTicks > silence.expectedGapTicks + 1) noteLongGap(state, gapTicks);
+    if (isNewLeader || gapTicks > silence.expectedGapTicks + 1) recordLongGap(state, gapTicks);
   }
   // The leader switches to the longer, idle heartbeat interval only after sending a heartbeat whose commit
   // index covers the whole log.
@@ -40,7 +40,7 @@ export function noteLeaderMessage(
   silence.expectedGapTicks = isBusy ? config.heartbeatTicks : idleHeartbeatTicks(config);
 }
 
-function noteLongGap(state: RaftState, gapTicks: number): void {
+function recordLongGap(state: RaftState, gapTicks: number): void {
   // Cap the gap at half an election timeout. Suspicion requires a silence of twice the gap, and by then the
   // election timer takes over.
   const ticks = Math.min(gapTicks, Math.ceil(state.config.electionTicks / 2));

@@ -31,9 +31,9 @@ export class Admission {
   }
 
   /** Returns undefined if the claim is omitted. */
-  laneOf({ asked, enqueuedAt }: Claim, end: ClaimEnd, exitCode: number | undefined): Lane | undefined {
+  laneOf({ requested, enqueuedAt }: Claim, end: ClaimEnd, exitCode: number | undefined): Lane | undefined {
     // Charging a multi-lock claim to one of its names keeps the cost per claim constant.
-    const name = asked[0]?.name ?? "";
+    const name = requested[0]?.name ?? "";
     const isEventful = end.at - enqueuedAt >= shortMs || !ordinaryEnds.has(end.reason) || (exitCode ?? 0) > 0;
     if ((isEventful || exitCode === 0) && this.#main.take(name)) return "main";
     return isEventful || this.#short.take(name) ? "short" : undefined;

@@ -86,22 +86,23 @@ export class Journal implements HistoryReader {
 
   // ---- recording ------------------------------------------------------------------------------------------
 
-  noteApplied(applied: AppliedChanges): void {
+  recordApplied(applied: AppliedChanges): void {
     const { revision, clusterTimeMs, wallMs, changes } = applied;
     // After a restart, the node replays entries that the journal already covers.
     if (revision <= this.#applied.revision) return;
     if (this.#admission.maybeReset(clusterTimeMs)) this.#appendOmissions();
     for (const [ordinal, { claim, state }] of changes.entries()) {
-      const { end, asked } = claim;
+      const { end, requested } = claim;
       // Skip claims that never waited or held: a failed try-lock, or a release that overtook its acquire.
-      if (state !== "ended" || end === undefined || end.reason === "refused" || asked.length === 0) continue;
+      if (state !== "ended" || end === undefined || end.reason === "refused" || requested.length === 0)
+        continue;
       if (this.#unwrittenBytes >= unwrittenBytesMax) {
         this.#addGap("overload", this.#applied, applied);
         break;
       }
       const lane = this.#admission.laneOf(claim, end, exitCodeOf(claim, applied));
       if (lane === undefined) {
-        this.#omissions.add(asked, wallMs - (clusterTimeMs - claim.enqueuedAt), wallMs);
+        this.#omissions.add(requested, wallMs - (clusterTimeMs - claim.enqueuedAt), wallMs);
         continue;
       }
       const record = recordOf(claim, end, applied, ordinal);

@@ -30,7 +30,7 @@ export function recordOf(claim: Claim, end: ClaimEnd, applied: AppliedChanges, o
   const endedWallMs = Math.max(applied.wallMs - (applied.clusterTimeMs - end.at), grant?.wallMs ?? 0);
   return {
     position: [applied.revision, ordinal],
-    resources: claim.asked.map((one) =>
+    resources: claim.requested.map((one) =>
       one.kind === "lock"
         ? { lock: one.name, mode: one.mode }
         : { semaphore: one.name, permits: one.permits },

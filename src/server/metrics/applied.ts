@@ -73,7 +73,7 @@ export class AppliedCounts {
    * Must be called before the first entry is applied, with the last entry on disk and the current number of
    * sessions.
    */
-  noteStart(lastAtStartup: AppliedEntryId, sessions: number): void {
+  recordStart(lastAtStartup: AppliedEntryId, sessions: number): void {
     this.#lastAtStartup = lastAtStartup;
     this.#sessions = sessions;
   }
@@ -82,12 +82,12 @@ export class AppliedCounts {
    * Records that a snapshot from another member replaced the state. The entries it covers are never counted,
    * because their results are unknown here.
    */
-  noteInstalled(sessions: number): void {
+  recordInstalled(sessions: number): void {
     this.#sessions = sessions;
   }
 
   /** Counts one applied entry. `state` is the state immediately after it. */
-  noteApplied(
+  recordApplied(
     { index, term }: AppliedEntryId,
     outcome: Outcome,
     changes: readonly ClaimChange[],
@@ -99,10 +99,10 @@ export class AppliedCounts {
     // Skip entries that are replayed from the log at startup. An entry with a higher term is new even if its
     // index is not, because it has overwritten an uncommitted entry.
     if (index <= this.#lastAtStartup.index && term <= this.#lastAtStartup.term) return;
-    this.#noteSessions(before, after, outcome, index);
+    this.#recordSessions(before, after, outcome, index);
     for (const { claim, state: became } of changes) {
-      if (became === "held") this.#noteHeld(claim, index);
-      else if (became === "ended") this.#noteEnded(claim);
+      if (became === "held") this.#recordHeld(claim, index);
+      else if (became === "ended") this.#recordEnded(claim);
     }
   }
 
@@ -110,7 +110,7 @@ export class AppliedCounts {
    * Counts opened and ended sessions. An ended session counts as expired unless the entry's own command
    * closed or killed it.
    */
-  #noteSessions(before: number, after: number, outcome: Outcome, index: number): void {
+  #recordSessions(before: number, after: number, outcome: Outcome, index: number): void {
     const opened = outcome.kind === "session" && outcome.created ? 1 : 0;
     this.sessionsOpened += opened;
     let ended = before + opened - after;
@@ -129,15 +129,15 @@ export class AppliedCounts {
    * Counts a grant, which is recognized by its new fencing token. The `held` state is not enough, because
    * releasing some of a hold's permits also reports that state.
    */
-  #noteHeld({ grant, asked, enqueuedAt }: Claim, index: number): void {
+  #recordHeld({ grant, requested, enqueuedAt }: Claim, index: number): void {
     if (grant === undefined || grant.revision !== index || grant.fence <= this.#lastFence) return;
     this.#lastFence = grant.fence;
-    const first = asked[0];
+    const first = requested[0];
     if (first !== undefined) add(this.granted, first.kind === "lock" ? first.mode : "permits", 1);
     this.#waitSeconds.observe((grant.at - enqueuedAt) / 1_000);
   }
 
-  #noteEnded({ grant, end }: Claim): void {
+  #recordEnded({ grant, end }: Claim): void {
     if (end === undefined) return;
     if (grant === undefined) return add(this.waitsEnded, end.reason, 1);
     add(this.holdsEnded, end.reason, 1);

@@ -125,7 +125,7 @@ export class Metrics implements Timings {
     this.#set("start_time_seconds", performance.timeOrigin / 1_000);
   }
 
-  noteCertificates({ member, http, caExpiresAt }: NodeCertificates): void {
+  recordCertificates({ member, http, caExpiresAt }: NodeCertificates): void {
     const expiries = { member: member.expiresAt, http: http.expiresAt, ca: caExpiresAt };
     for (const [certificate, expiresAt] of Object.entries(expiries))
       this.#set("tls_expiry_timestamp_seconds", expiresAt.getTime() / 1_000, { certificate });
@@ -284,7 +284,7 @@ export class Metrics implements Timings {
     this.#set("raft_peer_round_trip_seconds", secondsOf(roundTripMs), { member });
   }
 
-  noteEvent(event: NodeEvent): void {
+  recordEvent(event: NodeEvent): void {
     switch (event.kind) {
       case "role":
         return this.#count("raft_role_changes_total", { role: event.role });
@@ -323,38 +323,38 @@ export class Metrics implements Timings {
    * Must be called on every tick. The tick's delay approximates how long the event loop was busy. A dedicated
    * timer for this would double the wakeups of an idle process.
    */
-  noteTick({ lateMs, isLate }: { readonly lateMs: number; readonly isLate: boolean }): void {
+  recordTick({ lateMs, isLate }: { readonly lateMs: number; readonly isLate: boolean }): void {
     this.#delay.observe(lateMs);
     if (isLate) this.#count("late_ticks_total");
   }
 
   /** Records that a complete backup was sent to a client. */
-  noteBackup(): void {
+  recordBackup(): void {
     this.#set("last_backup_timestamp_seconds", Date.now() / 1_000);
   }
 
   /** Records one durable write. */
-  noteWrite(entries: number, ms: number): void {
+  recordWrite(entries: number, ms: number): void {
     this.#writeSeconds.observe(ms / 1_000);
     this.#writeEntries.observe(entries);
   }
 
-  noteResponse(route: string, status: number, ms: number): void {
+  recordResponse(route: string, status: number, ms: number): void {
     const byStatus = this.#responses.get(route) ?? new Map<number, number>();
     this.#responses.set(route, byStatus.set(status, (byStatus.get(status) ?? 0) + 1));
     this.#responseMs.set(route, (this.#responseMs.get(route) ?? 0) + ms);
   }
 
   /** Counts a request, or a batch operation, that failed with this error code. */
-  noteProblem(code: string): void {
+  recordProblem(code: string): void {
     this.#problems.set(code, (this.#problems.get(code) ?? 0) + 1);
   }
 
-  noteProposal(result: string, ms: number): void {
+  recordProposal(result: string, ms: number): void {
     this.#proposalSeconds.observe(result, ms / 1_000);
   }
 
-  noteRead(result: string, ms: number): void {
+  recordRead(result: string, ms: number): void {
     this.#readSeconds.observe(result, ms / 1_000);
   }
 
@@ -362,24 +362,24 @@ export class Metrics implements Timings {
    * Must be called before the first entry is applied. The arguments are the last entry on disk, the current
    * session count, and the snapshot index (0 without a snapshot).
    */
-  noteStart(lastAtStartup: AppliedEntryId, sessions: number, snapshot: number): void {
+  recordStart(lastAtStartup: AppliedEntryId, sessions: number, snapshot: number): void {
     this.#set("snapshot_index", snapshot);
-    this.#applied.noteStart(lastAtStartup, sessions);
+    this.#applied.recordStart(lastAtStartup, sessions);
   }
 
   /** Counts one applied entry. `state` is the state immediately after it. */
-  noteApplied(
+  recordApplied(
     entry: AppliedEntryId,
     outcome: Outcome,
     changes: readonly ClaimChange[],
     state: Readonly<LockState>,
   ): void {
-    this.#applied.noteApplied(entry, outcome, changes, state);
+    this.#applied.recordApplied(entry, outcome, changes, state);
   }
 
   /** Records that a snapshot from another member replaced the state. `sessions` is the new session count. */
-  noteInstalled(sessions: number): void {
-    this.#applied.noteInstalled(sessions);
+  recordInstalled(sessions: number): void {
+    this.#applied.recordInstalled(sessions);
   }
 
   /** Stops observing the process. Idempotent. */

@@ -92,10 +92,10 @@ export class Attachments {
    * Records that a request for the claim has ended. Starts the reconnect grace period unless another request
    * is in flight.
    */
-  noteRequestEnded(claim: Claim, monotonicMs: number): void {
+  recordRequestEnded(claim: Claim, monotonicMs: number): void {
     if (this.#hasRequestInFlight(claim)) return;
     if (this.#aborted.delete(claim.id) && this.#unreported.has(claim.id)) this.#disconnected.add(claim.id);
-    this.#noteUnpolled(claim, monotonicMs);
+    this.#recordUnpolled(claim, monotonicMs);
   }
 
   /**
@@ -103,21 +103,21 @@ export class Attachments {
    * claims.
    */
   leaveSession(waiting: Iterable<Claim>, monotonicMs: number): void {
-    for (const claim of waiting) this.#noteUnpolled(claim, monotonicMs);
+    for (const claim of waiting) this.#recordUnpolled(claim, monotonicMs);
   }
 
   #isPolled({ id, session }: Claim): boolean {
     return this.#listeners.has(id) || this.#sessionListeners.has(session.id);
   }
 
-  noteResponded(claim: Claim, monotonicMs: number): void {
+  recordResponded(claim: Claim, monotonicMs: number): void {
     if (claim.state === "ended") return;
     // This response reports the claim to its client.
-    this.#noteReported(claim.id);
-    this.#noteUnpolled(claim, monotonicMs);
+    this.#recordReported(claim.id);
+    this.#recordUnpolled(claim, monotonicMs);
   }
 
-  #noteUnpolled(claim: Claim, monotonicMs: number): void {
+  #recordUnpolled(claim: Claim, monotonicMs: number): void {
     const shouldCancel = claim.state === "waiting" && claim.terms.cancelOnDisconnect;
     // Reinsert the claim to keep the map ordered by time.
     this.#unpolledSince.delete(claim.id);
@@ -131,7 +131,7 @@ export class Attachments {
    */
   startTerm(waiting: Iterable<Claim>, monotonicMs: number): void {
     this.#hasTermStarted = true;
-    for (const claim of waiting) this.#noteUnpolled(claim, monotonicMs);
+    for (const claim of waiting) this.#recordUnpolled(claim, monotonicMs);
   }
 
   /**
@@ -164,11 +164,11 @@ export class Attachments {
    * Records the claims that an applied entry created. Must be called before any response reports the entry's
    * outcome.
    */
-  noteNew(changes: readonly ClaimChange[]): void {
+  recordNew(changes: readonly ClaimChange[]): void {
     if (!this.#hasTermStarted) return;
     for (const { claim, state } of changes) {
       if (state === "waiting") this.#unreported.add(claim.id);
-      if (claim.end?.denial?.kind === "already-held") this.#noteReported(claim.end.denial.claimId);
+      if (claim.end?.denial?.kind === "already-held") this.#recordReported(claim.end.denial.claimId);
     }
   }
 
@@ -176,7 +176,7 @@ export class Attachments {
    * Marks a claim as reported to a client. From then on, a disconnect of the original requester no longer
    * releases the hold.
    */
-  #noteReported(claimId: string): void {
+  #recordReported(claimId: string): void {
     this.#unreported.delete(claimId);
     this.#disconnected.delete(claimId);
   }

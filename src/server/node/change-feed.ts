@@ -22,7 +22,7 @@ export interface Change {
   readonly label: string;
   readonly realm: string | undefined;
   readonly owner: string | undefined;
-  readonly asked: readonly ResourceRequest[];
+  readonly requested: readonly ResourceRequest[];
   /** For a claim on a single semaphore, the number of permits after this change. */
   readonly permits: number | undefined;
   readonly fence: number | undefined;
@@ -36,7 +36,7 @@ export interface Change {
   readonly note: string | undefined;
   /** Set if an operator is revoking the hold: the holder's remaining time. */
   readonly leftMs: number | undefined;
-  /** The new note text, if the holder wrote a note on the lock named in `asked`. */
+  /** The new note text, if the holder wrote a note on the lock named in `requested`. */
   readonly noted: string | undefined;
   /** The new value, if a Redis key was set to a string. */
   readonly value: string | undefined;
@@ -167,7 +167,7 @@ function isMomentary({ claim, state, isOverwrite }: ClaimChange, revision: numbe
 
 function copyOf(change: ClaimChange, revision: number, wallMs: number): Change {
   const { claim, state, leftMs, noted, isOverwrite = false } = change;
-  const { id, session, asked, terms, grant, enqueuedAt, resources } = claim;
+  const { id, session, requested, terms, grant, enqueuedAt, resources } = claim;
   const end = state === "ended" ? claim.end : undefined;
   const first = resources[0];
   const since = end === undefined || grant === undefined ? enqueuedAt : grant.at;
@@ -180,7 +180,7 @@ function copyOf(change: ClaimChange, revision: number, wallMs: number): Change {
     label: session.label,
     realm: session.realm,
     owner: terms.owner,
-    asked: noted === undefined ? asked : asked.filter(({ name }) => name === noted.name),
+    requested: noted === undefined ? requested : requested.filter(({ name }) => name === noted.name),
     permits: resources.length === 1 && first?.mode === "permits" ? first.kept : undefined,
     fence: grant?.fence,
     lastedMs: (end?.at ?? grant?.at ?? enqueuedAt) - since,
@@ -199,9 +199,9 @@ function noteOf({ revocation, session }: Claim, reason: ClaimEndReason | undefin
 }
 
 /** Estimates the memory used by a change, at two bytes per character. */
-function bytesOf({ claimId, label, owner, asked, note, noted, value }: Change): number {
+function bytesOf({ claimId, label, owner, requested, note, noted, value }: Change): number {
   let characters = claimId.length + label.length + (owner?.length ?? 0) + (note?.length ?? 0);
   characters += (noted?.length ?? 0) + (value?.length ?? 0);
-  for (const { name } of asked) characters += name.length + 32;
+  for (const { name } of requested) characters += name.length + 32;
   return recordBytes + 2 * characters;
 }

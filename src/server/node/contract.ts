@@ -92,7 +92,7 @@ export interface NodeStatus {
   /**
    * True once the cluster is bootstrapped and its settings are in effect. No command is accepted before that.
    */
-  readonly isFounded: boolean;
+  readonly isBootstrapped: boolean;
   /** True if this node is the leader, has committed an entry in its term, and the cluster is bootstrapped. */
   readonly isServing: boolean;
   /**
@@ -214,7 +214,7 @@ export interface HoldfastNode {
    * Must be called when a response that reports this claim is written. From then on, the client knows about
    * the claim and may reconnect to resume it.
    */
-  noteResponded(claimId: string): void;
+  recordResponded(claimId: string): void;
   /**
    * Must be called when a client disconnects before receiving the response to a request for this claim. If
    * the claim has `cancelOnDisconnect` and no other request in flight, this cancels a waiting claim, or

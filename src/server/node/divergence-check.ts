@@ -33,7 +33,7 @@ export interface Disagreement {
   /** The members whose hash differs from this member's. */
   readonly members: readonly MemberId[];
   /** True if a quorum agrees on a different hash, which means that this member has diverged. */
-  readonly isAstray: boolean;
+  readonly hasDiverged: boolean;
 }
 
 export class DivergenceCheck {
@@ -48,7 +48,7 @@ export class DivergenceCheck {
   }
 
   /** Discards the current span, because installing a snapshot skipped some of the span's entries. */
-  noteInstalled(): void {
+  recordInstalled(): void {
     this.#span = undefined;
   }
 
@@ -56,7 +56,7 @@ export class DivergenceCheck {
    * Must be called immediately after each entry is applied. At the end of a span, returns the tally to send
    * to the other members.
    */
-  noteApplied(
+  recordApplied(
     index: LogIndex,
     outcome: Outcome,
     changes: readonly ClaimChange[],
@@ -79,7 +79,7 @@ export class DivergenceCheck {
     return tally;
   }
 
-  noteReported(from: MemberId, tally: Tally): void {
+  recordReported(from: MemberId, tally: Tally): void {
     this.#note(from, tally);
   }
 
@@ -102,11 +102,11 @@ export class DivergenceCheck {
       (member) => (this.#hashOf(member, index) ?? own) !== own,
     );
     if (others.length === 0) return undefined;
-    const isAstray = others.some((one) => {
+    const hasDiverged = others.some((one) => {
       const hash = this.#hashOf(one, index);
       return isQuorum(configuration, (member) => this.#hashOf(member, index) === hash);
     });
-    return { kind: "disagreement", index, members: others, isAstray };
+    return { kind: "disagreement", index, members: others, hasDiverged };
   }
 
   #hashOf(member: MemberId, at: LogIndex): number | undefined {

@@ -131,7 +131,7 @@ class Driver implements NodeDriver {
       entries,
     });
     this.#snapshots = this.#createSnapshots(snapshot);
-    this.#noteConfiguration();
+    this.#recordConfiguration();
   }
 
   #createSnapshots(newest: LogBoundary | undefined): Snapshots {
@@ -193,7 +193,7 @@ class Driver implements NodeDriver {
     if (message.kind === "tally") return this.#handleTally(from, message);
     if (message.kind === "health") return this.#health.handleReport(from, message);
     if (message.kind === "heartbeat-response" && message.term === this.#leaderTerm?.term)
-      this.#leaderTerm.roundTrips.noteReply(from, message.echo, this.#host.monotonicMs());
+      this.#leaderTerm.roundTrips.recordReply(from, message.echo, this.#host.monotonicMs());
     this.#raft.message(from, message);
     if (message.kind === "snapshot-offer") this.#lag.require(message.last.index);
     if (this.#raft.leader === from && message.term === this.#raft.currentTerm)
@@ -221,7 +221,7 @@ class Driver implements NodeDriver {
   propose(proposal: Proposal, callback: (reply: Reply<Outcome>) => void): void {
     const startMs = this.#host.monotonicMs();
     const reply = (result: Reply<Outcome>): void => {
-      this.#host.timings?.noteProposal(result.kind, this.#host.monotonicMs() - startMs);
+      this.#host.timings?.recordProposal(result.kind, this.#host.monotonicMs() - startMs);
       callback(result);
     };
     const notLeading = this.notLeading();
@@ -238,7 +238,7 @@ class Driver implements NodeDriver {
   read(callback: (reply: ReadReply) => void): void {
     const startMs = this.#host.monotonicMs();
     const reply = (result: ReadReply): void => {
-      this.#host.timings?.noteRead(result.kind, this.#host.monotonicMs() - startMs);
+      this.#host.timings?.recordRead(result.kind, this.#host.monotonicMs() - startMs);
       callback(result);
     };
     const notLeading = this.notLeading();
@@ -256,7 +256,7 @@ class Driver implements NodeDriver {
       stop();
       const claim = this.#state.claims.get(claimId);
       if (claim !== undefined && this.#leaderTerm !== undefined)
-        this.#attachments.noteRequestEnded(claim, this.#host.monotonicMs());
+        this.#attachments.recordRequestEnded(claim, this.#host.monotonicMs());
     };
   }
 
@@ -274,10 +274,10 @@ class Driver implements NodeDriver {
     for (const claim of claims) if (claim.state === "waiting") yield claim;
   }
 
-  noteResponded(claimId: string): void {
+  recordResponded(claimId: string): void {
     const claim = this.#state.claims.get(claimId);
     if (claim !== undefined && this.#leaderTerm !== undefined) {
-      this.#attachments.noteResponded(claim, this.#host.monotonicMs());
+      this.#attachments.recordResponded(claim, this.#host.monotonicMs());
     }
   }
 
@@ -367,7 +367,7 @@ class Driver implements NodeDriver {
     bytesMax: number,
     reply: (chunk: SnapshotChunk | undefined) => void,
   ): void {
-    this.#snapshots.noteSent(index);
+    this.#snapshots.recordSent(index);
     this.#options.snapshotFiles.read(index, offset, bytesMax, (error, chunk) => {
       if (this.#isStopped) return reply(undefined);
       this.#host.guard(() => {
@@ -403,7 +403,7 @@ class Driver implements NodeDriver {
 
   #turn(): void {
     if (this.#isStopped) return;
-    this.#noteRole();
+    this.#recordRole();
     // Proposals that arrive during a disk write are batched into the next write.
     if (!this.#isWriting) this.#leaderTerm?.closeBatch();
     try {
@@ -413,7 +413,7 @@ class Driver implements NodeDriver {
       // ignore the version error and report the removal instead.
       if (!(error instanceof NewerVersionError && this.#raft.isRemoved)) throw error;
     }
-    this.#noteRole();
+    this.#recordRole();
     if (!this.#raft.isRemoved || this.#isStopped) return;
     const { leader } = this.#raft;
     const isKnown = leader !== undefined && leader !== this.#options.raft.self;
@@ -435,7 +435,7 @@ class Driver implements NodeDriver {
     for (const event of output.trace) this.#host.trace(event);
     for (const { to, message } of output.send) {
       if (message.kind === "heartbeat" && message.term === this.#leaderTerm?.term)
-        this.#leaderTerm.roundTrips.noteSent(to, message.echo, this.#host.monotonicMs());
+        this.#leaderTerm.roundTrips.recordSent(to, message.echo, this.#host.monotonicMs());
       this.#host.send(to, message);
     }
     if (output.write !== undefined) this.#write(output.write);
@@ -444,12 +444,12 @@ class Driver implements NodeDriver {
     if (output.fetch !== undefined) this.#snapshots.offer(output.fetch.from, output.fetch.last);
     if (output.install !== undefined) this.#install(output.install);
     for (const entry of output.committed) this.#toApply.push(entry);
-    this.#leaderTerm?.noteReadsConfirmed(output.reads);
+    this.#leaderTerm?.recordReadsConfirmed(output.reads);
     this.#applyBatch();
     if (this.#isStopped) return;
     // This must run after any snapshot has been installed, because until then the applied state is older than
     // the configurations known to Raft.
-    if (output.trace.some(({ kind }) => kind === "configuration")) this.#noteConfiguration();
+    if (output.trace.some(({ kind }) => kind === "configuration")) this.#recordConfiguration();
     this.#leaderTerm?.completeReads();
   }
 
@@ -490,14 +490,14 @@ class Driver implements NodeDriver {
     );
     this.#state = state;
     this.#toApply = [];
-    this.#snapshots.noteInstalled(last);
-    this.#divergenceCheck.noteInstalled();
+    this.#snapshots.recordInstalled(last);
+    this.#divergenceCheck.recordInstalled();
     this.changes.forgetAll(last.index);
-    this.#noteConfiguration();
+    this.#recordConfiguration();
     this.#host.installed?.(last);
   }
 
-  #noteConfiguration(): void {
+  #recordConfiguration(): void {
     const newest = this.members();
     if (newest.configuration === noMembers) return;
     this.#leaderTerm?.roundTrips.keepOnly((member) => isReplica(newest.configuration, member));
@@ -528,14 +528,14 @@ class Driver implements NodeDriver {
     this.#health.recordWriteDone();
     for (const { to, message } of job.thenSend) this.#host.send(to, message);
     this.#raft.writeDone(job.jobId);
-    if (job.snapshot !== undefined) this.#snapshots.noteBoundary(job.snapshot.boundary.index);
+    if (job.snapshot !== undefined) this.#snapshots.recordBoundary(job.snapshot.boundary.index);
     this.#turn();
   }
 
   // ---- leadership -----------------------------------------------------------------------------------------
 
   /** Starts or ends the leader term to match the current Raft role. Any input can change the role. */
-  #noteRole(): void {
+  #recordRole(): void {
     const { role, currentTerm } = this.#raft;
     const term = role === "leader" ? currentTerm : undefined;
     if (term === this.#leaderTerm?.term || this.#isStopped) return;
@@ -567,7 +567,7 @@ class Driver implements NodeDriver {
    * `stop`, because a stopped node no longer responds to requests.
    */
   #currentLeaderTerm(): LeaderTerm | undefined {
-    this.#noteRole();
+    this.#recordRole();
     return this.#isStopped ? undefined : this.#leaderTerm;
   }
 
@@ -602,16 +602,16 @@ class Driver implements NodeDriver {
     const { outcome, changes } = apply(this.#state, applied, this.#knownVersion);
     if (this.#state.version > version)
       this.#host.trace({ kind: "version", version: this.#state.version, index });
-    const tally = this.#divergenceCheck.noteApplied(entry.index, outcome, changes, this.#state);
+    const tally = this.#divergenceCheck.recordApplied(entry.index, outcome, changes, this.#state);
     if (tally !== undefined) this.#broadcastTally(tally);
     // Do not report this result to any client. The node stopped because a quorum computed a different one.
     if (this.#isStopped) return;
-    this.#snapshots.noteApplied(entry);
-    if (entry.kind === "configuration") this.#noteConfiguration();
+    this.#snapshots.recordApplied(entry);
+    if (entry.kind === "configuration") this.#recordConfiguration();
     this.#host.applied?.(entry, outcome, changes, this.#state);
     this.changes.note(index, this.#state.wallMs, changes);
-    this.#attachments.noteNew(changes);
-    this.#leaderTerm?.noteApplied(entry, outcome, changes);
+    this.#attachments.recordNew(changes);
+    this.#leaderTerm?.recordApplied(entry, outcome, changes);
   }
 
   /**
@@ -632,7 +632,7 @@ class Driver implements NodeDriver {
 
   #handleTally(from: MemberId, tally: Tally): void {
     if (!isReplica(this.members().configuration, from)) return;
-    this.#divergenceCheck.noteReported(from, tally);
+    this.#divergenceCheck.recordReported(from, tally);
     this.#compare(tally.index);
   }
 
@@ -640,7 +640,7 @@ class Driver implements NodeDriver {
     const disagreement = this.#divergenceCheck.compare(index, this.members().configuration);
     if (disagreement === undefined) return;
     this.#host.trace(disagreement);
-    if (!disagreement.isAstray) return;
+    if (!disagreement.hasDiverged) return;
     this.stop();
     this.#host.diverged(index);
   }
@@ -700,7 +700,7 @@ class Driver implements NodeDriver {
       problems,
       fetching: this.#snapshots.fetching,
       logBytes: this.#options.storage.logBytes,
-      isFounded: hasBootstrapped(this.#state, this.#options.clusterId),
+      isBootstrapped: hasBootstrapped(this.#state, this.#options.clusterId),
       isServing: this.isServing,
       quietMs,
       stalenessMs: isFresh && this.isServing ? 0 : this.#lag.stalenessMs(nowMs),

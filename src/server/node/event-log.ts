@@ -62,17 +62,20 @@ export class EventLog {
       case "mismatch":
         return;
       case "campaign":
-        return this.#noteCampaign(event.term, event.reason);
+        return this.#recordCampaign(event.term, event.reason);
       case "role":
-        return this.#log("info", kind, { ...fields, ...this.#noteLeader(event.leader) });
+        return this.#log("info", kind, { ...fields, ...this.#recordLeader(event.leader) });
       case "leader-lost":
       case "leader-silent":
         return this.#log("info", kind, { ...fields, leader: memberName(event.leader) });
+      case "disagreement": {
+        const { index, members, hasDiverged } = event;
+        return this.#log("warn", kind, { index, members, isAstray: hasDiverged });
+      }
       // These events are warnings because they indicate wasted work. If they recur, look for a slow disk or
-      // network, a limit that is too low, or a diverged member.
+      // network, or a limit that is too low.
       case "snapshot-dropped":
       case "fetch-dropped":
-      case "disagreement":
       case "leader-slow":
         return this.#log("warn", kind, fields);
       default:
@@ -88,14 +91,14 @@ export class EventLog {
    * Logs a campaign and its reason, but only the first one after the leader is lost. The total duration of
    * the election is logged later, when a new leader is known.
    */
-  #noteCampaign(term: number, reason: string): void {
+  #recordCampaign(term: number, reason: string): void {
     const outage = this.#beginLeaderless();
     if (outage.isReasonLogged) return;
     outage.isReasonLogged = true;
     this.#log("info", "campaign", { term, reason, quietMs: this.#quietMs() });
   }
 
-  #noteLeader(leader: string | undefined): Readonly<Record<string, unknown>> {
+  #recordLeader(leader: string | undefined): Readonly<Record<string, unknown>> {
     if (leader === undefined) {
       this.#beginLeaderless();
       return { leader };
@@ -124,7 +127,7 @@ export class EventLog {
    * Logs the held and waiting claims that an entry ended without a request from their clients. Called only on
    * the leader, because every member applies the same entry and one log line is enough.
    */
-  noteApplied(index: number, outcome: Outcome, changes: readonly ClaimChange[]): void {
+  recordApplied(index: number, outcome: Outcome, changes: readonly ClaimChange[]): void {
     const losses = new Map<Session, Loss>();
     // Log a killed session even if it held nothing.
     if (outcome.kind === "session-killed" && outcome.session.end?.revision === index)
@@ -137,8 +140,8 @@ export class EventLog {
       if (state !== "ended" || !involuntaryReasons.has(claim.end?.reason)) continue;
       const reason = claim.end?.reason;
       if (reason === "max-hold" || reason === "lease-over" || reason === "revoked")
-        this.#noteOverdue(reason, claim);
-      else noteLoss(losses, claim);
+        this.#recordOverdue(reason, claim);
+      else recordLoss(losses, claim);
     }
     for (const [session, { held, waiting, names }] of losses) {
       const { ref, label, end, ttlMs } = session;
@@ -154,14 +157,14 @@ export class EventLog {
     }
   }
 
-  #noteOverdue(event: "max-hold" | "lease-over" | "revoked", claim: Claim): void {
-    const { id, session, asked, grant, end, revocation } = claim;
+  #recordOverdue(event: "max-hold" | "lease-over" | "revoked", claim: Claim): void {
+    const { id, session, requested, grant, end, revocation } = claim;
     const heldMs = end !== undefined && grant !== undefined ? end.at - grant.at : undefined;
     const fields = {
       session: session.ref,
       label: session.label,
       claim: id,
-      names: asked.map(nameOf),
+      names: requested.map(nameOf),
       heldMs,
       why: revocation?.note,
     };
@@ -174,14 +177,14 @@ export class EventLog {
   }
 }
 
-function noteLoss(losses: Map<Session, Loss>, { session, asked, grant }: Claim): void {
+function recordLoss(losses: Map<Session, Loss>, { session, requested, grant }: Claim): void {
   const loss = losses.get(session) ?? { held: 0, waiting: 0, names: [] };
   losses.set(session, loss);
   if (grant === undefined) loss.waiting++;
   else loss.held++;
-  if (loss.names.length < namesMax) loss.names.push(...asked.map(nameOf));
+  if (loss.names.length < namesMax) loss.names.push(...requested.map(nameOf));
 }
 
-function nameOf({ name }: Claim["asked"][number]): string {
+function nameOf({ name }: Claim["requested"][number]): string {
   return name;
 }

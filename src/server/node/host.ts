@@ -42,8 +42,8 @@ interface VersionEvent {
  * for batching.
  */
 export interface Timings {
-  noteProposal(result: Reply<unknown>["kind"], ms: number): void;
-  noteRead(result: ReadReply["kind"], ms: number): void;
+  recordProposal(result: Reply<unknown>["kind"], ms: number): void;
+  recordRead(result: ReadReply["kind"], ms: number): void;
 }
 
 export interface NodeHost {

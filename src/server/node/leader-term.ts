@@ -121,13 +121,13 @@ export class LeaderTerm {
     return this.#deps.state();
   }
 
-  get #isFounded(): boolean {
+  get #isBootstrapped(): boolean {
     return hasBootstrapped(this.#state, this.#options.clusterId);
   }
 
   /** True once an entry of this term has been applied and the cluster is bootstrapped. */
   get isServing(): boolean {
-    return this.#isFounded && this.#state.revision >= this.#raft.termStartIndex;
+    return this.#isBootstrapped && this.#state.revision >= this.#raft.termStartIndex;
   }
 
   /** Ends the term and responds to every pending request. */
@@ -225,8 +225,8 @@ export class LeaderTerm {
     for (const claimId of this.#undelivered.takeAbandoned()) this.abandon(claimId);
   }
 
-  noteReadsConfirmed(reads: readonly ReadReady[]): void {
-    this.#reads.noteConfirmed(reads);
+  recordReadsConfirmed(reads: readonly ReadReady[]): void {
+    this.#reads.recordConfirmed(reads);
   }
 
   dropRead(readId: number): void {
@@ -259,7 +259,7 @@ export class LeaderTerm {
   }
 
   tick(): void {
-    this.#queue.noteTick();
+    this.#queue.recordTick();
     const now = this.#stamp();
     if (!this.isServing) return;
     const { settings } = this.#state;
@@ -331,7 +331,7 @@ export class LeaderTerm {
   #maybeBootstrap(): void {
     const { clusterId, settings } = this.#options;
     const hasTermStarted = this.#state.revision >= this.#raft.termStartIndex;
-    if (this.#isFounded || this.#isBootstrapProposed || !hasTermStarted) return;
+    if (this.#isBootstrapped || this.#isBootstrapProposed || !hasTermStarted) return;
     this.#isBootstrapProposed = true;
     const firstFence = Math.floor(this.#host.wallMs() / 1000) * 2 ** 20;
     this.#queue.addFirst({ kind: "found", clusterId, firstFence, settings }, () => undefined);
@@ -399,7 +399,7 @@ export class LeaderTerm {
   #takeBatch(): readonly QueuedProposal[] {
     const capacity = this.#raft.proposalCapacity();
     if (capacity === 0) return [];
-    if (!this.#isFounded) return this.#queue.takeOnly("found");
+    if (!this.#isBootstrapped) return this.#queue.takeOnly("found");
     if (this.#deps.logFullness() === "exhausted") return this.#queue.takeOnly("advance-time");
     return this.#queue.takeBatch(Math.min(capacity, batchMax));
   }
@@ -415,7 +415,7 @@ export class LeaderTerm {
    * Must be called after each entry is applied. Responds to the request that proposed the entry, and notifies
    * listeners of the resulting claim changes.
    */
-  noteApplied(
+  recordApplied(
     { index, term }: { readonly index: LogIndex; readonly term: number },
     outcome: Outcome,
     changes: readonly ClaimChange[],

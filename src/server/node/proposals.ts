@@ -90,7 +90,7 @@ export class ProposalQueue {
     this.#isUrgent = true;
   }
 
-  noteTick(): void {
+  recordTick(): void {
     this.#ticksWaited++;
     this.#ticksSinceRenewal++;
   }

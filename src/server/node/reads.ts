@@ -19,7 +19,7 @@ export class Reads {
     return readId;
   }
 
-  noteConfirmed(ready: readonly ReadReady[]): void {
+  recordConfirmed(ready: readonly ReadReady[]): void {
     for (const read of ready) this.#ready.push(read);
   }
 

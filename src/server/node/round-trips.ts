@@ -15,14 +15,14 @@ export class RoundTrips {
   readonly #trips = new Map<MemberId, Trip>();
 
   /** Records that a heartbeat was sent. */
-  noteSent(to: MemberId, echo: Echo, nowMs: number): void {
+  recordSent(to: MemberId, echo: Echo, nowMs: number): void {
     const trip = this.#trips.get(to) ?? { sent: undefined, smoothedMs: undefined };
     this.#trips.set(to, trip);
     trip.sent ??= { echo, atMs: nowMs };
   }
 
   /** Records a member's reply to the heartbeat identified by `echo`. */
-  noteReply(from: MemberId, echo: Echo, nowMs: number): void {
+  recordReply(from: MemberId, echo: Echo, nowMs: number): void {
     const trip = this.#trips.get(from);
     if (trip?.sent === undefined) return;
     const { echo: sent, atMs } = trip.sent;

@@ -51,7 +51,7 @@ export type StartLoad =
    */
   | { readonly kind: "damaged"; readonly why: string; readonly isMoreHeld: boolean }
   /** The data requires a lock machine version that this build does not support. */
-  | { readonly kind: "outgrown"; readonly error: NewerVersionError }
+  | { readonly kind: "newer-version"; readonly error: NewerVersionError }
   | { readonly kind: "failed"; readonly error: Error };
 
 export function loadStart(
@@ -63,7 +63,7 @@ export function loadStart(
   const { boundary, logStart = boundary.index, snapshot } = stored;
   const damaged: string[] = [];
   const versionError = damageOr(() => checkEntries(stored.entries, scope.knownVersion ?? newestVersion));
-  if (versionError instanceof NewerVersionError) return done({ kind: "outgrown", error: versionError });
+  if (versionError instanceof NewerVersionError) return done({ kind: "newer-version", error: versionError });
 
   const finish = (loaded: LoadedSnapshot | undefined): void => {
     const { last, configuration } = loaded ?? {};
@@ -83,7 +83,7 @@ export function loadStart(
     const reader = new SnapshotReader(scope, index);
     const read = files.read.bind(files, index);
     readWhole(reader, read, (result) => {
-      if (result.kind === "failed" || result.kind === "outgrown") return done(result);
+      if (result.kind === "failed" || result.kind === "newer-version") return done(result);
       const problem = result.kind === "damaged" ? result.why : logMismatchOf(result.loaded.last, stored);
       if (result.kind === "loaded" && problem === undefined) return finish(result.loaded);
       damaged.push(`the snapshot at ${index} is unusable: ${problem}`);

@@ -88,7 +88,7 @@ export function makeSnapshot(
   const reader = new SnapshotReader(scope, base);
   readWhole(reader, files.read.bind(files, base), (result) => {
     if (result.kind === "loaded") return catchUp(result.loaded.state);
-    if (result.kind === "failed" || result.kind === "outgrown") return fail(result.error);
+    if (result.kind === "failed" || result.kind === "newer-version") return fail(result.error);
     // Installing a snapshot from the leader may have deleted the base snapshot. In that case, the job has
     // been cancelled.
     entries(base + 1, (batch) => {

@@ -118,12 +118,12 @@ export type SnapshotReadResult =
   /** The file is missing or corrupt. */
   | { readonly kind: "damaged"; readonly why: string }
   /** The file requires a newer build. */
-  | { readonly kind: "outgrown"; readonly error: NewerVersionError }
+  | { readonly kind: "newer-version"; readonly error: NewerVersionError }
   | { readonly kind: "failed"; readonly error: Error };
 
 /**
- * Reads at most `bytesMax` bytes of a file, starting at `offset`. Reuses the `memory` buffer if it is large
- * enough.
+ * Reads at most `bytesMax` bytes of a file, starting at `offset`. Reuses the `memory` buffer if its length is
+ * exactly `bytesMax`.
  */
 type ReadChunk = (offset: number, bytesMax: number, done: ReadDone, memory?: Uint8Array) => void;
 
@@ -179,7 +179,7 @@ export function feedChunks(
 }
 
 function failureOf(result: void | SnapshotDamage | NewerVersionError): ChunksReadResult | undefined {
-  if (result instanceof NewerVersionError) return { kind: "outgrown", error: result };
+  if (result instanceof NewerVersionError) return { kind: "newer-version", error: result };
   return result instanceof SnapshotDamage ? { kind: "damaged", why: result.message } : undefined;
 }
 

@@ -167,7 +167,7 @@ export class Snapshots {
 
   // ---- creating -------------------------------------------------------------------------------------------
 
-  noteApplied(entry: Entry): void {
+  recordApplied(entry: Entry): void {
     this.#bytesBehind += entryBytes(entry);
   }
 
@@ -267,7 +267,7 @@ export class Snapshots {
    * Records that an installed snapshot replaced the state. Cancels any snapshot job, because the job's log
    * entries no longer exist.
    */
-  noteInstalled(last: LogBoundary): void {
+  recordInstalled(last: LogBoundary): void {
     if (this.#making !== undefined) this.#making.isCancelled = true;
     this.#newest = last;
     this.#bytesBehind = 0;
@@ -275,7 +275,7 @@ export class Snapshots {
   }
 
   /** Records that a backup requested a part of this snapshot. */
-  noteSent(index: LogIndex): void {
+  recordSent(index: LogIndex): void {
     this.#sentAtMs.set(index, this.#options.host.monotonicMs());
   }
 
@@ -283,7 +283,7 @@ export class Snapshots {
    * Deletes the snapshots older than `boundary` after a durable write has compacted the log. Keeps any
    * snapshot that is being read for a backup.
    */
-  noteBoundary(boundary: LogIndex): void {
+  recordBoundary(boundary: LogIndex): void {
     const sinceMs = this.#options.host.monotonicMs() - backupIdleMs;
     for (const [index, atMs] of this.#sentAtMs) if (atMs < sinceMs) this.#sentAtMs.delete(index);
     const from = Math.min(boundary, ...this.#sentAtMs.keys());
@@ -371,7 +371,7 @@ export class Snapshots {
     feedChunks(fetch.reader, file.read.bind(file), (result) =>
       this.#run(() => {
         if (result.kind === "failed") return this.#options.host.storageFailed(result.error);
-        if (result.kind === "outgrown") throw result.error;
+        if (result.kind === "newer-version") throw result.error;
         if (result.kind === "read") return this.#opened(fetch, file);
         fetch.file = file;
         this.#dropFetch("remove", `the data from an earlier transfer is corrupt: ${result.why}`);

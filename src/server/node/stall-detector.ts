@@ -54,7 +54,7 @@ export class StallDetector {
    * Must be called on every tick. Returns the tick's delay in milliseconds, and whether that delay exceeds
    * the logging threshold.
    */
-  noteTick(): { readonly lateMs: number; readonly isLate: boolean } {
+  recordTick(): { readonly lateMs: number; readonly isLate: boolean } {
     const { tickMs } = this.#options;
     const before = this.#last;
     const now = this.#sample();
@@ -80,7 +80,7 @@ export class StallDetector {
   }
 
   /** Must be called after each durable write. Logs the write if it was slow. */
-  noteWrite(entries: number, ms: number): void {
+  recordWrite(entries: number, ms: number): void {
     const { slowWriteMs, monotonicMs, log } = this.#options;
     const suppression = ms > slowWriteMs ? this.#writes.take(monotonicMs()) : undefined;
     if (suppression === undefined) return;

@@ -135,7 +135,7 @@ export class ProcessStarter {
       this.#child = undefined;
       this.#end(how);
     };
-    // A process that failed to spawn emits no `close` event. Any other error is a failed send to a process
+    // Only this event says why a process failed to spawn. Any other error is a failed send to a process
     // that has exited or is about to.
     child.on("error", (error) => {
       if (child.pid === undefined) handleExit(error.message);

@@ -68,7 +68,7 @@ export interface NewDirectory {
    * object afterwards. If `start` is given, the log starts after that existing snapshot. Rejects with
    * DataDirectoryError.
    */
-  bind(binding: ClusterBinding, start?: LogBoundary): Promise<FoundedDirectory>;
+  bind(binding: ClusterBinding, start?: LogBoundary): Promise<BootstrappedDirectory>;
   /** The path of the backup whose hash is `identity.seed`. */
   readonly backupPath: string;
   readonly snapshotsPath: string;
@@ -77,7 +77,7 @@ export interface NewDirectory {
 }
 
 /** A directory that belongs to a cluster and has passed all checks. Closing the storage releases the lock. */
-export interface FoundedDirectory {
+export interface BootstrappedDirectory {
   readonly kind: "founded";
   readonly path: string;
   readonly identity: Identity;
@@ -172,7 +172,7 @@ export async function openDataDirectory(options: {
   readonly path: string;
   readonly expect: { readonly clusterName: string; readonly name: string };
   readonly entriesBefore?: number;
-}): Promise<NewDirectory | FoundedDirectory> {
+}): Promise<NewDirectory | BootstrappedDirectory> {
   const path = resolve(options.path);
   try {
     checkNotRejected(path);
@@ -280,7 +280,7 @@ async function bind(
   before: Identity,
   db: StoreDatabase,
   binding: ClusterBinding & { readonly start: LogBoundary | undefined },
-): Promise<FoundedDirectory> {
+): Promise<BootstrappedDirectory> {
   const { clusterId, founders, since, start } = binding;
   assert(
     (start !== undefined) === (before.seed !== undefined),
@@ -333,7 +333,7 @@ async function bind(
   return founded(path, identity, storage);
 }
 
-function founded(path: string, identity: Identity, storage: RaftStorage): FoundedDirectory {
+function founded(path: string, identity: Identity, storage: RaftStorage): BootstrappedDirectory {
   return {
     kind: "founded",
     path,
@@ -348,7 +348,7 @@ async function openFounded(
   path: string,
   identity: Identity,
   entriesBefore: number | undefined,
-): Promise<FoundedDirectory> {
+): Promise<BootstrappedDirectory> {
   const storePath = join(path, storeDirectoryName);
   let db: StoreDatabase | undefined;
   let anchor: AnchorFile | undefined;

@@ -51,7 +51,7 @@ export type BootstrapDecision =
    */
   | { readonly kind: "adopt"; readonly foundation: ClusterEnrollment }
   /** A cluster with these member names already exists, but it does not include this incarnation. */
-  | { readonly kind: "refuse"; readonly refusal: TransportRejection };
+  | { readonly kind: "refuse"; readonly rejection: TransportRejection };
 
 /**
  * Returns a digest (64 hex digits) that is the same on all nodes whose cluster files agree on the bootstrap
@@ -151,7 +151,7 @@ function checkExistingCluster(identity: Identity, members: readonly Hello[]): Bo
 }
 
 function reject(code: TransportRejection["code"], text: string): BootstrapDecision {
-  return { kind: "refuse", refusal: createRejection(code, text) };
+  return { kind: "refuse", rejection: createRejection(code, text) };
 }
 
 function sha256Hex(text: string): string {

@@ -77,7 +77,7 @@ export class Bootstrap {
       founders: this.#initialMembers,
       hellos: this.#host.hellos(),
     });
-    if (decision.kind === "refuse") return this.#host.refuse(decision.refusal);
+    if (decision.kind === "refuse") return this.#host.refuse(decision.rejection);
     if (decision.kind === "found" && this.#mustAwaitOldLeases(decision.foundation)) return;
     if (decision.kind !== "waiting") return this.#decided(decision.foundation);
     this.#readyToBootstrap = undefined;

@@ -57,7 +57,7 @@ export type HelloVerdict =
   | { readonly kind: "adopt" }
   /** Probe the connections with the other boot ID for liveness, then check again. */
   | { readonly kind: "probe" }
-  | { readonly kind: "refuse"; readonly refusal: TransportRejection };
+  | { readonly kind: "refuse"; readonly rejection: TransportRejection };
 
 /** Runs the checks in their specified order. The first one that fails determines the rejection reason. */
 export function checkHello(hello: Hello, context: HelloContext): HelloVerdict {
@@ -121,5 +121,5 @@ function wasRemoved(hello: Hello, known: KnownMembers | undefined): boolean {
 }
 
 function reject(code: HandshakeRejectionCode, text: string): HelloVerdict {
-  return { kind: "refuse", refusal: createRejection(code, text) };
+  return { kind: "refuse", rejection: createRejection(code, text) };
 }

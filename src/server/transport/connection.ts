@@ -36,7 +36,7 @@ export interface ConnectionOwner {
    * Reports the peer's current step, which every ping carries. This is needed because the step in the peer's
    * HELLO may be weeks old.
    */
-  noteStep(connection: Connection, step: number): void;
+  recordStep(connection: Connection, step: number): void;
   /**
    * Decides whether to accept a peer. Calls back exactly once, possibly synchronously, and never with the
    * verdict `probe`.
@@ -276,7 +276,7 @@ export class Connection {
     this.#link.send("pong", body.subarray(0, nonceBytes));
     if (!this.#isOpen) return;
     this.#isConfirmed = true;
-    this.#owner.noteStep(this, step);
+    this.#owner.recordStep(this, step);
   }
 
   #handleHello(body: Uint8Array): void {
@@ -302,7 +302,7 @@ export class Connection {
 
   #handleVerdict(hello: Hello, verdict: HelloVerdict): void {
     if (this.#isClosed) return;
-    if (verdict.kind === "refuse") return this.reject(verdict.refusal);
+    if (verdict.kind === "refuse") return this.reject(verdict.rejection);
     clearTimeout(this.#handshakeTimer);
     if (this.direction === "in") this.#link.send("hello", encodeHello(this.#owner.hello(hello.name)));
     this.#link.trust();

@@ -180,7 +180,7 @@ export function encodeRejection(rejection: TransportRejection): Uint8Array {
  * DecodeError.
  */
 export function decodeRejection(bytes: Uint8Array): TransportRejection {
-  const fields = Fields.of(new Source(bytes), "refusal");
+  const fields = Fields.of(new Source(bytes), "rejection");
   const code = fields.text("code", bytes.length);
   const message = fields.text("text", bytes.length);
   fields.endAll();

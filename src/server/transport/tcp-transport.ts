@@ -17,7 +17,7 @@ import type { LogLevel } from "../../base/logger.ts";
 import { compareStrings } from "../../base/order.ts";
 import type { PeerMessage } from "../../core/codec/message.ts";
 import type { MemberId } from "../../core/raft/types.ts";
-import { peekFirstBytes, tlsHandshake } from "../certs/sniff-protocol.ts";
+import { peekFirstBytes, tlsHandshake } from "../sniff-protocol.ts";
 import { type Address } from "./address.ts";
 import { Admission } from "./admission.ts";
 import { Bootstrap, type BootstrapHost } from "./bootstrap.ts";
@@ -465,7 +465,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     return this.#options.step();
   }
 
-  noteStep({ hello }: Connection, step: number): void {
+  recordStep({ hello }: Connection, step: number): void {
     if (hello !== undefined) this.#admission.remember(hello, step);
   }
 

@@ -281,7 +281,7 @@ describe("the optional trailing fields of a claim record", () => {
   const choices = {
     latestNumber: 7,
     slots: [[1]],
-    turn: 3,
+    queueOrder: 3,
     revocation: { until: 9, note: "", isGone: false },
   };
   const combinations = Array.from({ length: 16 }, (_, bits): ClaimImage => {
@@ -297,7 +297,7 @@ describe("the optional trailing fields of a claim record", () => {
   });
 
   it("exclude latestNumber before version 8, because older members do not support it", () => {
-    const record = { ...(combinations[0] as ClaimImage), slots: [[1]], turn: 3 };
+    const record = { ...(combinations[0] as ClaimImage), slots: [[1]], queueOrder: 3 };
 
     const [first, second] = [7, 8].map((version) => unpack(encodeImageRecord(record, version)));
 

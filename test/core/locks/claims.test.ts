@@ -22,7 +22,7 @@ describe("acquire", () => {
     b.acquire("t", "d");
 
     expect(b.stateOf("d")).toBe("ended: refused");
-    expect(b.claim("d").end?.refusal).toMatchObject({
+    expect(b.claim("d").end?.rejection).toMatchObject({
       reason: "held",
       blockedBy: [{ claimId: "c", label: "s" }],
       queueLength: 0,
@@ -59,7 +59,7 @@ describe("acquire", () => {
     b.advance(6_500);
     // The lock has no holder but is in lock-delay; d keeps its queue position.
     b.acquire("u", "e");
-    expect(b.claim("e").end?.refusal).toMatchObject({ reason: "lock-delay" });
+    expect(b.claim("e").end?.rejection).toMatchObject({ reason: "lock-delay" });
     b.advance(500);
 
     expect(b.stateOf("d")).toBe("held");
@@ -72,7 +72,7 @@ describe("acquire", () => {
     b.advance(1_000);
 
     expect(b.stateOf("d")).toBe("ended: wait-timeout");
-    expect(b.claim("d").end).toMatchObject({ at: 1_000, refusal: { reason: "held" } });
+    expect(b.claim("d").end).toMatchObject({ at: 1_000, rejection: { reason: "held" } });
     b.release("s", "c");
     expect(b.stateOf("d")).toBe("ended: wait-timeout");
   });
@@ -183,7 +183,7 @@ describe("regardless of sweep progress", () => {
       for (const i of [0, 1, 2]) b.acquire(`s${i}`, `w${i}`, { waitMs: 6_000 });
       b.time += 6_000;
 
-      expect(b.acquire("n", "tried")).toMatchObject({ claim: { end: { refusal: { queueLength: 0 } } } });
+      expect(b.acquire("n", "tried")).toMatchObject({ claim: { end: { rejection: { queueLength: 0 } } } });
       expect(b.acquire("n", "new", { waitMs: 5_000 })).toMatchObject({
         kind: "claim",
         claim: { state: "waiting" },
@@ -255,7 +255,7 @@ describe("idempotent claim IDs", () => {
     b.release("s", "c");
 
     expect(b.acquire("t", "d")).toMatchObject({
-      claim: { end: { reason: "refused", refusal: { reason: "held" } } },
+      claim: { end: { reason: "refused", rejection: { reason: "held" } } },
     });
     expect(b.acquire("u", "e", { waitMs: 100 })).toMatchObject({
       claim: { end: { reason: "wait-timeout" } },
@@ -398,7 +398,7 @@ describe("lock-delay", () => {
     b.acquire("dead", "c");
     b.advance(6_900);
     b.acquire("t", "d");
-    expect(b.claim("d").end?.refusal).toMatchObject({ reason: "lock-delay", availableAt: 7_000 });
+    expect(b.claim("d").end?.rejection).toMatchObject({ reason: "lock-delay", availableAt: 7_000 });
     b.advance(100);
 
     expect(b.acquire("t", "e")).toMatchObject({ claim: { state: "held" } });

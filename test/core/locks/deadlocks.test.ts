@@ -16,7 +16,7 @@ function bench(): Bench {
 }
 
 function rejectionOf(b: Bench, claim: string) {
-  return b.state.claims.get(claim)?.end?.refusal;
+  return b.state.claims.get(claim)?.end?.rejection;
 }
 
 it("a deadlock rejection lists the wait-for cycle in order, ending with the caller's own hold", () => {

@@ -85,7 +85,7 @@ describe("an ended claim", () => {
     expect(metadata.map((_, i) => b.claim(`c${i}`))).toMatchObject(
       metadata.map((one, i) => ({
         id: `c${i}`,
-        asked: [{ kind: "lock", name: `l${i}`, mode: i % 2 === 0 ? "exclusive" : "shared" }],
+        requested: [{ kind: "lock", name: `l${i}`, mode: i % 2 === 0 ? "exclusive" : "shared" }],
         terms: {
           lockDelayMs: i === 3 ? 5 : undefined,
           owner: i < 2 ? "thread" : undefined,

@@ -94,7 +94,7 @@ describe("availableAt in a rejected semaphore acquire", () => {
     const whenFree = (permits: number): unknown => {
       const id = `try${b.state.revision}`;
       b.acquire("t", id, { semaphore: "p", permits });
-      const { reason, availableAt } = b.claim(id).end?.refusal ?? {};
+      const { reason, availableAt } = b.claim(id).end?.rejection ?? {};
       return [reason, availableAt];
     };
     // All three hand-backs last until the end of the lease that was current when the holds ended.

@@ -251,7 +251,7 @@ function finishSweep(bench: Bench): void {
  * Describes a rejection. Timeouts are omitted, because their details depend on when the sweep noticed them.
  */
 function formatRejection({ end }: Claim): string {
-  const rejection = end?.reason === "refused" ? end.refusal : undefined;
+  const rejection = end?.reason === "refused" ? end.rejection : undefined;
   return `${rejection?.reason} ${rejection?.queueLength}`;
 }
 

@@ -29,7 +29,7 @@ describe("min-hold", () => {
 
     for (const session of ["s", "t"])
       expect(b.acquire(session, `${session}-early`)).toMatchObject({
-        claim: { state: "ended", end: { refusal: { reason: "lock-delay" } } },
+        claim: { state: "ended", end: { rejection: { reason: "lock-delay" } } },
       });
     b.acquire("t", "d", { waitMs: 120_000 });
     b.keepAlive("t");
@@ -176,7 +176,7 @@ describe("hand-back", () => {
     expect(b.barriers("a")).toEqual([{ until: 20_000, reason: "hand-back" }]);
     b.acquire("u", "e");
 
-    expect(b.claim("e").end?.refusal).toMatchObject({ reason: "hand-back", availableAt: 20_000 });
+    expect(b.claim("e").end?.rejection).toMatchObject({ reason: "hand-back", availableAt: 20_000 });
   });
 
   it("ends as soon as the session acknowledges the loss", () => {
@@ -233,7 +233,7 @@ describe("hand-back", () => {
 
     expect(b.acquire("t", "d", { semaphore: "p" })).toMatchObject({ claim: { state: "held" } });
     b.acquire("t", "e", { semaphore: "p" });
-    expect(b.claim("e").end?.refusal).toMatchObject({ reason: "hand-back", availableAt: 20_000 });
+    expect(b.claim("e").end?.rejection).toMatchObject({ reason: "hand-back", availableAt: 20_000 });
   });
 
   it("on a shared lock admits shared claims but blocks exclusive ones", () => {
@@ -244,7 +244,7 @@ describe("hand-back", () => {
     expect(b.acquire("t", "r", { mode: "shared" })).toMatchObject({ claim: { state: "held" } });
     b.release("t", "r");
     b.acquire("t", "w");
-    expect(b.claim("w").end?.refusal).toMatchObject({ reason: "hand-back" });
+    expect(b.claim("w").end?.rejection).toMatchObject({ reason: "hand-back" });
   });
 
   it("continues after the holder's session is closed", () => {

@@ -165,7 +165,7 @@ describe("a state image", () => {
       const limited = ({ terms }: ClaimImage) => ({ terms: { ...terms, maxHoldMs } });
       expect(restore(withClaim(limited)).heldCount).toBe(3);
       expect(() => restore(withClaim((claim) => ({ ...limited(claim), id: "c0" })))).toThrow(ImageError);
-      expect(() => restore(withClaim((claim) => ({ ...limited(claim), asked: sameLock })))).toThrow(
+      expect(() => restore(withClaim((claim) => ({ ...limited(claim), requested: sameLock })))).toThrow(
         ImageError,
       );
     }

@@ -32,7 +32,7 @@ interface ModelSession {
 interface ModelPart {
   readonly name: string;
   readonly mode: "exclusive" | "shared" | "permits";
-  readonly asked: number;
+  readonly requested: number;
   kept: number;
   /** Slot numbers of the permits. Undefined if slots were not requested. */
   slots: readonly number[] | undefined;
@@ -279,8 +279,8 @@ export class Model {
   }
 
   /** Returns true if no holder or barrier conflicts with this request. */
-  #isAvailable({ name, mode, asked }: ModelPart): boolean {
-    if (mode === "permits") return this.free(name) >= asked;
+  #isAvailable({ name, mode, requested }: ModelPart): boolean {
+    if (mode === "permits") return this.free(name) >= requested;
     const others = [...this.holders(name), ...this.barriers].flatMap((one) => partOf(one, name) ?? []);
     return others.every((other) => mode === "shared" && other.mode === "shared");
   }
@@ -473,13 +473,13 @@ export class Model {
         known.session === s &&
         known.owner === a.owner &&
         known.parts.length === a.resources.length &&
-        known.parts.every(({ name, mode, asked, slots }, i) => {
+        known.parts.every(({ name, mode, requested, slots }, i) => {
           const resource = a.resources[i];
           const isNumbered = slots !== undefined;
           return (
             name === resource?.name &&
             mode === resource.mode &&
-            asked === resource.permits &&
+            requested === resource.permits &&
             isNumbered === resource.isNumbered
           );
         });
@@ -605,7 +605,7 @@ export class Model {
   #olderOf(claim: ModelClaim): ModelClaim | undefined {
     const requestKeyOf = (c: ModelClaim): string =>
       c.parts
-        .map(({ name, mode, asked }) => `${name} ${mode} ${asked}`)
+        .map(({ name, mode, requested }) => `${name} ${mode} ${requested}`)
         .sort()
         .join();
     if (claim.latest === undefined) return undefined;
@@ -632,7 +632,7 @@ export class Model {
 
   /** Rejects a claim before it can queue, and remembers the rejection. */
   #deny(session: ModelSession, a: ModelAcquire, denial: string): string {
-    this.#noteEnded(session, {
+    this.#recordEnded(session, {
       id: a.claim,
       parts: partsOf(a),
       owner: a.owner,
@@ -671,7 +671,7 @@ export class Model {
   }
 
   #noteCancelled(session: ModelSession, id: string): void {
-    this.#noteEnded(session, {
+    this.#recordEnded(session, {
       id,
       parts: [],
       owner: undefined,
@@ -680,7 +680,7 @@ export class Model {
   }
 
   /** Records a claim that ended as soon as it was created. */
-  #noteEnded(
+  #recordEnded(
     session: ModelSession,
     fields: Pick<ModelClaim, "id" | "parts" | "owner" | "reason" | "denial">,
   ): void {
@@ -807,7 +807,7 @@ export class Model {
     if (this.#kindOf(name) === "lock") return "kind-mismatch";
     this.semaphores.set(name, { capacity, isSet: true });
     for (const c of this.queue(name))
-      if ((partOf(c, name)?.asked ?? 0) > capacity) this.#end(c, "exceeds-capacity", this.now);
+      if ((partOf(c, name)?.requested ?? 0) > capacity) this.#end(c, "exceeds-capacity", this.now);
     return "semaphore";
   }
 
@@ -844,11 +844,13 @@ function blocksRelease(waiting: ModelClaim, hold: ModelClaim): boolean {
 
 /** Returns true if the first claim includes all of the `wanted` parts. */
 function covers({ parts }: ModelClaim, wanted: readonly ModelPart[]): boolean {
-  return wanted.every(({ name, mode, asked, slots }) => {
+  return wanted.every(({ name, mode, requested, slots }) => {
     const had = parts.find((part) => part.name === name);
     if (had === undefined) return false;
     if (mode !== "permits") return had.mode === "exclusive" || had.mode === mode;
-    return had.mode === "permits" && had.kept >= asked && (slots === undefined || had.slots !== undefined);
+    return (
+      had.mode === "permits" && had.kept >= requested && (slots === undefined || had.slots !== undefined)
+    );
   });
 }
 
@@ -856,7 +858,7 @@ function partsOf({ resources }: ModelAcquire): readonly ModelPart[] {
   return resources.map(({ name, mode, permits, isNumbered }) => ({
     name,
     mode,
-    asked: permits,
+    requested: permits,
     kept: permits,
     slots: isNumbered ? [] : undefined,
   }));

@@ -63,8 +63,8 @@ it("a waiting multi-lock claim reserves its free locks, so try-locks fail with q
   b.acquire("u", "tries", { resources: [lock("c"), lock("b")] });
 
   const blocked = { reason: "queue-ahead", blockedBy: [{ claimId: "ab" }] };
-  expect(b.claim("try").end?.refusal).toMatchObject(blocked);
-  expect(b.claim("tries").end?.refusal).toMatchObject({ reason: "held", name: "b" });
+  expect(b.claim("try").end?.rejection).toMatchObject(blocked);
+  expect(b.claim("tries").end?.rejection).toMatchObject({ reason: "held", name: "b" });
   expect(b.state.resources.get("c")).toBeUndefined();
 });
 

@@ -179,7 +179,7 @@ it("a named holder's multi-lock request that overlaps an existing hold gets alre
   // This request is rejected as a deadlock instead. After already-held, the client would mistake the existing
   // hold on both locks for the requested hold.
   expect(b.acquire(name, "e", { ...waits, resources: [lock("x"), lock("y")] })).toMatchObject({
-    claim: { end: { refusal: { reason: "deadlock" } } },
+    claim: { end: { rejection: { reason: "deadlock" } } },
   });
 });
 
@@ -206,9 +206,11 @@ it("an upgrade of a named holder's shared lock is rejected as a deadlock", () =>
   const b = bench();
   b.acquire(name, "c", { mode: "shared" });
 
-  expect(b.acquire(name, "d", waits)).toMatchObject({ claim: { end: { refusal: { reason: "deadlock" } } } });
+  expect(b.acquire(name, "d", waits)).toMatchObject({
+    claim: { end: { rejection: { reason: "deadlock" } } },
+  });
   expect(b.acquire(name, "e", { ...waits, resources: [lock("a"), lock("b")] })).toMatchObject({
-    claim: { end: { refusal: { reason: "deadlock" } } },
+    claim: { end: { rejection: { reason: "deadlock" } } },
   });
 });
 

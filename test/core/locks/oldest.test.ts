@@ -4,7 +4,7 @@ import { barrierEnd } from "../../../src/core/locks/barriers.ts";
 import { apply } from "../../../src/core/locks/machine.ts";
 import { delayedResources, oldestHolds, oldestWaits, sinceOf } from "../../../src/core/locks/oldest.ts";
 import { createLockState, tableOf } from "../../../src/core/locks/packed/state.ts";
-import { type Barrier, type Claim, type Resource, turnOf } from "../../../src/core/locks/records.ts";
+import { type Barrier, type Claim, queueOrderOf, type Resource } from "../../../src/core/locks/records.ts";
 import { check } from "../../support/prop.ts";
 import { finishScan } from "../../support/scan.ts";
 import { Bench } from "./bench.ts";
@@ -52,14 +52,16 @@ it("the oldest holds and waiters match a full scan of all claims, packed or not"
         const taken = new Set(before.map(({ resource }) => resource.name));
         return resources.some(({ resource: { name } }) => isWanted(name) && !taken.has(name));
       };
-      const all = [...state.claims.values()].filter(({ asked }) => asked.some(({ name }) => isWanted(name)));
+      const all = [...state.claims.values()].filter(({ requested }) =>
+        requested.some(({ name }) => isWanted(name)),
+      );
       const since = (claims: readonly Claim[]): readonly number[] => claims.map(sinceOf);
       for (const [kind, found] of [
         ["held", finishScan(oldestHolds(state, { count, isWanted }))],
         ["waiting", finishScan(oldestWaits(state, { count, isWanted }))],
       ] as const) {
         // A claim may have taken over an earlier claim's queue position.
-        const positionOf = kind === "waiting" ? turnOf : sinceOf;
+        const positionOf = kind === "waiting" ? queueOrderOf : sinceOf;
         const expected = all
           .filter((claim) => claim.state === kind)
           .sort((a, b) => positionOf(a) - positionOf(b))
@@ -91,7 +93,7 @@ it.each([0, 1_000])(
 
     const found = finishScan(oldestHolds(state, { count: 9, isWanted: () => true }));
 
-    expect(found.map(({ asked }) => asked[0]?.name)).toEqual(["lock"]);
+    expect(found.map(({ requested }) => requested[0]?.name)).toEqual(["lock"]);
   },
 );
 

@@ -101,8 +101,8 @@ describe("a packed hold", () => {
     for (let i = 0; i < 1_000; i += 3) b.state.table.claim(`c${(i * 7) % 1_000}`);
     checkIndexes(b.state);
     for (let i = 0; i < 1_000; i++) {
-      const { id, asked, resources } = b.claim(`c${i}`);
-      expect([id, asked[0]?.name, resources[0]?.resource.name]).toEqual([`c${i}`, `l${i}`, `l${i}`]);
+      const { id, requested, resources } = b.claim(`c${i}`);
+      expect([id, requested[0]?.name, resources[0]?.resource.name]).toEqual([`c${i}`, `l${i}`, `l${i}`]);
     }
     expect(packedIn(b.state)).toBe(666);
     for (let i = 0; i < 300; i++) b.advance(1);

@@ -141,7 +141,7 @@ function formatClaim(claim: Claim): string {
 }
 
 function reasonOf({ end }: Claim): string {
-  return end?.refusal?.reason === "deadlock" ? "deadlock" : (end?.reason ?? "");
+  return end?.rejection?.reason === "deadlock" ? "deadlock" : (end?.reason ?? "");
 }
 
 function formatOutcome(outcome: Outcome): string {

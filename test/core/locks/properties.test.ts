@@ -38,11 +38,14 @@ it("a resource is granted in arrival order, except that shared claims may be reo
       const granted = [...bench.state.claims.values()].filter((c) => c.grant !== undefined);
       for (const name of ["l0", "l1", "p"]) {
         const ofLock = granted
-          .filter((c) => c.terms.beside === undefined && c.asked.some((asked) => asked.name === name))
+          .filter(
+            (c) => c.terms.beside === undefined && c.requested.some((requested) => requested.name === name),
+          )
           .sort((a, b) => (a.grant?.fence ?? 0) - (b.grant?.fence ?? 0));
         const isShared = (claim: Claim): boolean =>
-          claim.asked.some(
-            (asked) => asked.name === name && asked.kind === "lock" && asked.mode === "shared",
+          claim.requested.some(
+            (requested) =>
+              requested.name === name && requested.kind === "lock" && requested.mode === "shared",
           );
         for (const [i, earlier] of ofLock.entries())
           for (const later of ofLock.slice(i + 1))
@@ -50,7 +53,7 @@ it("a resource is granted in arrival order, except that shared claims may be reo
               expect([
                 isShared(earlier),
                 isShared(later),
-                earlier.asked.length > 1 || later.asked.length > 1,
+                earlier.requested.length > 1 || later.requested.length > 1,
               ]).toEqual([true, true, true]);
       }
     }),

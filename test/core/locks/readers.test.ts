@@ -87,7 +87,7 @@ it("a batch get, a sequencer check and request cleanup do not unpack any packed 
   });
   member.node.trackRequest("s", claimId)();
   member.node.watchSession("s", () => undefined)();
-  member.node.noteResponded(claimId);
+  member.node.recordResponded(claimId);
   member.node.abandon(claimId);
 
   expect([checked.statusCode, batch.statusCode]).toEqual([200, 200]);

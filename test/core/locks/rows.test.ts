@@ -61,7 +61,7 @@ describe("heap usage per packed row", () => {
       b.log.length = 0;
     });
 
-    expect(b.claim("claim-9999").end?.refusal?.blockedBy).toHaveLength(8);
+    expect(b.claim("claim-9999").end?.rejection?.blockedBy).toHaveLength(8);
     expect(each).toBeLessThan(bytesMax);
   });
 
@@ -92,7 +92,7 @@ it("rejected claims share one record per blocking holder, even after a restore f
   for (const record of imageOf(b.state)) reader.add(structuredClone(record));
 
   for (const state of [b.state, reader.end()]) {
-    const all = Array.from({ length: 100 }, (_, i) => state.claims.get(`t${i}`)?.end?.refusal?.blockedBy);
+    const all = Array.from({ length: 100 }, (_, i) => state.claims.get(`t${i}`)?.end?.rejection?.blockedBy);
     expect(all.flat()).toHaveLength(800);
     expect(new Set(all.flat()).size).toBe(107);
   }

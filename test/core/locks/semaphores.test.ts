@@ -100,7 +100,7 @@ describe("permits", () => {
     b.acquire("s", "c", { ...pool, permits: 2 });
     b.acquire("t", "d", { semaphore: "p", permits: 2 });
 
-    expect(b.claim("d").end?.refusal).toMatchObject({ reason: "capacity", blockedBy: [{ claimId: "c" }] });
+    expect(b.claim("d").end?.rejection).toMatchObject({ reason: "capacity", blockedBy: [{ claimId: "c" }] });
     expect(used(b).held).toBe(2);
   });
 
@@ -128,7 +128,7 @@ describe("permits", () => {
     b.acquire("u", "try", { semaphore: "p" });
 
     expect([b.stateOf("big"), b.stateOf("small")]).toEqual(["waiting", "waiting"]);
-    expect(b.claim("try").end?.refusal).toMatchObject({ reason: "queue-ahead" });
+    expect(b.claim("try").end?.rejection).toMatchObject({ reason: "queue-ahead" });
     b.release("s", "c");
     expect([b.stateOf("big"), b.stateOf("small")]).toEqual(["held", "waiting"]);
   });
@@ -309,7 +309,7 @@ describe("lock-delay on a semaphore", () => {
 
     expect(b.acquire("s", "d", { semaphore: "p" })).toMatchObject({ claim: { state: "held" } });
     b.acquire("s", "e", { semaphore: "p" });
-    expect(b.claim("e").end?.refusal).toMatchObject({ reason: "lock-delay", availableAt: 8_000 });
+    expect(b.claim("e").end?.rejection).toMatchObject({ reason: "lock-delay", availableAt: 8_000 });
   });
 
   it("expires automatically, after which waiters receive the permits", () => {

@@ -24,12 +24,12 @@ describe("shared mode", () => {
     const b = bench();
     b.acquire("s", "r", reader);
     b.acquire("t", "w");
-    expect(b.claim("w").end?.refusal).toMatchObject({ reason: "held", blockedBy: [{ claimId: "r" }] });
+    expect(b.claim("w").end?.rejection).toMatchObject({ reason: "held", blockedBy: [{ claimId: "r" }] });
 
     b.release("s", "r");
     b.acquire("t", "w2");
     b.acquire("u", "r2", { mode: "shared" });
-    expect(b.claim("r2").end?.refusal).toMatchObject({ reason: "held", blockedBy: [{ claimId: "w2" }] });
+    expect(b.claim("r2").end?.rejection).toMatchObject({ reason: "held", blockedBy: [{ claimId: "w2" }] });
   });
 
   it("does not starve writers, because a new reader queues behind a waiting writer", () => {
@@ -40,7 +40,7 @@ describe("shared mode", () => {
     b.acquire("u", "try", { mode: "shared" });
 
     expect([b.stateOf("w"), b.stateOf("r2")]).toEqual(["waiting", "waiting"]);
-    expect(b.claim("try").end?.refusal).toMatchObject({
+    expect(b.claim("try").end?.rejection).toMatchObject({
       reason: "queue-ahead",
       blockedBy: [{ claimId: "w" }],
     });
@@ -119,7 +119,7 @@ describe("lock-delay after a lost shared hold", () => {
     const b = lostReader();
     b.acquire("s", "w");
 
-    expect(b.claim("w").end?.refusal).toMatchObject({ reason: "lock-delay", availableAt: 8_000 });
+    expect(b.claim("w").end?.rejection).toMatchObject({ reason: "lock-delay", availableAt: 8_000 });
   });
 
   it("admits shared claims", () => {

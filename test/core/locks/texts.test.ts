@@ -41,7 +41,7 @@ it("from version 4, an ended claim keeps neither its own metadata nor that of it
     b.acquire("s", "c", { metadata });
     b.acquire("s", "refused", { metadata });
     b.release("s", "c");
-    const [blocker] = b.claim("refused").end?.refusal?.blockedBy ?? [];
+    const [blocker] = b.claim("refused").end?.rejection?.blockedBy ?? [];
     return [b.claim("c").terms.metadata, b.claim("refused").terms.metadata, blocker?.metadata];
   };
 

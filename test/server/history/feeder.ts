@@ -18,7 +18,7 @@ export interface CycleOptions {
 
 export class Feeder {
   readonly state = createLockState();
-  journal: { noteApplied(applied: AppliedChanges): void };
+  journal: { recordApplied(applied: AppliedChanges): void };
   #nowMs = 0;
   #claims = 0;
 
@@ -46,7 +46,7 @@ export class Feeder {
       time: this.#nowMs,
       command: stamped,
     });
-    this.journal.noteApplied(appliedChangesOf(outcome, changes, state));
+    this.journal.recordApplied(appliedChangesOf(outcome, changes, state));
   }
 
   pass(ms: number): void {

@@ -17,13 +17,13 @@ class CountedMachine {
   term = 1;
 
   constructor() {
-    this.counts.noteStart({ index: this.bench.state.revision, term: 1 }, this.bench.state.sessions.size);
+    this.counts.recordStart({ index: this.bench.state.revision, term: 1 }, this.bench.state.sessions.size);
   }
 
   run(act: (bench: Bench) => Outcome): Outcome {
     const outcome = act(this.bench);
     const { state, changes } = this.bench;
-    this.counts.noteApplied(this.#position(), outcome, changes, state);
+    this.counts.recordApplied(this.#position(), outcome, changes, state);
     return outcome;
   }
 
@@ -143,7 +143,7 @@ describe("claim metrics", () => {
 describe("log replay at startup", () => {
   it("is not counted in metrics, but replayed sessions and holds are counted when they later end", () => {
     const counted = new CountedMachine();
-    counted.counts.noteStart({ index: counted.bench.state.revision + 3, term: 1 }, 0);
+    counted.counts.recordStart({ index: counted.bench.state.revision + 3, term: 1 }, 0);
     counted.run((bench) => bench.open("s", { ttlMs: 2_000 }));
     counted.run((bench) => bench.acquire("s", "c1"));
     counted.run((bench) => bench.acquire("s", "c2", { lock: "b" }));
@@ -160,7 +160,7 @@ describe("log replay at startup", () => {
 
   it("does not suppress metrics for new entries that a later leader writes at the same indexes", () => {
     const counted = new CountedMachine();
-    counted.counts.noteStart({ index: counted.bench.state.revision + 100, term: 1 }, 0);
+    counted.counts.recordStart({ index: counted.bench.state.revision + 100, term: 1 }, 0);
     counted.term = 2;
 
     counted.run((bench) => bench.open("s"));
@@ -175,7 +175,7 @@ describe("installing a snapshot", () => {
     for (const id of ["s", "t", "u"]) counted.run((bench) => bench.open(id, { ttlMs: 60_000 }));
     counted.bench.close("s");
     counted.bench.close("t");
-    counted.counts.noteInstalled(counted.bench.state.sessions.size);
+    counted.counts.recordInstalled(counted.bench.state.sessions.size);
 
     counted.run((bench) => bench.close("u"));
 

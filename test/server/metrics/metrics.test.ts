@@ -40,7 +40,7 @@ function gaugesOf(members: Gauges["status"]["members"], role: "leader" | "follow
       stalenessMs: 1_500,
       fetching: undefined,
       logBytes: 4_096,
-      isFounded: true,
+      isBootstrapped: true,
       isServing: role === "leader",
       quietMs: 1_500,
       members,
@@ -112,21 +112,21 @@ describe("the metrics catalog", () => {
 describe("published metrics", () => {
   it("count writes, responses, late ticks and Raft events", async () => {
     const metrics = metricsOf();
-    metrics.noteWrite(3, 4);
-    metrics.noteWrite(0, 30);
-    metrics.noteResponse("acquire-lock", 200, 12);
-    metrics.noteResponse("acquire-lock", 200, 8);
-    metrics.noteResponse("none", 404, 1);
-    metrics.noteProblem("locked");
-    metrics.noteProposal("applied", 7);
-    metrics.noteProposal("indeterminate", 900);
-    metrics.noteRead("confirmed", 3);
-    metrics.noteTick({ lateMs: 300, isLate: true });
-    metrics.noteEvent({ kind: "role", role: "leader", term: 2, leader: "n1@a", reason: "won the vote" });
-    metrics.noteEvent({ kind: "campaign", phase: "vote", term: 2, reason: "pre-vote won" });
-    metrics.noteEvent({ kind: "snapshot-made", index: 50, bytes: 1_000, ms: 250 });
-    metrics.noteEvent({ kind: "install", snapshot: 70, lost: 3 });
-    metrics.noteEvent({ kind: "snapshot-begun", index: 60, entries: 10 });
+    metrics.recordWrite(3, 4);
+    metrics.recordWrite(0, 30);
+    metrics.recordResponse("acquire-lock", 200, 12);
+    metrics.recordResponse("acquire-lock", 200, 8);
+    metrics.recordResponse("none", 404, 1);
+    metrics.recordProblem("locked");
+    metrics.recordProposal("applied", 7);
+    metrics.recordProposal("indeterminate", 900);
+    metrics.recordRead("confirmed", 3);
+    metrics.recordTick({ lateMs: 300, isLate: true });
+    metrics.recordEvent({ kind: "role", role: "leader", term: 2, leader: "n1@a", reason: "won the vote" });
+    metrics.recordEvent({ kind: "campaign", phase: "vote", term: 2, reason: "pre-vote won" });
+    metrics.recordEvent({ kind: "snapshot-made", index: 50, bytes: 1_000, ms: 250 });
+    metrics.recordEvent({ kind: "install", snapshot: 70, lost: 3 });
+    metrics.recordEvent({ kind: "snapshot-begun", index: 60, entries: 10 });
 
     // Scrape twice, to check that a scrape does not reset anything.
     await metrics.text();
@@ -162,7 +162,7 @@ describe("published metrics", () => {
 
   it("report an event loop stall to every scraper, not only the first", async () => {
     const metrics = metricsOf();
-    for (const lateMs of [0, 1, 200, 2]) metrics.noteTick({ lateMs, isLate: false });
+    for (const lateMs of [0, 1, 200, 2]) metrics.recordTick({ lateMs, isLate: false });
 
     const worst = 'holdfast_event_loop_delay_seconds{quantile="1"}';
     const first = (await samplesOf(metrics)).get(worst);

@@ -57,7 +57,7 @@ describe("the change history", () => {
       "second session-killed",
     ]);
     expect(machine.feed.list.slice(-2)).toMatchObject([
-      { lastedMs: 300, label: "ann", asked: [{ name: "a" }], note: undefined },
+      { lastedMs: 300, label: "ann", requested: [{ name: "a" }], note: undefined },
       { lastedMs: 200, note: "a test", revision: machine.state.revision, wallMs: machine.state.wallMs },
     ]);
   });

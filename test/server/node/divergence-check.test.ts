@@ -16,7 +16,7 @@ function applied(check: DivergenceCheck, from: number, to: number, fence = 0): T
   const state = { ...createLockState(), fence };
   let last: Tally | undefined;
   for (let index = from; index <= to; index++)
-    last = check.noteApplied(index, { kind: "done" }, [], state) ?? last;
+    last = check.recordApplied(index, { kind: "done" }, [], state) ?? last;
   return last;
 }
 
@@ -41,7 +41,7 @@ describe("the divergence check", () => {
     const started = new DivergenceCheck("n1");
     const installed = new DivergenceCheck("n1");
     applied(installed, 1, 10);
-    installed.noteInstalled();
+    installed.recordInstalled();
 
     expect(applied(started, 2, spanEntries)).toBeUndefined();
     expect(applied(installed, 20, spanEntries)).toBeUndefined();
@@ -53,7 +53,7 @@ describe("the divergence check", () => {
       const check = new DivergenceCheck("n1");
       const right = differing(applied(new DivergenceCheck("n2"), 1, spanEntries));
       if (isFirst) applied(check, 1, spanEntries);
-      for (const member of ["n2", "n3"]) check.noteReported(member, right);
+      for (const member of ["n2", "n3"]) check.recordReported(member, right);
       if (!isFirst) applied(check, 1, spanEntries);
 
       const judgement = check.compare(spanEntries, three);
@@ -62,7 +62,7 @@ describe("the divergence check", () => {
         kind: "disagreement",
         index: spanEntries,
         members: expect.arrayContaining(["n2", "n3"]),
-        isAstray: true,
+        hasDiverged: true,
       });
     }
   });
@@ -71,38 +71,38 @@ describe("the divergence check", () => {
     const check = new DivergenceCheck("n1");
     const own = applied(check, 1, spanEntries);
 
-    check.noteReported("n2", differing(own));
-    expect(check.compare(spanEntries, three)).toMatchObject({ members: ["n2"], isAstray: false });
+    check.recordReported("n2", differing(own));
+    expect(check.compare(spanEntries, three)).toMatchObject({ members: ["n2"], hasDiverged: false });
 
-    check.noteReported("n3", differing(own, 2));
-    expect(check.compare(spanEntries, three)).toMatchObject({ members: ["n2", "n3"], isAstray: false });
+    check.recordReported("n3", differing(own, 2));
+    expect(check.compare(spanEntries, three)).toMatchObject({ members: ["n2", "n3"], hasDiverged: false });
   });
 
   it("does not mark this node as diverged if a quorum agrees with it", () => {
     const check = new DivergenceCheck("n1");
     const own = applied(check, 1, spanEntries);
-    check.noteReported("n2", differing(own));
-    check.noteReported("n3", differing(own, 0));
+    check.recordReported("n2", differing(own));
+    check.recordReported("n3", differing(own, 0));
 
-    expect(check.compare(spanEntries, three)).toMatchObject({ members: ["n2"], isAstray: false });
+    expect(check.compare(spanEntries, three)).toMatchObject({ members: ["n2"], hasDiverged: false });
   });
 
   it("requires a quorum of both configurations during a membership change", () => {
     const joint = jointOf(createConfiguration(["n1", "n2", "n3"]), ["n1", "n4", "n5"]);
     const check = new DivergenceCheck("n1");
     const wrong = differing(applied(check, 1, spanEntries));
-    for (const member of ["n2", "n3", "n4"]) check.noteReported(member, wrong);
-    expect(check.compare(spanEntries, joint)).toMatchObject({ isAstray: false });
+    for (const member of ["n2", "n3", "n4"]) check.recordReported(member, wrong);
+    expect(check.compare(spanEntries, joint)).toMatchObject({ hasDiverged: false });
 
-    check.noteReported("n5", wrong);
+    check.recordReported("n5", wrong);
 
-    expect(check.compare(spanEntries, joint)).toMatchObject({ isAstray: true });
+    expect(check.compare(spanEntries, joint)).toMatchObject({ hasDiverged: true });
   });
 
   it("resumes for a lagging member after it catches up, and ignores removed members", () => {
     const check = new DivergenceCheck("n1");
     for (let span = 1; span <= 20; span++)
-      check.noteReported("n2", { kind: "tally", index: span * spanEntries, hash: 1 });
+      check.recordReported("n2", { kind: "tally", index: span * spanEntries, hash: 1 });
     applied(check, 1, spanEntries);
     expect(check.compare(spanEntries, three)).toBeUndefined();
 
@@ -163,7 +163,7 @@ describe("a leader", () => {
     expect(fixture.divergedAt).toBe(spanEntries);
     expect(last.reply).toBeUndefined();
     expect(isRead).toBe(false);
-    expect(fixture.traced.at(-1)).toMatchObject({ kind: "disagreement", isAstray: true });
+    expect(fixture.traced.at(-1)).toMatchObject({ kind: "disagreement", hasDiverged: true });
   });
 
   it("ignores hashes from non-members and keeps running if only one member disagrees", () => {
@@ -176,6 +176,10 @@ describe("a leader", () => {
 
     expect(fixture.divergedAt).toBeUndefined();
     expect(last.reply).toMatchObject({ kind: "applied" });
-    expect(fixture.traced.at(-1)).toMatchObject({ kind: "disagreement", members: ["n2@1"], isAstray: false });
+    expect(fixture.traced.at(-1)).toMatchObject({
+      kind: "disagreement",
+      members: ["n2@1"],
+      hasDiverged: false,
+    });
   });
 });

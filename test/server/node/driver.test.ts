@@ -339,7 +339,7 @@ describe("client disconnects", () => {
   it("a grant that a response has already reported is kept", () => {
     const fixture = new DriverFixture().lead();
     fixture.contend();
-    fixture.node.noteResponded("c");
+    fixture.node.recordResponded("c");
 
     fixture.node.abandon("c");
     fixture.settle();
@@ -352,7 +352,7 @@ describe("client disconnects", () => {
     fixture.open("s", 60_000);
     fixture.acquire("s", "c");
     fixture.commit();
-    fixture.node.noteResponded("c");
+    fixture.node.recordResponded("c");
     fixture.depose();
     fixture.winElection();
     retryAndDisconnect(fixture);
@@ -399,10 +399,10 @@ describe("client disconnects", () => {
     fixture.acquire("s", "holder");
     for (const id of ["polled", "gone"]) fixture.acquire("s", id, 600_000);
     fixture.settle();
-    for (const id of ["polled", "gone"]) fixture.node.noteResponded(id);
+    for (const id of ["polled", "gone"]) fixture.node.recordResponded(id);
     for (let i = 0; i < 4; i++) {
       fixture.pass(5_000);
-      fixture.node.noteResponded("polled");
+      fixture.node.recordResponded("polled");
     }
 
     expect([fixture.claimState("polled"), fixture.claimState("gone")]).toEqual(["waiting", "ended"]);
@@ -410,7 +410,7 @@ describe("client disconnects", () => {
 
   it("a claim is kept while a request for it is in flight, and the grace period starts afterwards", () => {
     const fixture = leaderWithWaiter();
-    fixture.node.noteResponded("waits");
+    fixture.node.recordResponded("waits");
     fixture.pass(900);
     const leave = fixture.node.trackRequest("s", "waits");
     fixture.pass(5_000);
@@ -438,7 +438,7 @@ describe("client disconnects", () => {
 
   it("a request from another session does not keep a claim alive", () => {
     const fixture = leaderWithWaiter();
-    fixture.node.noteResponded("waits");
+    fixture.node.recordResponded("waits");
     fixture.node.trackRequest("stranger", "waits");
     fixture.pass(1_200);
 
@@ -480,12 +480,12 @@ describe("client disconnects", () => {
   it("a waiting claim that is no longer polled is cancelled after the grace period", () => {
     const fixture = new DriverFixture({ settings: { disconnectGraceMs: 1_000 } }).lead();
     fixture.contend(60_000);
-    fixture.node.noteResponded("d");
+    fixture.node.recordResponded("d");
     fixture.pass(900);
     const detach = fixture.node.watchClaim("d", () => undefined);
     fixture.pass(2_000);
     detach();
-    fixture.node.noteResponded("d");
+    fixture.node.recordResponded("d");
     fixture.pass(900);
     expect(fixture.claimState("d")).toBe("waiting");
     fixture.pass(200);

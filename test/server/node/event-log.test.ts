@@ -20,7 +20,7 @@ class LogRecorder {
 
   /** Returns the lines logged for the most recently applied entry. */
   ofEnds(bench: Bench, outcome = { kind: "done" } as ReturnType<Bench["do"]>): typeof this.lines {
-    this.log.noteApplied(bench.state.revision, outcome, bench.changes);
+    this.log.recordApplied(bench.state.revision, outcome, bench.changes);
     return this.lines.splice(0);
   }
 }

@@ -422,7 +422,7 @@ class Member {
 
   apply(count: number): void {
     for (let i = 0; i < count && this.applied < entries.length; i++)
-      this.snapshots.noteApplied(entries[this.applied++] as Entry);
+      this.snapshots.recordApplied(entries[this.applied++] as Entry);
     this.snapshots.maybeMake(() => boundaryAt(this.applied), false);
   }
 
@@ -520,7 +520,7 @@ describe("the snapshot manager", () => {
   it("cancels a snapshot in progress and resets the byte count when another snapshot is installed", () => {
     const member = new Member(4_000);
     member.apply(80);
-    member.snapshots.noteInstalled(boundaryAt(200));
+    member.snapshots.recordInstalled(boundaryAt(200));
     member.disk.settle();
 
     expect(member.taken).toEqual([]);
@@ -588,14 +588,14 @@ describe("the snapshot manager", () => {
     const member = new Member(4_000);
     for (const index of [50, 100, 150]) member.disk.make(0, index);
     member.restart();
-    member.snapshots.noteSent(50);
+    member.snapshots.recordSent(50);
     member.nowMs += 20_000;
-    member.snapshots.noteBoundary(150);
+    member.snapshots.recordBoundary(150);
     member.disk.settle();
     const during = [...member.disk.folder.indexes];
 
     member.nowMs += 20_000;
-    member.snapshots.noteBoundary(150);
+    member.snapshots.recordBoundary(150);
     member.disk.settle();
 
     expect([during, member.disk.folder.indexes]).toEqual([[50, 100, 150], [150]]);
@@ -615,7 +615,7 @@ describe("the snapshot manager", () => {
     const member = new Member(4_000);
     for (const index of [50, 100, 150]) member.disk.make(0, index);
     member.restart();
-    member.snapshots.noteBoundary(100);
+    member.snapshots.recordBoundary(100);
     member.disk.settle();
     expect(member.disk.folder.indexes).toEqual([100, 150]);
 

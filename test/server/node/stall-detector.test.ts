@@ -21,7 +21,7 @@ class Machine {
   tick({ ms = tickMs, cpuMs = 0, gcMs = 0 } = {}): boolean {
     this.nowMs += ms;
     this.cpuMs += cpuMs;
-    const { isLate } = this.detector.noteTick();
+    const { isLate } = this.detector.recordTick();
     // A GC pause is reported shortly after it ends.
     this.gcMs += gcMs;
     return isLate;
@@ -61,9 +61,9 @@ describe("a late tick", () => {
 describe("a slow write", () => {
   it("is logged as slow-disk", () => {
     const machine = new Machine();
-    machine.detector.noteWrite(3, 499);
+    machine.detector.recordWrite(3, 499);
     expect(machine.lines).toEqual([]);
-    machine.detector.noteWrite(3, 700.2);
+    machine.detector.recordWrite(3, 700.2);
     expect(machine.lines).toEqual([["warn", "slow-disk", { ms: 700, cause: "fsync", entries: 3, text }]]);
   });
 });

@@ -6,7 +6,7 @@ import { chainOf, chainStart } from "../../../src/core/raft/chain.ts";
 import type { Entry, HardState, LogBoundary } from "../../../src/core/raft/types.ts";
 import type { DurableStep, RaftStorage } from "../../../src/server/storage/contract.ts";
 import {
-  type FoundedDirectory,
+  type BootstrappedDirectory,
   initDataDirectory,
   openDataDirectory,
 } from "../../../src/server/storage/data-directory.ts";
@@ -94,7 +94,7 @@ export function bootstrapParamsOf(identity: Identity): {
 }
 
 /** Initializes and bootstraps a directory at `path`, which must be missing or empty. */
-export async function bootstrapAt(path: string): Promise<FoundedDirectory> {
+export async function bootstrapAt(path: string): Promise<BootstrappedDirectory> {
   initDataDirectory({ path, ...expected });
   const opened = await openDataDirectory({ path, expect: expected });
   if (opened.kind !== "new") throw new Error("expected a new directory");

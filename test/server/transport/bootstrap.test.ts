@@ -100,19 +100,19 @@ describe("a new node that connects to a bootstrapped member", () => {
 
     const decision = decideBootstrap({ identity: wiped, digest, founders: three, hellos: [foundedN2, n3] });
 
-    expect(decision).toMatchObject({ kind: "refuse", refusal: { code: "reinitialised", exitCode: 78 } });
+    expect(decision).toMatchObject({ kind: "refuse", rejection: { code: "reinitialised", exitCode: 78 } });
   });
 
   it("is rejected if it was never a member", () => {
     const foreign = helloOf({ ...bootstrappedIdentity("n2", ["n2", "n3"]) });
 
-    expect(decide(foreign, n3)).toMatchObject({ kind: "refuse", refusal: { code: "not-a-member" } });
+    expect(decide(foreign, n3)).toMatchObject({ kind: "refuse", rejection: { code: "not-a-member" } });
   });
 
   it("is rejected if it connects to members of two different clusters", () => {
     const other = helloOf({ ...bootstrappedIdentity("n3", three), clusterId: "d".repeat(32) });
 
-    expect(decide(foundedN2, other)).toMatchObject({ kind: "refuse", refusal: { code: "wrong-cluster" } });
+    expect(decide(foundedN2, other)).toMatchObject({ kind: "refuse", rejection: { code: "wrong-cluster" } });
   });
 });
 
@@ -133,7 +133,7 @@ describe("bootstrap after disk loss", () => {
     });
 
     expect(alone).toMatchObject({ kind: "waiting", missing: ["n1", "n2"] });
-    expect(beside).toMatchObject({ kind: "refuse", refusal: { code: "reinitialised" } });
+    expect(beside).toMatchObject({ kind: "refuse", rejection: { code: "reinitialised" } });
   });
 
   it("a wiped majority waits for the surviving member and is rejected instead of forming a cluster", () => {

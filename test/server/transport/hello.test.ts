@@ -57,7 +57,7 @@ function knownOf(index: number, ...names: string[]): KnownMembers {
 }
 
 const outcome = (verdict: HelloVerdict): string =>
-  verdict.kind === "refuse" ? verdict.refusal.code : verdict.kind;
+  verdict.kind === "refuse" ? verdict.rejection.code : verdict.kind;
 
 describe("HELLO validation", () => {
   it.each<[string, Hello, HelloContext, string]>([
@@ -257,11 +257,11 @@ describe("HELLO validation", () => {
     for (const [hello, context] of rejected) {
       const verdict = checkHello(hello, context);
       if (verdict.kind !== "refuse") throw new Error(`${verdict.kind}`);
-      const { code, text, exitCode } = verdict.refusal;
+      const { code, text, exitCode } = verdict.rejection;
       expect(text).toMatch(/holdfast (server|config check|init|cluster|--version)/);
       expect(text).not.toContain("undefined");
       expect(exitCode).toBe(code === "rolled-back" ? 70 : code === "removed" ? 72 : 78);
-      expect(decodeRejection(encodeRejection(verdict.refusal))).toEqual(verdict.refusal);
+      expect(decodeRejection(encodeRejection(verdict.rejection))).toEqual(verdict.rejection);
     }
   });
 
@@ -272,8 +272,8 @@ describe("HELLO validation", () => {
   ])("tells a removed member how to rejoin when the members are %j", (members, why, command) => {
     const verdict = checkHello(helloOf(joinedIdentity("n2", three, 7, "c")), atLater(...members));
 
-    expect(verdict).toMatchObject({ refusal: { code: "removed", text: expect.stringContaining(why) } });
-    expect(verdict).toMatchObject({ refusal: { text: expect.stringContaining(command) } });
+    expect(verdict).toMatchObject({ rejection: { code: "removed", text: expect.stringContaining(why) } });
+    expect(verdict).toMatchObject({ rejection: { text: expect.stringContaining(command) } });
   });
 });
 

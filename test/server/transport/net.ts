@@ -169,7 +169,7 @@ export async function startMember(
     events: {
       message: (from, message) => void received.push({ from, message }),
       leaderLost: (member) => void lost.push(member),
-      refused: (refusal) => void refusals.push(refusal),
+      refused: (rejection) => void refusals.push(rejection),
       notice: (_level, text) => void notices.push(text),
       clients: (_from, text) => void ofClients.push(text),
       cut: (member) => void cut.push(member),

@@ -21,7 +21,7 @@ function node() {
   const scrape = async (): Promise<number> =>
     Math.round(parseMaxEventLoopDelay(await metrics.text()) ?? Number.NaN);
   /** Simulates an event loop pause of `lateMs`. */
-  const turn = (lateMs: number): void => metrics.noteTick({ lateMs, isLate: false });
+  const turn = (lateMs: number): void => metrics.recordTick({ lateMs, isLate: false });
   /**
    * Simulates a window of `seconds` with a longest pause of `longestMs`. Returns the pause reported for that
    * window.

@@ -96,8 +96,8 @@ export class Languages {
     if (held === undefined) return undefined;
     const { name, mode, fence, from, to } = held;
     const claimId = `${client} ${fence}`;
-    const asked = { name, mode, permits: 1 };
-    this.#holds.push({ client, sessionId: client, claimId, asked, fence, from, to });
+    const requested = { name, mode, permits: 1 };
+    this.#holds.push({ client, sessionId: client, claimId, requested, fence, from, to });
     return undefined;
   }
 

@@ -65,7 +65,7 @@ export class RecordedClient {
     this.#host = isConnected ? createConnectedHost() : machineHost;
     const recorded = (host: ClientHost): ClientHost => ({
       ...host,
-      exchange: (url, asked) => this.#exchange(host, url, asked),
+      exchange: (url, requested) => this.#exchange(host, url, requested),
       after: (ms, run, isIdle) => host.after(ms, () => this.#isKilled || run(), isIdle),
     });
     const { urls: endpoints, ttlMs, lockDelayMs } = spec;
@@ -113,12 +113,12 @@ export class RecordedClient {
       const to = Math.min(nowMs(), until);
       const { claimId, fence } = lock;
       const sessionId = this.#exchanges.sessionOf(claimId);
-      for (const asked of resources)
+      for (const requested of resources)
         this.#o.history.addLeaseInterval({
           client: this.#o.name,
           sessionId,
           claimId,
-          asked,
+          requested,
           fence,
           from,
           to,

@@ -67,10 +67,16 @@ function sumOf({ installed, skipped, indeterminate }: FaultCount): number {
 /** Formats the checks and the faults, followed by a chronological list of all events. */
 export function formatTimeline({ timeline, history, done, checks, findings }: RunResult): string {
   const operations = history.operations.flatMap(eventsOf);
-  const holds = history.beliefs.flatMap(({ client, claimId, fence, asked, from, to }): TimelineEvent[] => [
-    { at: from, who: client, text: `holds ${claimId} (${asked.mode} ${asked.name}, fence ${fence})` },
-    { at: to, who: client, text: `no longer holds ${claimId}` },
-  ]);
+  const holds = history.beliefs.flatMap(
+    ({ client, claimId, fence, requested, from, to }): TimelineEvent[] => [
+      {
+        at: from,
+        who: client,
+        text: `holds ${claimId} (${requested.mode} ${requested.name}, fence ${fence})`,
+      },
+      { at: to, who: client, text: `no longer holds ${claimId}` },
+    ],
+  );
   const uses = history.uses.map(
     ({ client, name, mode, fence, at, accepted, read, wrote }): TimelineEvent => ({
       at,

@@ -12,7 +12,7 @@ export const beliefRule = "I10-belief";
 export const checkBelief: Checker = (history) => {
   const byName = groupBy(
     history.beliefs.filter(({ from, to }) => to > from),
-    ({ asked }) => asked.name,
+    ({ requested }) => requested.name,
   );
   return [...byName].flatMap(([name, intervals]) => checkName(history, name, intervals));
 };
@@ -27,10 +27,12 @@ function checkName(history: History, name: string, intervals: readonly LeaseInte
     // Two threads that are notified of the same claim share one hold.
     const others = active.filter(({ claimId }) => claimId !== interval.claimId);
     for (const other of others) {
-      if (isConflict(other.asked, interval.asked))
+      if (isConflict(other.requested, interval.requested))
         findings.push(finding(name, [other, interval], "conflicting modes"));
     }
-    const permitHolders = distinct([...others, interval]).filter(({ asked }) => asked.mode === "permits");
+    const permitHolders = distinct([...others, interval]).filter(
+      ({ requested }) => requested.mode === "permits",
+    );
     const permits = permitHolders.reduce((sum, one) => sum + permitsAt(history, one, interval.from), 0);
     if (permits > capacity) findings.push(finding(name, permitHolders, `${permits} of ${capacity} permits`));
     active.push(interval);
@@ -39,11 +41,11 @@ function checkName(history: History, name: string, intervals: readonly LeaseInte
 }
 
 /** As soon as a client sends a shrink request, it stops relying on the permits that the request releases. */
-function permitsAt(history: History, { claimId, asked }: LeaseInterval, time: number): number {
+function permitsAt(history: History, { claimId, requested }: LeaseInterval, time: number): number {
   const shrinks = historyIndexOf(history).claims.get(claimId)?.shrinks ?? [];
   return shrinks.reduce(
     (least, { sentAt, permits }) => (sentAt <= time ? Math.min(least, permits) : least),
-    asked.permits,
+    requested.permits,
   );
 }
 

@@ -50,7 +50,7 @@ function acquire(id: number, client: string, revision: number, overrides: Partia
     kind: "acquire",
     sessionId: client,
     claimId: `${client}-1`,
-    asked: { name: "lock", mode: "exclusive", permits: 1 },
+    requested: { name: "lock", mode: "exclusive", permits: 1 },
     capacity: undefined,
     waitMs: 0,
     maxHoldMs: undefined,
@@ -161,12 +161,12 @@ describe("history checkers", () => {
   });
 
   it("do not treat adjacent lease intervals as overlapping", () => {
-    const asked = { name: "lock", mode: "exclusive", permits: 1 } as const;
+    const requested = { name: "lock", mode: "exclusive", permits: 1 } as const;
     const first: LeaseInterval = {
       client: "a",
       sessionId: "a",
       claimId: "a-1",
-      asked,
+      requested,
       fence: 1,
       from: 0,
       to: 10,
@@ -175,7 +175,7 @@ describe("history checkers", () => {
       client: "b",
       sessionId: "b",
       claimId: "b-1",
-      asked,
+      requested,
       fence: 2,
       from: 10,
       to: Infinity,
@@ -262,7 +262,7 @@ describe("history checkers on multi-lock claims", () => {
       open(2, "b", 2),
       acquire(3, "a", 3, { also }),
       release(4, "a", 4),
-      acquire(5, "b", 5, { asked: also[0] }),
+      acquire(5, "b", 5, { requested: also[0] }),
     ];
     // The second resource of `a` is granted to `b` while `a` still holds it.
     const [first, second, third, , fifth] = valid as [Open, Open, Acquire, Release, Acquire];
@@ -290,7 +290,7 @@ describe("history checkers on multi-lock claims", () => {
     const of = (name: string): readonly Operation[] => [
       open(1, "a", 1),
       open(2, "b", 2),
-      acquire(3, "a", 3, { asked: { name, mode: "exclusive", permits: 1 } }),
+      acquire(3, "a", 3, { requested: { name, mode: "exclusive", permits: 1 } }),
       acquire(4, "b", 4, { also, response: rejected }),
     ];
 

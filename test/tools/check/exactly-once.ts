@@ -29,7 +29,7 @@ function disagreements(claim: ClaimHistory): readonly Finding[] {
   const { observations } = claim;
   const ended = observations.filter(({ as }) => as === "ended");
   const withReason = ended.filter(({ reason }) => reason !== undefined);
-  const isLock = claim.asked?.mode !== "permits";
+  const isLock = claim.requested?.mode !== "permits";
   const grants = observations.filter(({ as }) => isLock && as === "held");
   return [
     ...differing(claim, sameClaimRule, "fences", observations, ({ fence }) => fence),
@@ -111,13 +111,13 @@ function reusedIds(claim: ClaimHistory): readonly Finding[] {
   );
   const [first, ...rest] = shown;
   const other = rest.find(
-    ({ sessionId, owner, asked }) =>
+    ({ sessionId, owner, requested }) =>
       first !== undefined &&
       (sessionId !== first.sessionId ||
         owner !== first.owner ||
-        asked.name !== first.asked.name ||
-        asked.mode !== first.asked.mode ||
-        asked.permits !== first.asked.permits),
+        requested.name !== first.requested.name ||
+        requested.mode !== first.requested.mode ||
+        requested.permits !== first.requested.permits),
   );
   if (first === undefined || other === undefined) return [];
   const detail = `${claim.claimId} was accepted for two different requests`;
@@ -153,7 +153,7 @@ function finding(
 ): Finding {
   return {
     rule,
-    detail: `${claim.claimId} (${claim.asked?.name ?? "nothing"}) ${what}`,
+    detail: `${claim.claimId} (${claim.requested?.name ?? "nothing"}) ${what}`,
     operations: observations.map(({ operation }) => operation.id),
   };
 }

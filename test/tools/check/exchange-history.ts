@@ -235,7 +235,7 @@ export class ExchangeHistory {
 
 function parseAcquireRequest(client: string, body: Body): OperationFields {
   const resources = (body["resources"] ?? [body]) as readonly [RequestedResource, ...RequestedResource[]];
-  const [asked, ...also] = resources.map(
+  const [requested, ...also] = resources.map(
     ({ lock, mode = "exclusive", semaphore, permits = 1 }): ClaimTarget =>
       semaphore === undefined
         ? { name: String(lock), mode, permits: 1 }
@@ -246,7 +246,7 @@ function parseAcquireRequest(client: string, body: Body): OperationFields {
     client,
     sessionId: String(body["sessionId"]),
     claimId: String(body["claimId"]),
-    asked,
+    requested,
     ...(also.length === 0 ? {} : { also }),
     capacity: resources[0].capacity,
     waitMs: Number(body["waitMs"] ?? 0),

@@ -24,15 +24,15 @@ interface Granted {
 
 function checkName(history: History, claims: readonly ClaimHistory[]): readonly Finding[] {
   const granted = claims.flatMap((claim): readonly Granted[] => {
-    const { asked, fence } = claim;
-    if (asked === undefined || fence === undefined) return [];
-    return [{ claim, mode: asked.mode, fence, sentAt: firstSent(claim.acquires) }];
+    const { requested, fence } = claim;
+    if (requested === undefined || fence === undefined) return [];
+    return [{ claim, mode: requested.mode, fence, sentAt: firstSent(claim.acquires) }];
   });
   const earliestAfter = earliestFences(granted.toSorted((a, b) => a.sentAt - b.sentAt));
   const findings: Finding[] = [];
   for (const waiter of claims) {
     const queuedAt = queuedAtOf(waiter);
-    const mode = waiter.asked?.mode;
+    const mode = waiter.requested?.mode;
     if (queuedAt === undefined || mode === undefined) continue;
     const overtaker =
       waiter.fence === undefined
@@ -86,7 +86,7 @@ function isOvertakenWithoutGrant(
   { queuedAt, other }: { readonly queuedAt: number; readonly other: Granted },
 ): boolean {
   if (other.claim === waiter || other.sentAt <= queuedAt) return false;
-  if (other.mode === "shared" && waiter.asked?.mode === "shared") return false;
+  if (other.mode === "shared" && waiter.requested?.mode === "shared") return false;
   const heldAt = heldBy(other.claim);
   const isSeenLater = waiter.observations.some(
     ({ as, operation }) => as === "waiting" && operation.sentAt > heldAt,
@@ -114,7 +114,7 @@ function heldBy(claim: ClaimHistory): number {
 const heldTimes = new WeakMap<ClaimHistory, number>();
 
 function finding(waiter: ClaimHistory, { claim, fence }: Granted): Finding {
-  const detail = `${claim.claimId} (fence ${fence}) overtook ${waiter.claimId}, which was already waiting for ${waiter.asked?.name}`;
+  const detail = `${claim.claimId} (fence ${fence}) overtook ${waiter.claimId}, which was already waiting for ${waiter.requested?.name}`;
   const operations = [...waiter.acquires.slice(0, 1), ...claim.acquires.slice(0, 1)].map(({ id }) => id);
   return { rule: fifoRule, detail, operations };
 }

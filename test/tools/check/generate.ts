@@ -49,7 +49,7 @@ interface Request {
 
 interface Holding {
   readonly claimId: string;
-  readonly asked: ClaimTarget;
+  readonly requested: ClaimTarget;
   readonly fence: number;
   readonly from: number;
   readonly until: number;
@@ -343,13 +343,13 @@ class World {
     const holding = session.holdings.get(claimId);
     if (holding === undefined) return;
     session.holdings.delete(claimId);
-    const { asked, fence, from, until } = holding;
+    const { requested, fence, from, until } = holding;
     const end = Math.min(to, until, session.leaseUntil);
     this.#leaseIntervals.push({
       client,
       sessionId: session.id,
       claimId,
-      asked,
+      requested,
       fence,
       from,
       to: Math.max(from, end),
@@ -397,7 +397,7 @@ class World {
 
   #work(client: string, session: Session): void {
     if (session.isOver || this.#isClosing) return;
-    const asked = this.#randomTarget();
+    const requested = this.#randomTarget();
     const claimId = `claim-${++this.#lastClaim}`;
     this.#claimIds.push(claimId);
     const waitMs = this.#chance(0.4) ? 0 : this.#int(6_000);
@@ -406,8 +406,8 @@ class World {
       kind: "acquire",
       sessionId: session.id,
       claimId,
-      asked,
-      capacity: this.#chance(0.5) ? this.#capacities.get(asked.name) : undefined,
+      requested,
+      capacity: this.#chance(0.5) ? this.#capacities.get(requested.name) : undefined,
       waitMs,
       maxHoldMs,
       owner: undefined,
@@ -418,7 +418,7 @@ class World {
     const request = this.#send(client, input, (response) => {
       if (response?.kind === "held") {
         const until = sentAt + (maxHoldMs ?? Infinity);
-        this.#hold(client, session, { claimId, asked, fence: response.fence, from: this.#now, until });
+        this.#hold(client, session, { claimId, requested, fence: response.fence, from: this.#now, until });
         return;
       }
       // The outcome is unknown. The client may or may not release the claim.
@@ -448,13 +448,13 @@ class World {
   #hold(client: string, session: Session, holding: Holding): void {
     if (session.isOver) return;
     session.holdings.set(holding.claimId, holding);
-    const { claimId, asked } = holding;
+    const { claimId, requested } = holding;
     const holdMs = this.#int(1_500);
     // A paused client may access the resource after its lease has lapsed. Fencing must handle that.
     this.#schedule(this.#int(holdMs + 1), () => this.#use(client, holding));
     if (this.#chance(0.2)) this.#schedule(this.#int(9_000), () => this.#use(client, holding));
-    this.#sequencers.push({ claimId, name: asked.name, fence: holding.fence });
-    if (asked.permits > 1 && this.#chance(0.5)) {
+    this.#sequencers.push({ claimId, name: requested.name, fence: holding.fence });
+    if (requested.permits > 1 && this.#chance(0.5)) {
       const input = { kind: "shrink", sessionId: session.id, claimId, permits: 1 } as const;
       this.#schedule(this.#int(holdMs + 1), () => {
         if (!session.isOver) this.#send(client, input);
@@ -482,9 +482,9 @@ class World {
   }
 
   /** Checks the fencing token and accesses the resource atomically (Guarantees §6). */
-  #use(client: string, { asked, fence }: Holding): void {
-    if (asked.mode === "permits") return;
-    const { name, mode } = asked;
+  #use(client: string, { requested, fence }: Holding): void {
+    if (requested.mode === "permits") return;
+    const { name, mode } = requested;
     const marks = this.#marks.get(name) ?? { exclusive: 0, shared: 0, value: 0 };
     this.#marks.set(name, marks);
     const isExclusive = mode === "exclusive";

@@ -45,7 +45,7 @@ export interface ClaimHistory {
   readonly observations: readonly ClaimObservation[];
   /** Taken from the first acquire. */
   readonly sessionId: string | undefined;
-  readonly asked: ClaimTarget | undefined;
+  readonly requested: ClaimTarget | undefined;
   readonly fence: number | undefined;
 }
 
@@ -236,10 +236,10 @@ function buildIndex(history: History): HistoryIndex {
   for (const [claimId, draft] of draftClaims(operations)) {
     const [first] = draft.acquires;
     const fence = draft.observations.find((observation) => observation.fence !== undefined)?.fence;
-    const asked = first?.asked;
-    const claim: ClaimHistory = { claimId, ...draft, sessionId: first?.sessionId, asked, fence };
+    const requested = first?.requested;
+    const claim: ClaimHistory = { claimId, ...draft, sessionId: first?.sessionId, requested, fence };
     claims.set(claimId, claim);
-    if (asked !== undefined) listIn(byName, asked.name).push(claim);
+    if (requested !== undefined) listIn(byName, requested.name).push(claim);
   }
   for (const operation of operations) if (operation.kind === "look-name") listIn(byName, operation.name);
   for (const list of byName.values()) list.sort((a, b) => firstSent(a.acquires) - firstSent(b.acquires));

@@ -132,7 +132,7 @@ export interface Acquire extends OperationBase {
   readonly kind: "acquire";
   readonly sessionId: string;
   readonly claimId: string;
-  readonly asked: ClaimTarget;
+  readonly requested: ClaimTarget;
   /** Additional resources with different names, granted atomically with the first resource. Never empty. */
   readonly also?: readonly ClaimTarget[];
   /** The semaphore's capacity, if the request specifies one. */
@@ -244,7 +244,7 @@ export interface LeaseInterval {
   readonly client: string;
   readonly sessionId: string;
   readonly claimId: string;
-  readonly asked: ClaimTarget;
+  readonly requested: ClaimTarget;
   readonly fence: number;
   readonly from: number;
   readonly to: number;

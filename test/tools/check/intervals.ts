@@ -92,7 +92,7 @@ export function keptAt(
   claim: ClaimHistory,
   revision: number,
 ): { readonly least: number; readonly most: number } {
-  const requested = claim.asked?.permits ?? 1;
+  const requested = claim.requested?.permits ?? 1;
   let least = requested;
   let most = requested;
   for (const shrink of claim.shrinks) {
@@ -123,7 +123,8 @@ function intervalOf(history: History, claim: ClaimHistory): Interval {
   const first = acquires[0];
   const isGrantExact = held.some(({ claimRevision, permits }) => {
     return (
-      claimRevision !== undefined && (claim.asked?.mode !== "permits" || permits === claim.asked.permits)
+      claimRevision !== undefined &&
+      (claim.requested?.mode !== "permits" || permits === claim.requested.permits)
     );
   });
   // A grant's revision is higher than any revision returned before the request was sent.

@@ -50,11 +50,11 @@ function* checkGrants({ operations }: History, { node, claims }: NodeJournal): G
   const byFence = new Map(claims.map((claim) => [claim.fence, claim]));
   for (const operation of operations) {
     if (operation.kind !== "acquire" || operation.response?.kind !== "held") continue;
-    const { claimId, asked, response, id } = operation;
+    const { claimId, requested, response, id } = operation;
     const listed = byFence.get(response.fence);
     if (listed === undefined) continue;
-    if (listed.names.includes(asked.name) && listed.revision >= response.claimRevision) continue;
-    const detail = `${claimId} held ${asked.name} with fence ${response.fence}, but ${node} lists ${JSON.stringify(listed)}`;
+    if (listed.names.includes(requested.name) && listed.revision >= response.claimRevision) continue;
+    const detail = `${claimId} held ${requested.name} with fence ${response.fence}, but ${node} lists ${JSON.stringify(listed)}`;
     yield { rule: wrongRule, detail, operations: [id] };
   }
 }

@@ -88,11 +88,11 @@ type Derived = readonly [step: Step, from: readonly Operation[]];
 
 /** Returns the claim's grant and end steps, if it may have been granted. */
 function claimSteps(history: History, claim: ClaimHistory): readonly Derived[] {
-  const { claimId, asked, acquires, fence, observations } = claim;
-  if (asked === undefined || wasNeverHeld(claim)) return [];
+  const { claimId, requested, acquires, fence, observations } = claim;
+  if (requested === undefined || wasNeverHeld(claim)) return [];
   const from = firstSent(acquires);
-  const least = claim.shrinks.reduce((fewest, { permits }) => Math.min(fewest, permits), asked.permits);
-  const want = { mode: asked.mode, permits: asked.permits, least };
+  const least = claim.shrinks.reduce((fewest, { permits }) => Math.min(fewest, permits), requested.permits);
+  const want = { mode: requested.mode, permits: requested.permits, least };
   const sessionEndedAt = sessionEndedBy(history, claim);
   const observedEnd = endOf(claim);
   const endBound = Math.min(sessionEndedAt, ...endedBy(claim));
@@ -171,14 +171,14 @@ function readStep(history: History, name: string, operation: Operation): Step | 
       return { kind: "see", claimId, from, to, isHeld: true };
     }
     case "acquire":
-      return operation.asked.name === name ? rejectionStep(history, operation) : undefined;
+      return operation.requested.name === name ? rejectionStep(history, operation) : undefined;
     default:
       return undefined;
   }
 }
 
 function isClaimOn(history: History, claimId: string, name: string): boolean {
-  return historyIndexOf(history).claims.get(claimId)?.asked?.name === name;
+  return historyIndexOf(history).claims.get(claimId)?.requested?.name === name;
 }
 
 /**
@@ -186,7 +186,7 @@ function isClaimOn(history: History, claimId: string, name: string): boolean {
  * rejection describes the state at the first attempt.
  */
 function rejectionStep(history: History, operation: Acquire): Step | undefined {
-  const { claimId, asked, response, respondedAt = Infinity } = operation;
+  const { claimId, requested, response, respondedAt = Infinity } = operation;
   const holders = blockingHolders(operation);
   if (response?.kind !== "refused" || response.code !== "locked") return undefined;
   if (response.reason !== "held" && response.reason !== "capacity") return undefined;
@@ -196,7 +196,7 @@ function rejectionStep(history: History, operation: Acquire): Step | undefined {
     claimId,
     from: firstSent(acquires),
     to: respondedAt,
-    want: demandOf(asked),
+    want: demandOf(requested),
     holders,
   };
 }

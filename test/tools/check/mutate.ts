@@ -204,13 +204,13 @@ function prefix(history: History, time: number): History {
   return { ...history, operations, beliefs: [], uses: [], abandoned: [], unattended: [] };
 }
 
-function acquireOf(asked: ClaimTarget, overrides: Partial<Acquire>): Bare<Acquire> {
+function acquireOf(requested: ClaimTarget, overrides: Partial<Acquire>): Bare<Acquire> {
   return {
     kind: "acquire",
     client: "intruder",
     sessionId: "session-intruder",
     claimId: "claim-intruder",
-    asked,
+    requested,
     capacity: undefined,
     waitMs: 0,
     maxHoldMs: undefined,
@@ -250,23 +250,23 @@ function intrude(history: History, random: () => number, prefixed: string): Hist
     const release = history.operations.find(
       (one) => one.kind === "release" && one.claimId === acquire.claimId && one.response?.kind === "ended",
     );
-    const { respondedAt = Infinity, asked, response, claimId } = acquire;
+    const { respondedAt = Infinity, requested, response, claimId } = acquire;
     const isShrunk = (historyIndexOf(history).claims.get(claimId)?.shrinks.length ?? 0) > 0;
     if (release?.kind !== "release" || release.response?.kind !== "ended" || isShrunk) return [];
     const hasGap =
       release.sentAt - respondedAt > 10 && release.response.claimRevision > response.claimRevision + 1;
-    return hasGap && asked.name.startsWith(prefixed) ? [acquire] : [];
+    return hasGap && requested.name.startsWith(prefixed) ? [acquire] : [];
   });
   const victim = pick(held, random);
   if (victim === undefined) return undefined;
-  const { respondedAt = 0, response, asked } = victim;
-  const permits = history.capacities.get(asked.name) ?? 1;
-  const mode = asked.mode === "permits" ? "permits" : "exclusive";
+  const { respondedAt = 0, response, requested } = victim;
+  const permits = history.capacities.get(requested.name) ?? 1;
+  const mode = requested.mode === "permits" ? "permits" : "exclusive";
   const claimRevision = response.claimRevision + 0.5;
   return added(
     history,
     acquireOf(
-      { ...asked, mode, permits },
+      { ...requested, mode, permits },
       {
         sentAt: respondedAt + 2,
         respondedAt: respondedAt + 4,
@@ -280,7 +280,7 @@ function intrude(history: History, random: () => number, prefixed: string): Hist
 /** Grants a lock to another client although the hold has not ended and its session was just renewed. */
 function takeOver(history: History, random: () => number): History | undefined {
   const victim = pick(heldAcquires(history), random);
-  if (victim?.asked.mode !== "exclusive") return undefined;
+  if (victim?.requested.mode !== "exclusive") return undefined;
   const time = victim.respondedAt ?? 0;
   const until = prefix(history, time);
   const claim = historyIndexOf(until).claims.get(victim.claimId);
@@ -290,7 +290,7 @@ function takeOver(history: History, random: () => number): History | undefined {
   const claimRevision = revision + 1;
   return added(
     until,
-    acquireOf(victim.asked, {
+    acquireOf(victim.requested, {
       sentAt: time + 5,
       respondedAt: time + 15,
       revision: claimRevision,
@@ -384,13 +384,13 @@ function rejectFreeLock(history: History): History | undefined {
 
 function addPermit(history: History, random: () => number): History | undefined {
   const acquire = pick(
-    heldAcquires(history).filter(({ asked }) => asked.mode === "permits"),
+    heldAcquires(history).filter(({ requested }) => requested.mode === "permits"),
     random,
   );
   if (acquire === undefined) return undefined;
   return replaced(history, {
     ...acquire,
-    response: { ...acquire.response, permits: acquire.asked.permits + 1 },
+    response: { ...acquire.response, permits: acquire.requested.permits + 1 },
   });
 }
 
@@ -413,11 +413,11 @@ function growByShrink(history: History, random: () => number): History | undefin
 function overtake(history: History, random: () => number): History | undefined {
   const first = pick(heldAcquires(history), random);
   if (first === undefined) return undefined;
-  const later = heldAcquires(history).filter(({ asked, response, claimId }) => {
-    const isShared = asked.mode === "shared" && first.asked.mode === "shared";
+  const later = heldAcquires(history).filter(({ requested, response, claimId }) => {
+    const isShared = requested.mode === "shared" && first.requested.mode === "shared";
     const { acquires = [] } = historyIndexOf(history).claims.get(claimId) ?? {};
     return (
-      asked.name === first.asked.name &&
+      requested.name === first.requested.name &&
       !isShared &&
       response.fence > first.response.fence &&
       acquires.length === 1
@@ -509,9 +509,9 @@ function extendLease(history: History, random: () => number): History | undefine
 }
 
 function isNext(first: LeaseInterval, other: LeaseInterval): boolean {
-  const isExclusive = first.asked.mode === "exclusive" || other.asked.mode === "exclusive";
+  const isExclusive = first.requested.mode === "exclusive" || other.requested.mode === "exclusive";
   return (
-    first.asked.name === other.asked.name &&
+    first.requested.name === other.requested.name &&
     isExclusive &&
     other.from >= first.to &&
     other.to > other.from + 1
@@ -535,11 +535,11 @@ function loseUpdate(history: History, random: () => number): History | undefined
 /** Confirms a note write to the holder, but gives the next holder an empty note. */
 function loseNote(history: History, random: () => number): History | undefined {
   const hold = pick(
-    heldAcquires(history).filter(({ asked }) => asked.mode === "exclusive"),
+    heldAcquires(history).filter(({ requested }) => requested.mode === "exclusive"),
     random,
   );
   if (hold === undefined) return undefined;
-  const { name } = hold.asked;
+  const { name } = hold.requested;
   const { fence } = hold.response;
   const next = { name, fence: fence + 1, text: "", how: "seen" } as const;
   return { ...history, notes: [{ name, fence, text: "done", how: "written" }, next] };
@@ -548,8 +548,8 @@ function loseNote(history: History, random: () => number): History | undefined {
 function rerunJob(history: History, random: () => number): History | undefined {
   const hold = pick(heldAcquires(history), random);
   if (hold === undefined) return undefined;
-  const { client, sentAt: at, asked } = hold;
-  const call = { client, name: asked.name, key: "today", calledAt: at, isLegacy: false };
+  const { client, sentAt: at, requested } = hold;
+  const call = { client, name: requested.name, key: "today", calledAt: at, isLegacy: false };
   const first = {
     ...call,
     workAt: at + 1,
@@ -628,7 +628,12 @@ function waitForever(history: History, random: () => number): History | undefine
     revision,
     response: { kind: "waiting" },
   };
-  const waits = acquireOf(acquire.asked, { sentAt: time, queuedAt: time, waitMs: 1_000_000, leftAt: time });
+  const waits = acquireOf(acquire.requested, {
+    sentAt: time,
+    queuedAt: time,
+    waitMs: 1_000_000,
+    leftAt: time,
+  });
   const unattended = [{ claimId: "claim-intruder", at: time, graceMs: 1_000 }];
   return added(added({ ...history, healthy: [{ from: 0, to: Infinity }], unattended }, waits), read);
 }
@@ -704,14 +709,16 @@ function grantToDead(history: History, random: () => number): History | undefine
 function skipDelay(history: History, random: () => number): History | undefined {
   const unclean = ["session-expired", "session-killed", "max-hold"];
   const lost = claimsIn(history).filter((claim) => {
-    const { asked, fence } = claim;
-    return asked?.mode === "exclusive" && fence !== undefined && unclean.includes(endOf(claim)?.reason ?? "");
+    const { requested, fence } = claim;
+    return (
+      requested?.mode === "exclusive" && fence !== undefined && unclean.includes(endOf(claim)?.reason ?? "")
+    );
   });
   const claim = pick(lost, random);
-  if (claim?.asked === undefined || claim.fence === undefined) return undefined;
+  if (claim?.requested === undefined || claim.fence === undefined) return undefined;
   const time = earliestEnd(history, claim, endOf(claim)?.reason);
   const response = { kind: "held", fence: claim.fence + 0.5, claimRevision: 0, permits: 1 } as const;
-  return added(history, acquireOf(claim.asked, { sentAt: time, respondedAt: time + 5, response }));
+  return added(history, acquireOf(claim.requested, { sentAt: time, respondedAt: time + 5, response }));
 }
 
 // ---- responses --------------------------------------------------------------------------------------------

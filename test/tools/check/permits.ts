@@ -77,18 +77,18 @@ function shownSum(
  * requests see a completed shrink.
  */
 function growth(claim: ClaimHistory): readonly Finding[] {
-  const { asked, claimId } = claim;
-  if (asked === undefined) return [];
+  const { requested, claimId } = claim;
+  if (requested === undefined) return [];
   const shown = claim.observations.filter(({ permits }) => permits !== undefined);
   const findings: Finding[] = [];
   for (const observation of shown) {
     const { permits = 0, operation } = observation;
     const before = shown.find((other) => isBefore(other, observation) && (other.permits ?? 0) < permits);
-    const least = Math.min(asked.permits, ...claim.shrinks.map((shrink) => shrink.permits));
+    const least = Math.min(requested.permits, ...claim.shrinks.map((shrink) => shrink.permits));
     const isMoreThanKept =
       operation.kind === "shrink" && operation.response?.kind === "held" && permits > operation.permits;
-    if (permits <= asked.permits && permits >= least && before === undefined && !isMoreThanKept) continue;
-    const detail = `${claimId} requested ${asked.permits} of ${asked.name} but is reported with ${permits}${
+    if (permits <= requested.permits && permits >= least && before === undefined && !isMoreThanKept) continue;
+    const detail = `${claimId} requested ${requested.permits} of ${requested.name} but is reported with ${permits}${
       before === undefined ? "" : ` after ${before.permits}`
     }`;
     const operations = [...(before === undefined ? [] : [before.operation.id]), operation.id];

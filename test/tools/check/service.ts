@@ -104,7 +104,7 @@ export class Service {
         return this.#acquire(operation);
       case "release": {
         const claim = this.#claim(operation.claimId);
-        const isReader = claim?.state === "held" && claim.asked.some(isShared);
+        const isReader = claim?.state === "held" && claim.requested.some(isShared);
         if (isReader && this.#bug === "shared holds are not released")
           return { kind: "ended", reason: "released", claimRevision: this.revision };
         const outcome = machine.release(operation.sessionId, this.#idOf(operation.claimId));
@@ -147,8 +147,8 @@ export class Service {
     return this.#machine.state.claims.get(this.#idOf(claimId));
   }
 
-  #acquire({ sessionId, claimId, asked, waitMs, maxHoldMs }: Acquire): OperationResponse {
-    const { name, mode, permits } = asked;
+  #acquire({ sessionId, claimId, requested, waitMs, maxHoldMs }: Acquire): OperationResponse {
+    const { name, mode, permits } = requested;
     const isSeparateLock = mode === "shared" && this.#bug === "readers do not exclude writers";
     const wanted: ResourceRequest =
       mode === "permits"
@@ -169,10 +169,17 @@ export class Service {
   }
 
   /** Moves a waiting claim to the back of its queue, or to another session. */
-  #resubmit({ id, session, asked, waitDeadline = 0, terms: { maxHoldMs } }: Claim, sessionId: string): void {
+  #resubmit(
+    { id, session, requested, waitDeadline = 0, terms: { maxHoldMs } }: Claim,
+    sessionId: string,
+  ): void {
     const waitMs = waitDeadline - this.#machine.time;
     this.#machine.release(session.id, id);
-    this.#machine.acquire(sessionId, `${id}'`, { resources: asked, waitMs, ...(maxHoldMs && { maxHoldMs }) });
+    this.#machine.acquire(sessionId, `${id}'`, {
+      resources: requested,
+      waitMs,
+      ...(maxHoldMs && { maxHoldMs }),
+    });
     this.#resubmitted.set(clientClaimIdOf({ id }), `${id}'`);
   }
 
@@ -182,8 +189,8 @@ export class Service {
       if (claim.state === "waiting") this.#resubmit(claim, ghost);
   }
 
-  #fence({ asked, grant }: Pick<Claim, "asked" | "grant">): number | undefined {
-    const isDuplicate = this.#bug === "readers share a fencing token" && asked.some(isShared);
+  #fence({ requested, grant }: Pick<Claim, "requested" | "grant">): number | undefined {
+    const isDuplicate = this.#bug === "readers share a fencing token" && requested.some(isShared);
     return grant === undefined ? undefined : grant.fence - (isDuplicate ? 1 : 0);
   }
 
@@ -242,8 +249,8 @@ export class Service {
         return {
           kind: "refused",
           code: end.reason === "wait-timeout" ? "wait-timeout" : "locked",
-          reason: end.refusal?.reason ?? "",
-          blockedBy: end.refusal?.blockedBy.map(({ claimId }) => clientClaimIdOf({ id: claimId })) ?? [],
+          reason: end.rejection?.reason ?? "",
+          blockedBy: end.rejection?.blockedBy.map(({ claimId }) => clientClaimIdOf({ id: claimId })) ?? [],
         };
       }
       case "shrunk":

@@ -34,7 +34,7 @@ export function splitMultiLockClaims(history: History): History {
     operations: history.operations.flatMap((operation) => partsOf(operation, idFor, multiLockClaims)),
     beliefs: history.beliefs.map((interval) => ({
       ...interval,
-      claimId: idFor(interval.claimId, interval.asked.name),
+      claimId: idFor(interval.claimId, interval.requested.name),
     })),
     unattended: history.unattended.flatMap((one) =>
       idsOf(one.claimId).map((claimId) => ({ ...one, claimId })),
@@ -42,8 +42,8 @@ export function splitMultiLockClaims(history: History): History {
   };
 }
 
-function resourcesOf({ asked, also = [] }: Acquire): readonly ClaimTarget[] {
-  return [asked, ...also];
+function resourcesOf({ requested, also = [] }: Acquire): readonly ClaimTarget[] {
+  return [requested, ...also];
 }
 
 function partsOf(
@@ -54,19 +54,19 @@ function partsOf(
   switch (operation.kind) {
     case "acquire": {
       const { also: _, ...rest } = operation;
-      return resourcesOf(operation).map((asked) => ({
+      return resourcesOf(operation).map((requested) => ({
         ...rest,
-        asked,
-        claimId: idFor(operation.claimId, asked.name),
-        response: responseFor(operation, asked, idFor),
+        requested,
+        claimId: idFor(operation.claimId, requested.name),
+        response: responseFor(operation, requested, idFor),
       }));
     }
     case "look-claim":
-      return (multiLockClaims.get(operation.claimId) ?? [undefined]).map((asked) => {
+      return (multiLockClaims.get(operation.claimId) ?? [undefined]).map((requested) => {
         const { response: received, claimId } = operation;
-        if (asked === undefined) return operation;
-        const response = received?.kind === "held" ? { ...received, permits: asked.permits } : received;
-        return { ...operation, claimId: idFor(claimId, asked.name), response };
+        if (requested === undefined) return operation;
+        const response = received?.kind === "held" ? { ...received, permits: requested.permits } : received;
+        return { ...operation, claimId: idFor(claimId, requested.name), response };
       });
     case "release":
     case "shrink": {
@@ -97,14 +97,14 @@ function partsOf(
 }
 
 function responseFor(
-  { response, also, asked: first }: Acquire,
-  asked: ClaimTarget,
+  { response, also, requested: first }: Acquire,
+  requested: ClaimTarget,
   idFor: (claimId: string, name: string) => string,
 ): Acquire["response"] {
-  if (response?.kind === "held" && also !== undefined) return { ...response, permits: asked.permits };
+  if (response?.kind === "held" && also !== undefined) return { ...response, permits: requested.permits };
   if (response?.kind !== "refused") return response;
   const blockedName = response.name ?? (also === undefined ? first.name : undefined);
-  return blockedName === asked.name
+  return blockedName === requested.name
     ? { ...response, blockedBy: response.blockedBy.map((claimId) => idFor(claimId, blockedName)) }
     : { ...response, reason: elsewhere, blockedBy: [] };
 }

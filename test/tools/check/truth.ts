@@ -203,8 +203,8 @@ function mayHold(history: History, { claimId, sessionId, owner, respondedAt = In
 }
 
 function whyImpossibleForAcquire(history: History, acquire: Acquire, code: string): string | undefined {
-  const { owner, asked, claimId, sessionId } = acquire;
-  const capacity = history.capacities.get(asked.name);
+  const { owner, requested, claimId, sessionId } = acquire;
+  const capacity = history.capacities.get(requested.name);
   switch (code) {
     case "already-held":
     case "already-waiting":
@@ -216,8 +216,8 @@ function whyImpossibleForAcquire(history: History, acquire: Acquire, code: strin
           ? undefined
           : "the owner has no other claim to wait for";
     case "exceeds-capacity":
-      return capacity !== undefined && asked.permits <= capacity
-        ? `the request for ${asked.permits} permits fits the capacity`
+      return capacity !== undefined && requested.permits <= capacity
+        ? `the request for ${requested.permits} permits fits the capacity`
         : undefined;
     case "capacity-conflict":
       return acquire.capacity === undefined || acquire.capacity === capacity
@@ -248,9 +248,9 @@ function isSameRequest(a: Acquire, b: Acquire): boolean {
   return (
     a.sessionId === b.sessionId &&
     a.owner === b.owner &&
-    a.asked.name === b.asked.name &&
-    a.asked.mode === b.asked.mode &&
-    a.asked.permits === b.asked.permits
+    a.requested.name === b.requested.name &&
+    a.requested.mode === b.requested.mode &&
+    a.requested.permits === b.requested.permits
   );
 }
 
@@ -262,19 +262,21 @@ function isSameRequest(a: Acquire, b: Acquire): boolean {
  * semaphore may have free permits while its lost permits are in lock-delay.
  */
 function delays(history: History, claims: readonly ClaimHistory[]): readonly Finding[] {
-  const granted = claims.filter(({ fence, asked }) => fence !== undefined && asked?.mode !== "permits");
+  const granted = claims.filter(
+    ({ fence, requested }) => fence !== undefined && requested?.mode !== "permits",
+  );
   const lost = granted.filter((claim) => lostReasons.has(endOf(claim)?.reason ?? ""));
   return lost.flatMap((claim) => {
     const freeAt = earliestFree(history, claim);
     return granted.flatMap((next): readonly Finding[] => {
       const isLater = (next.fence ?? 0) > (claim.fence ?? Infinity);
-      if (!isLater || claim.asked === undefined || next.asked === undefined) return [];
-      if (!isConflict(claim.asked, next.asked)) return [];
+      if (!isLater || claim.requested === undefined || next.requested === undefined) return [];
+      if (!isConflict(claim.requested, next.requested)) return [];
       const shown = next.observations.find(
         ({ wasHeld, operation }) => wasHeld && (operation.respondedAt ?? Infinity) < freeAt,
       );
       if (shown === undefined) return [];
-      const detail = `${next.claimId} was granted ${claim.asked.name} by ${shown.operation.respondedAt}, but the lock-delay of ${claim.claimId} lasts until ${freeAt}`;
+      const detail = `${next.claimId} was granted ${claim.requested.name} by ${shown.operation.respondedAt}, but the lock-delay of ${claim.claimId} lasts until ${freeAt}`;
       return [{ rule: delayRule, detail, operations: [shown.operation.id] }];
     });
   });

@@ -176,7 +176,9 @@ function fences(intervals: readonly Interval[]): readonly Finding[] {
  */
 function overlaps(history: History, name: string): readonly Finding[] {
   const held = intervalsIn(history, name)
-    .filter(({ wasHeld, grantTo, claim }) => wasHeld && grantTo < Infinity && claim.asked?.mode !== "permits")
+    .filter(
+      ({ wasHeld, grantTo, claim }) => wasHeld && grantTo < Infinity && claim.requested?.mode !== "permits",
+    )
     .sort((a, b) => a.grantTo - b.grantTo);
   const findings: Finding[] = [];
   let active: Interval[] = [];
@@ -184,7 +186,8 @@ function overlaps(history: History, name: string): readonly Finding[] {
     const at = interval.grantTo;
     active = active.filter((other) => isHeldAt(other, at));
     const other = active.find(
-      ({ claim }) => claim.asked && interval.claim.asked && isConflict(claim.asked, interval.claim.asked),
+      ({ claim }) =>
+        claim.requested && interval.claim.requested && isConflict(claim.requested, interval.claim.requested),
     );
     if (other !== undefined && isHeldAt(interval, at)) {
       const detail = `${name} is held by ${other.claim.claimId} and ${interval.claim.claimId} at ${at}`;
@@ -216,7 +219,7 @@ function reads(history: History, operation: Operation): readonly Finding[] {
     operation.kind === "check" &&
     response.kind === "checked" &&
     operation.fence === interval.claim.fence &&
-    operation.name === interval.claim.asked?.name &&
+    operation.name === interval.claim.requested?.name &&
     response.status !== "current";
   if (!isDenied && !isWrong) return [];
   const status = response.kind === "checked" ? response.status : "not-found";
@@ -246,7 +249,7 @@ function checkResourceRead(
   }
   for (const { claimId, fence, permits } of response.holders) {
     const claim = claims.get(claimId);
-    if (claim?.asked?.name !== name) {
+    if (claim?.requested?.name !== name) {
       problems.push(`lists ${claimId}, which was never requested`);
       continue;
     }
@@ -256,10 +259,10 @@ function checkResourceRead(
       problems.push(`lists ${claimId} with ${permits} permits, expected ${least}…${most}`);
   }
   for (const claimId of response.queue) {
-    if (claims.get(claimId)?.asked?.name !== name)
+    if (claims.get(claimId)?.requested?.name !== name)
       problems.push(`lists the waiter ${claimId}, which was never requested`);
   }
-  const modes = response.holders.map(({ claimId }) => claims.get(claimId)?.asked?.mode);
+  const modes = response.holders.map(({ claimId }) => claims.get(claimId)?.requested?.mode);
   if (modes.length > 1 && modes.includes("exclusive"))
     problems.push("lists an exclusive holder together with other holders");
   const isFree = response.state === "free" || response.state === "delayed";
@@ -281,12 +284,12 @@ function checkResourceRead(
  */
 function rejections(history: History, operation: Operation): readonly Finding[] {
   if (operation.kind !== "acquire" || operation.response?.kind !== "refused") return [];
-  const { response, claimId, asked, revision, id, respondedAt = Infinity } = operation;
+  const { response, claimId, requested, revision, id, respondedAt = Infinity } = operation;
   const first = historyIndexOf(history).claims.get(claimId)?.acquires[0];
   if (response.code !== "locked" || revision === undefined || first === undefined) return [];
   const window = { from: historyIndexOf(history).floorBefore(first.sentAt), to: revision };
   // A claim that was sent after this response arrived cannot have been a blocker.
-  const others = intervalsIn(history, asked.name).filter(
+  const others = intervalsIn(history, requested.name).filter(
     ({ claim, sentAt }) => claim.claimId !== claimId && sentAt < respondedAt,
   );
   const problems = response.blockedBy
@@ -301,7 +304,7 @@ function rejections(history: History, operation: Operation): readonly Finding[] 
     if (!isPossible) problems.push(`${interval.claim.claimId} was neither held nor waiting at that time`);
   }
   return problems.map((problem) => {
-    const detail = `${claimId} was rejected for ${asked.name} between revisions ${window.from} and ${window.to}: ${problem}`;
+    const detail = `${claimId} was rejected for ${requested.name} between revisions ${window.from} and ${window.to}: ${problem}`;
     return { rule: rejectionRule, detail, operations: [id] };
   });
 }
@@ -313,18 +316,20 @@ interface Window {
 
 function isJustified(
   history: History,
-  { asked }: Acquire,
+  { requested }: Acquire,
   given: { readonly reason: string; readonly others: readonly Interval[]; readonly window: Window },
 ): boolean {
   const { reason, others, window } = given;
   const held = others.filter((interval) => mayBeHeldWithin(interval, window));
   switch (reason) {
     case "held":
-      return held.some(({ claim }) => claim.asked !== undefined && isConflict(claim.asked, asked));
+      return held.some(
+        ({ claim }) => claim.requested !== undefined && isConflict(claim.requested, requested),
+      );
     case "capacity": {
-      const capacity = history.capacities.get(asked.name) ?? 0;
-      const most = held.reduce((sum, { claim }) => sum + (claim.asked?.permits ?? 1), 0);
-      return most + asked.permits > capacity;
+      const capacity = history.capacities.get(requested.name) ?? 0;
+      const most = held.reduce((sum, { claim }) => sum + (claim.requested?.permits ?? 1), 0);
+      return most + requested.permits > capacity;
     }
     case "queue-ahead":
       return others.some((interval) => mayWaitWithin(interval, window));

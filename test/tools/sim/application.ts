@@ -87,8 +87,8 @@ export class SimApplication extends LibraryProcess implements LeaseHolder {
       const { lock, from, to, name, mode, permits } = held;
       const { claimId, fence } = lock;
       const sessionId = this.#history.sessionOf(claimId);
-      const asked = { name, mode, permits };
-      this.#o.history.addLeaseInterval({ client: this.name, sessionId, claimId, asked, fence, from, to });
+      const requested = { name, mode, permits };
+      this.#o.history.addLeaseInterval({ client: this.name, sessionId, claimId, requested, fence, from, to });
     }
   }
 

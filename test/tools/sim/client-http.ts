@@ -79,7 +79,7 @@ export class ClientHttp {
           isFinished = true;
           this.#attempts.delete(attempt);
           const verified = response === undefined ? undefined : (verify?.(response) ?? response);
-          this.#noteLeader(verified, member);
+          this.#recordLeader(verified, member);
           resume(verified);
         },
       };
@@ -129,7 +129,7 @@ export class ClientHttp {
     });
   }
 
-  #noteLeader(response: SimHttpResponse | undefined, member: SimMember): void {
+  #recordLeader(response: SimHttpResponse | undefined, member: SimMember): void {
     if (response === undefined || response.status === 503) this.#leader = undefined;
     else if (response.status === 307)
       this.#leader = response.headers["holdfast-leader"]?.replace("http://", "");

@@ -33,20 +33,21 @@ export class Journals {
 
   of(member: string): MemberJournal {
     const random = createPrng(this.#seed, `journal ${member}`);
-    const journal = new MemberJournal(member, random, (applied) => this.#noteApplied(applied));
+    const journal = new MemberJournal(member, random, (applied) => this.#recordApplied(applied));
     this.#members.set(member, journal);
     return journal;
   }
 
-  #noteApplied({ revision, changes }: AppliedChanges): void {
+  #recordApplied({ revision, changes }: AppliedChanges): void {
     if (revision <= this.#appliedUpTo) return;
     this.#appliedUpTo = revision;
     for (const { claim, state } of changes) {
-      const { id, end, asked, enqueuedAt } = claim;
-      if (state !== "ended" || end === undefined || end.reason === "refused" || asked.length === 0) continue;
+      const { id, end, requested, enqueuedAt } = claim;
+      if (state !== "ended" || end === undefined || end.reason === "refused" || requested.length === 0)
+        continue;
       const isOrdinary = ["released", "session-closed", "cancelled"].includes(end.reason);
       const mayBeOmitted = isOrdinary && end.at - enqueuedAt < 1_000;
-      this.#ended.set(`${revision} ${id}`, { revision, names: asked.length, mayBeOmitted });
+      this.#ended.set(`${revision} ${id}`, { revision, names: requested.length, mayBeOmitted });
     }
   }
 
@@ -114,7 +115,7 @@ export class MemberJournal {
 
   applied(applied: AppliedChanges): void {
     this.#onApplied(applied);
-    this.#journal.noteApplied(applied);
+    this.#journal.recordApplied(applied);
     this.#revision = applied.revision;
     if (this.#random.chance(0.02)) this.#journal.maybeFlush();
     if (this.#random.chance(this.#errorChance)) this.#folder.failWrite();

@@ -208,7 +208,7 @@ export class SimMember {
     const scope = { clusterId, knownVersion: this.#knownVersion, table: { idleEntries } };
     loadStart(files, storage.restored, scope, (load) => {
       if (this.#boot !== boot) return;
-      if (load.kind === "failed" || load.kind === "outgrown") throw load.error;
+      if (load.kind === "failed" || load.kind === "newer-version") throw load.error;
       if (load.kind === "damaged") {
         disk.reject(load.why);
         return this.#failStartup(load.why);

@@ -265,7 +265,7 @@ export const mutants: readonly Mutant[] = [
         "this.#attachments.startTerm(waiting, this.#host.monotonicMs());",
         `this.#attachments.startTerm(waiting, this.#host.monotonicMs());
     for (const claim of this.#state.claims.values())
-      if (claim.state === "held") this.#attachments.noteNew([{ claim, state: "waiting" }]);`,
+      if (claim.state === "held") this.#attachments.recordNew([{ claim, state: "waiting" }]);`,
       ],
     ],
     killedBy: ["I10-belief", "L12-given-back-unheard"],
@@ -727,8 +727,8 @@ export const mutants: readonly Mutant[] = [
     file: "src/server/node/driver.ts",
     changes: [
       [
-        "this.#snapshots.noteBoundary(job.snapshot.boundary.index)",
-        "this.#snapshots.noteBoundary(job.snapshot.last.index + 1)",
+        "this.#snapshots.recordBoundary(job.snapshot.boundary.index)",
+        "this.#snapshots.recordBoundary(job.snapshot.last.index + 1)",
       ],
     ],
     killedBy: ["restart-finds-all", "acknowledged-means-durable", "no-crash"],
@@ -846,7 +846,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a delivered grant is treated as undelivered",
     file: "src/server/node/attachments.ts",
-    changes: [["this.#noteReported(claim.id);", "this.#disconnected.delete(claim.id);"]],
+    changes: [["this.#recordReported(claim.id);", "this.#disconnected.delete(claim.id);"]],
     killedBy: ["L12-given-back-unheard", "I10-belief", "truth-cause", "L5-linearizability"],
   },
   // ---- the lock machine -----------------------------------------------------------------------------------
@@ -1274,7 +1274,9 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a follower rejects requests based on stale tokens",
     file: "src/server/frontend/handlers/request/authorize.ts",
-    changes: [["isDoubtful: needsCluster && (isUnsure || realm !== undefined)", "isDoubtful: false"]],
+    changes: [
+      ["needsConfirmedRead: needsCluster && (isUnsure || realm !== undefined)", "needsConfirmedRead: false"],
+    ],
     killedBy: ["rights-are-kept"],
     plan: withTokens,
   },
@@ -1406,7 +1408,7 @@ export const mutants: readonly Mutant[] = [
     name: "a superseding claim goes to the back of the queue",
     file: "src/core/locks/claims.ts",
     changes: [
-      ["newer.turn = turnOf(older);", ""],
+      ["newer.queueOrder = queueOrderOf(older);", ""],
       ["newer.resources.map(({ resource }) => resource.queue.after(older));", "[];"],
     ],
     killedBy: ["I6-fifo", "I6-handed-on"],
@@ -1424,7 +1426,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a snapshot omits a claim's inherited queue position",
     file: "src/core/locks/snapshot/image.ts",
-    changes: [["turn: claim.turn,", "turn: undefined,"]],
+    changes: [["queueOrder: claim.queueOrder,", "queueOrder: undefined,"]],
     killedBy: ["I12-state-hash", "restart-finds-all", "lock-invariants", "I6-fifo"],
     plan: { ...withNamedHolders, snapshotEveryBytes: 2_000 },
   },
@@ -1468,7 +1470,7 @@ export const mutants: readonly Mutant[] = [
     file: "src/core/locks/owners.ts",
     changes: [
       [
-        "return session.isOneHolder && keyOf(session, terms.owner, asked) === namedHolderKey;",
+        "return session.isOneHolder && keyOf(session, terms.owner, requested) === namedHolderKey;",
         "return session.isOneHolder;",
       ],
     ],

@@ -57,13 +57,13 @@ function isNamedHolderClaim({ session }: Claim): boolean {
 }
 
 /** Permits requested with an owner belong to a single process. */
-function isShared({ asked, terms }: Claim): boolean {
-  return terms.owner === undefined || asked.some(({ kind }) => kind === "lock");
+function isShared({ requested, terms }: Claim): boolean {
+  return terms.owner === undefined || requested.some(({ kind }) => kind === "lock");
 }
 
-function covers(hold: Claim, asked: readonly ResourceRequest[]): boolean {
-  return asked.every((wanted) =>
-    hold.asked.some((had) => {
+function covers(hold: Claim, requested: readonly ResourceRequest[]): boolean {
+  return requested.every((wanted) =>
+    hold.requested.some((had) => {
       if (had.name !== wanted.name) return false;
       if (had.kind === "lock")
         return wanted.kind === "lock" && (had.mode === "exclusive" || had.mode === wanted.mode);
@@ -74,13 +74,13 @@ function covers(hold: Claim, asked: readonly ResourceRequest[]): boolean {
 }
 
 /** Checks that a named holder gets no new claim for resources that its older hold already covers. */
-function checkCovered(state: LockState, { id, asked, session, end, enqueuedRevision }: Claim): void {
+function checkCovered(state: LockState, { id, requested, session, end, enqueuedRevision }: Claim): void {
   if (enqueuedRevision < state.revision || (end !== undefined && end.reason !== "refused")) return;
   // A rejection refers the process to the existing hold.
   if (end?.denial !== undefined) return;
-  for (const hold of state.resources.get(asked[0]?.name ?? "")?.holders ?? []) {
+  for (const hold of state.resources.get(requested[0]?.name ?? "")?.holders ?? []) {
     const isOlder = (hold.grant?.revision ?? Infinity) < state.revision;
-    if (isOlder && hold.session.id === session.id && isShared(hold) && covers(hold, asked))
+    if (isOlder && hold.session.id === session.id && isShared(hold) && covers(hold, requested))
       throw new Violation(
         "names-have",
         `${id} requests resources that its named holder already holds through ${hold.id}`,
@@ -91,17 +91,17 @@ function checkCovered(state: LockState, { id, asked, session, end, enqueuedRevis
 /** Checks that no claim keeps waiting for resources that its named holder has acquired. */
 function checkServed(state: LockState, hold: Claim): void {
   if (!isShared(hold)) return;
-  for (const { name } of hold.asked)
+  for (const { name } of hold.requested)
     for (const waiting of state.resources.get(name)?.queue ?? [])
-      if (waiting.session.id === hold.session.id && covers(hold, waiting.asked))
+      if (waiting.session.id === hold.session.id && covers(hold, waiting.requested))
         throw new Violation(
           "names-have",
           `${waiting.id} waits for resources that its named holder already holds through ${hold.id}`,
         );
 }
 
-function isAllFree(state: LockState, { asked }: Claim): boolean {
-  return asked.every(({ name }) => {
+function isAllFree(state: LockState, { requested }: Claim): boolean {
+  return requested.every(({ name }) => {
     const resource = state.resources.get(name);
     return (
       resource === undefined || resource.holders.size + resource.queue.size + resource.barriers.size === 0

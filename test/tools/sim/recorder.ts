@@ -269,7 +269,7 @@ export class Recorder {
   traced(member: SimMember, event: NodeEvent): void {
     const { kind, ...fields } = event;
     this.note(member.name, `${kind} ${JSON.stringify(fields)}`);
-    if (event.kind === "role") this.#noteRole(member, event);
+    if (event.kind === "role") this.#recordRole(member, event);
     if (event.kind === "truncate") this.count(event.to > event.from ? "truncated two or more" : "truncated");
     if (event.kind === "leader-lost") this.count("leader lost");
     if (event.kind === "leader-silent") this.count("leader suspected");
@@ -290,7 +290,7 @@ export class Recorder {
     this.#configurationOf.set(member, index);
   }
 
-  #noteRole(member: SimMember, { role, term, reason }: Extract<NodeEvent, { kind: "role" }>): void {
+  #recordRole(member: SimMember, { role, term, reason }: Extract<NodeEvent, { kind: "role" }>): void {
     if (role === "leader") {
       this.count("leader elected");
       const before = this.#leaderOf.get(term);
@@ -426,7 +426,7 @@ export class Recorder {
       `apply ${entry.index} term=${entry.term} time=${entry.time} ${outcomeSummary} ${hash ?? "-"}`,
     );
     this.count(`outcome ${outcome.kind}`);
-    this.#noteConfiguration(entry);
+    this.#recordConfiguration(entry);
     if (outcome.kind === "session-closed" || outcome.kind === "session-ended")
       this.#noteClosed(outcome, entry.index);
     if (isWhole) this.#checkWhole(state);
@@ -460,7 +460,7 @@ export class Recorder {
     return this.#voters.includes(id);
   }
 
-  #noteConfiguration({ kind, data }: Entry): void {
+  #recordConfiguration({ kind, data }: Entry): void {
     if (kind !== "configuration") return;
     const {
       voters = [],
@@ -516,9 +516,9 @@ export class Recorder {
   /** All Redis holds of the run, by `keyId`. */
   readonly keys = new Map<string, KeyHold>();
 
-  #noteKey({ id, asked, terms, grant, end }: Claim): void {
+  #noteKey({ id, requested, terms, grant, end }: Claim): void {
     const [value] = terms.metadata;
-    const key = keyId(asked[0]?.name ?? "", value?.[1] ?? "");
+    const key = keyId(requested[0]?.name ?? "", value?.[1] ?? "");
     const { fence = 0, revision = 0 } = grant ?? {};
     this.keys.set(key, { claimId: id, fence, grantedAt: revision, endedAt: end?.revision });
     if (end?.reason !== "lease-over") return;
@@ -542,9 +542,9 @@ export class Recorder {
       this.#notePosition(state, claim);
       const known = this.#held.get(claim.id);
       if (known !== undefined) this.#held.set(claim.id, { ...known, claim });
-      const [asked] = claim.asked;
-      if (became !== "held" || claim.state !== "ended" || asked === undefined) continue;
-      this.#hold(state, claim, permitsAsked(asked));
+      const [requested] = claim.requested;
+      if (became !== "held" || claim.state !== "ended" || requested === undefined) continue;
+      this.#hold(state, claim, permitsAsked(requested));
     }
     for (const [id, { claim, lockDelayMs, permits, slots }] of this.#held) {
       const now = state.claims.get(id) ?? claim;
@@ -563,7 +563,7 @@ export class Recorder {
         end.reason === "released" || end.reason === "cancelled" || end.reason === "session-closed";
       if (isClean) continue;
       const isByOthers = ["max-hold", "session-killed", "revoked"].includes(end.reason);
-      for (const claimed of claim.asked) {
+      for (const claimed of claim.requested) {
         const mode = claimed.kind === "semaphore" ? "permits" : claimed.mode;
         // Use the expiry time from before the entry that ended the hold. That entry may also have renewed the
         // session afterward.
@@ -576,7 +576,7 @@ export class Recorder {
           ? { until, latest, sessionId: session.id, revision: end.revision, isNamedHolder }
           : undefined;
         // Only a single-resource claim can be shrunk.
-        const left = claim.asked.length === 1 ? permits : permitsAsked(claimed);
+        const left = claim.requested.length === 1 ? permits : permitsAsked(claimed);
         const numbers = slots.get(claimed.name) ?? [];
         const closed = {
           mode,
@@ -620,7 +620,7 @@ export class Recorder {
   }
 
   #notePosition(state: LockState, claim: Claim): void {
-    const [newer] = claim.end?.refusal?.blockedBy ?? [];
+    const [newer] = claim.end?.rejection?.blockedBy ?? [];
     // A claim created by this entry had no queue position to pass on. It was resubmitted while a newer claim
     // was already waiting.
     if (
@@ -646,11 +646,11 @@ export class Recorder {
     const want = wantOf(claim, resource);
     // A shared claim may overtake shared multi-lock claims that are waiting for another resource.
     const mayBePassed = (other: Claim): boolean =>
-      other.asked.length > 1 && want.mode === "shared" && wantOf(other, resource).mode === "shared";
+      other.requested.length > 1 && want.mode === "shared" && wantOf(other, resource).mode === "shared";
     const last = this.#lastGranted.get(name);
     const position = this.#positionOf(claim);
     const isLate = position <= (last?.revision ?? 0);
-    if (isLate && !(claim.asked.length > 1 && want.mode === "shared" && last?.mode === "shared"))
+    if (isLate && !(claim.requested.length > 1 && want.mode === "shared" && last?.mode === "shared"))
       throw new Violation("I6-fifo", `${claim.id} was granted ${name} out of order`);
     if (!isLate) this.#lastGranted.set(name, { revision: position, mode: want.mode });
     for (const waiter of resource.queue) {
@@ -882,8 +882,8 @@ export class Recorder {
   }
 }
 
-function requestKeyOf({ asked }: Claim): string {
-  return asked
+function requestKeyOf({ requested }: Claim): string {
+  return requested
     .map((one) => `${one.name} ${one.kind === "lock" ? one.mode : one.permits}`)
     .sort()
     .join();
@@ -937,8 +937,8 @@ function slotsOf({ resources }: Claim): ReadonlyMap<string, readonly number[]> {
   );
 }
 
-function permitsAsked(asked: ResourceRequest): number {
-  return asked.kind === "semaphore" ? asked.permits : 1;
+function permitsAsked(requested: ResourceRequest): number {
+  return requested.kind === "semaphore" ? requested.permits : 1;
 }
 
 function wanted(claimed: ClaimedResource): Holding {

@@ -147,12 +147,12 @@ export class RedisClient implements LeaseHolder {
     for (const name of hold.names) {
       const claimId = keyId(name, hold.value);
       const { fence } = recorder.keyGrantReported(claimId);
-      const asked = { name, ...exclusive };
+      const requested = { name, ...exclusive };
       history.addLeaseInterval({
         client: this.name,
         sessionId: keysSessionId,
         claimId,
-        asked,
+        requested,
         fence,
         from: hold.from,
         to,
@@ -234,7 +234,7 @@ export class RedisClient implements LeaseHolder {
         client: this.name,
         sessionId: keysSessionId,
         claimId: keyId(name, value),
-        asked: { name, ...exclusive },
+        requested: { name, ...exclusive },
         capacity: undefined,
         waitMs: 0,
         maxHoldMs: leaseMs,

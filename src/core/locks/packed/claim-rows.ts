@@ -36,9 +36,9 @@ const sessionLinks = 9;
 /** Index of the first column available to a subclass. */
 export const columns = 11;
 
-/** A claim's request and terms. The name in `asked` is ignored, because each row stores its own. */
+/** A claim's request and terms. The name in `requested` is ignored, because each row stores its own. */
 interface RequestShape {
-  readonly asked: ResourceRequest;
+  readonly requested: ResourceRequest;
   readonly terms: ClaimTerms;
 }
 
@@ -50,7 +50,10 @@ export interface SharedRecord extends RequestShape, ClaimEndCause {
 }
 
 /** Returns true if two requests are equal apart from their resource names. */
-function isAlike({ asked: a, terms: one }: RequestShape, { asked: b, terms: other }: RequestShape): boolean {
+function isAlike(
+  { requested: a, terms: one }: RequestShape,
+  { requested: b, terms: other }: RequestShape,
+): boolean {
   const isSameAsked =
     a.kind === "lock"
       ? b.kind === "lock" && a.mode === b.mode
@@ -133,7 +136,7 @@ export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
     return last;
   }
 
-  fieldsAt(position: number, { asked, terms, reason, refusal, denial }: SharedRecord): PlainClaim {
+  fieldsAt(position: number, { requested, terms, reason, rejection, denial }: SharedRecord): PlainClaim {
     const { strings, numbers } = this.rows.page(position);
     const row = offsetInPage(position);
     const at = this.rows.columns * row;
@@ -142,9 +145,9 @@ export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
     const revision = numberAt(numbers, at + (reason === undefined ? grantedRevision : endRevision));
     return {
       id: strings[2 * row] as string,
-      asked: [withName(asked, strings[2 * row + 1] as string)],
+      requested: [withName(requested, strings[2 * row + 1] as string)],
       terms,
-      turn: undefined,
+      queueOrder: undefined,
       enqueuedRevision: numberAt(numbers, at + enqueuedRevision),
       enqueuedAt: numberAt(numbers, at + enqueuedAt),
       waitDeadline: waited === -1 ? undefined : waited,
@@ -160,7 +163,7 @@ export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
               revision: numberAt(numbers, at + grantedRevision),
             },
       revocation: undefined,
-      end: reason && { reason, at: numberAt(numbers, at + endedAt), revision, refusal, denial },
+      end: reason && { reason, at: numberAt(numbers, at + endedAt), revision, rejection, denial },
     };
   }
 
@@ -201,15 +204,15 @@ export class ClaimRows<R extends SharedRecord | Claim = SharedRecord> {
  * Returns how much the claim counts toward the retention limits: 1 per requested resource, and at least 1.
  */
 export function weightOf(record: SharedRecord | Claim): number {
-  return isClaim(record) ? Math.max(1, record.asked.length) : 1;
+  return isClaim(record) ? Math.max(1, record.requested.length) : 1;
 }
 
 export function isClaim(record: SharedRecord | Claim): record is Claim {
   return "id" in record;
 }
 
-function withName(asked: ResourceRequest, name: string): ResourceRequest {
-  if (asked.kind === "lock") return { kind: asked.kind, name, mode: asked.mode };
-  const { kind, permits, capacity, isNumbered } = asked;
+function withName(requested: ResourceRequest, name: string): ResourceRequest {
+  if (requested.kind === "lock") return { kind: requested.kind, name, mode: requested.mode };
+  const { kind, permits, capacity, isNumbered } = requested;
   return { kind, name, permits, capacity, ...(isNumbered && { isNumbered }) };
 }

@@ -37,16 +37,16 @@ export class EndedClaims extends ClaimRows<SharedRecord | Claim> {
    */
   addToSession(claim: Claim): boolean {
     const { session, end, revision, terms } = claim;
-    const [request] = claim.asked;
+    const [request] = claim.requested;
     assert(end !== undefined, "only an ended claim can be remembered", { claim: claim.id });
     const { reason, denial } = end;
-    const rejection = end.refusal && this.#blockers.share(end.refusal, 1_000 + this.size / 4);
-    const isPlain = claim.asked.length === 1 && end.revision === revision;
+    const rejection = end.rejection && this.#blockers.share(end.rejection, 1_000 + this.size / 4);
+    const isPlain = claim.requested.length === 1 && end.revision === revision;
     const shared =
       isPlain && request
-        ? this.shared({ session, asked: request, terms, reason, refusal: rejection, denial })
+        ? this.shared({ session, requested: request, terms, reason, rejection: rejection, denial })
         : claim;
-    if (shared === claim && rejection !== undefined) claim.end = { ...end, refusal: rejection };
+    if (shared === claim && rejection !== undefined) claim.end = { ...end, rejection: rejection };
     const position = this.push(claim, shared === claim ? "" : (request?.name ?? ""), shared, [
       revision,
       end.at,

@@ -42,7 +42,7 @@ export class HeldClaims extends ClaimRows implements IdleHolds {
   /** Packs a hold and its lock. Returns false and changes nothing if a row cannot represent them. */
   add(claim: Claim): boolean {
     const { session, grant, terms, revision: changed } = claim;
-    const [request] = claim.asked;
+    const [request] = claim.requested;
     const [claimed] = claim.resources;
     if (grant === undefined || grant.revision !== changed || claim.revocation !== undefined) return false;
     if (terms.maxHoldMs !== undefined || terms.minHoldMs !== undefined) return false;
@@ -53,10 +53,10 @@ export class HeldClaims extends ClaimRows implements IdleHolds {
     if (grant.fence !== (isExclusive ? exclusiveMark : sharedMark)) return false;
     const shared = this.shared({
       session,
-      asked: request,
+      requested: request,
       terms,
       reason: undefined,
-      refusal: undefined,
+      rejection: undefined,
       denial: undefined,
     });
     const position = this.push(claim, name, shared, [revision, isExclusive ? sharedMark : exclusiveMark]);
@@ -79,7 +79,7 @@ export class HeldClaims extends ClaimRows implements IdleHolds {
     const shared = rows.record(position);
     const own = rows.number(position, fence);
     const other = rows.number(position, otherMark);
-    const isExclusive = shared.asked.kind === "lock" && shared.asked.mode === "exclusive";
+    const isExclusive = shared.requested.kind === "lock" && shared.requested.mode === "exclusive";
     return {
       claim: this.fieldsAt(position, shared),
       lock: {
@@ -139,7 +139,7 @@ export class HeldClaims extends ClaimRows implements IdleHolds {
 }
 
 function claimOf(session: Session, fields: PlainClaim, marks: LockMarks): Claim {
-  const { name, mode } = fields.asked[0] as LockRequest;
+  const { name, mode } = fields.requested[0] as LockRequest;
   const lock = lockRecord(name, marks);
   const claimed = { resource: lock, mode };
   const claim = createClaim(session, fields, [claimed]);

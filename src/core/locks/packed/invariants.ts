@@ -14,10 +14,10 @@ import {
   type Lock,
   type LockState,
   ownDeadline,
+  queueOrderOf,
   type Resource,
   type Semaphore,
   type Session,
-  turnOf,
 } from "../records.ts";
 import { claimedPartOf, isClear, isGrantable } from "../resources.ts";
 import { slotsOf } from "../slots.ts";
@@ -45,7 +45,7 @@ export function checkLockState(state: LockState): void {
   checkTextLength(state);
   checkTable(state);
   assert(
-    state.eased.size + state.awake.length === 0,
+    state.mayUnblock.size + state.awake.length === 0,
     "an entry must check every waiter that it may have unblocked",
   );
 }
@@ -125,8 +125,8 @@ function checkTextLength(state: LockState): void {
   const { held } = tableOf(state);
   let length = 0;
   for (const session of state.sessions.values()) length += sessionTextLength(session);
-  for (const { state: claimState, terms, asked } of state.claims.busy())
-    if (claimState !== "ended") length += claimTextLength(terms, asked);
+  for (const { state: claimState, terms, requested } of state.claims.busy())
+    if (claimState !== "ended") length += claimTextLength(terms, requested);
   for (let position = 1; position <= held.size; position++)
     length += claimTextLength(held.rows.record(position).terms);
   for (const { resources } of state.barriers.values())
@@ -232,8 +232,8 @@ function checkResource(state: LockState, resource: Resource): void {
   assert(state.resources.get(name) === resource, "a resource must be indexed by its name", { name });
   let previous = 0;
   for (const waiter of queue) {
-    assert(turnOf(waiter) > previous, "the queue is out of order (I6)", { name });
-    previous = turnOf(waiter);
+    assert(queueOrderOf(waiter) > previous, "the queue is out of order (I6)", { name });
+    previous = queueOrderOf(waiter);
   }
   const several = [...queue].filter(({ resources }) => resources.length > 1).length;
   assert(resource.severalWaiters === several, "wrong count of multi-resource waiters", { name });

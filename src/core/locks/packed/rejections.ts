@@ -7,7 +7,7 @@ import { isSameMetadata } from "../commands.ts";
 import type { Blocker, ClaimEnd, ClaimRejection } from "../records.ts";
 
 /** Additional details about why a claim ended, beyond the `reason` field. */
-export type ClaimEndCause = Pick<ClaimEnd, "refusal" | "denial">;
+export type ClaimEndCause = Pick<ClaimEnd, "rejection" | "denial">;
 
 /** Cache of recently seen blockers, by claim ID. */
 export class BlockerCache {
@@ -43,7 +43,7 @@ function isSameBlocker(a: Blocker, b: Blocker): boolean {
 
 /** Compares two causes. Blockers are compared by identity, so they must have been interned. */
 export function isSameCause(a: ClaimEndCause, b: ClaimEndCause): boolean {
-  return isSameRejection(a.refusal, b.refusal) && JSON.stringify(a.denial) === JSON.stringify(b.denial);
+  return isSameRejection(a.rejection, b.rejection) && JSON.stringify(a.denial) === JSON.stringify(b.denial);
 }
 
 function isSameRejection(a: ClaimRejection | undefined, b: ClaimRejection | undefined): boolean {

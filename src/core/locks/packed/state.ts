@@ -24,7 +24,7 @@ export function createLockState(options: TableOptions = {}): LockState {
     idleHolds: table.held,
     resources: table.resources,
     remembered: table.ended,
-    eased: new Set(),
+    mayUnblock: new Set(),
     awake: [],
     settled: new Set(),
     revoked: new Map(),

@@ -63,7 +63,7 @@ class ResourceSum {
   addLockOf({ claim, lock }: PackedHold): void {
     const resourceHasher = createHasher()
       .text("lock")
-      .text(claim.asked[0]?.name ?? "");
+      .text(claim.requested[0]?.name ?? "");
     resourceHasher.uint(lock.revision).uint(lock.exclusiveMark).uint(lock.sharedMark);
     this.#add(resourceHasher.text("held").text(claim.id).digest());
   }
@@ -148,10 +148,10 @@ function hashClaim(hasher: Hasher, claim: PlainClaim, resources?: Claim["resourc
   if (terms.latest !== undefined) hasher.text("latest").text(terms.latest);
   if (terms.latestSince !== undefined) hasher.text("since").uint(terms.latestSince);
   if (terms.latestNumber !== undefined) hasher.text("number").uint(terms.latestNumber);
-  if (claim.turn !== undefined) hasher.text("turn").uint(claim.turn);
+  if (claim.queueOrder !== undefined) hasher.text("turn").uint(claim.queueOrder);
   hashOptional(hasher, terms.owner);
   hashMetadata(hasher, terms.metadata);
-  for (const request of claim.asked) {
+  for (const request of claim.requested) {
     hasher.text(request.kind).text(request.name);
     if (request.kind === "lock") hasher.text(request.mode);
     else {
@@ -170,7 +170,7 @@ function hashClaim(hasher: Hasher, claim: PlainClaim, resources?: Claim["resourc
       .uint(revocation.isGone ? 1 : 0);
   if (end !== undefined) {
     hasher.text(end.reason).uint(end.at).uint(end.revision);
-    if (end.refusal !== undefined) hashRejection(hasher, end.refusal);
+    if (end.rejection !== undefined) hashRejection(hasher, end.rejection);
     if (end.denial !== undefined) hasher.text(JSON.stringify(end.denial));
   }
 }

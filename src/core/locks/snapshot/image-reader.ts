@@ -180,7 +180,7 @@ export class ImageReader {
     }
     claim.resources =
       locks === undefined
-        ? claim.asked.map((request, i) =>
+        ? claim.requested.map((request, i) =>
             this.#resolveResource(
               `claim ${id}`,
               claimedImage(request, kept[i]),
@@ -215,11 +215,11 @@ export class ImageReader {
 
   /** Creates the locks that are embedded in their holder's record. */
   #addEmbeddedLocks(claim: Claim, locks: readonly LockMarks[]): readonly ClaimedResource[] {
-    const { id, asked, state } = claim;
-    if (state !== "held" || locks.length !== asked.length || locks.length === 0)
+    const { id, requested, state } = claim;
+    if (state !== "held" || locks.length !== requested.length || locks.length === 0)
       throw new ImageError(`claim ${id} has embedded locks that do not match its hold`);
     this.#linkedCount++;
-    return asked.map((one, i) => {
+    return requested.map((one, i) => {
       if (one.kind !== "lock")
         throw new ImageError(`claim ${id} has embedded locks but requests a semaphore`);
       const claimed = { resource: this.#addLock(one.name, locks[i] as LockMarks), mode: one.mode };

@@ -77,11 +77,11 @@ export interface ClaimImage extends PlainClaim {
   readonly kind: "claim";
   readonly place: "live" | "unseen" | "remembered";
   /**
-   * Number of permits held for each resource, in the order of `asked`; 0 for a lock. Empty once the claim has
+   * Number of permits held for each resource, in the order of `requested`; 0 for a lock. Empty once the claim has
    * ended.
    */
   readonly kept: readonly number[];
-  /** The embedded locks of an uncontended hold (`isUncontendedHold`), in the order of `asked`. */
+  /** The embedded locks of an uncontended hold (`isUncontendedHold`), in the order of `requested`. */
   readonly locks: readonly LockMarks[] | undefined;
   readonly slots?: SlotsImage | undefined;
 }
@@ -197,9 +197,9 @@ function claimImage(
     kept,
     locks,
     id: claim.id,
-    asked: claim.asked,
+    requested: claim.requested,
     terms: claim.terms,
-    turn: claim.turn,
+    queueOrder: claim.queueOrder,
     enqueuedRevision: claim.enqueuedRevision,
     enqueuedAt: claim.enqueuedAt,
     waitDeadline: claim.waitDeadline,

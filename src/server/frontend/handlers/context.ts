@@ -37,7 +37,7 @@ export function createContext(
     isClosing: false,
   };
   if (options.tls === undefined) return context;
-  const urlOf = (who: string): string | undefined => options.urlOf(who)?.replace(/^https:/, "http:");
+  const urlOf = (member: string): string | undefined => options.urlOf(member)?.replace(/^https:/, "http:");
   // The plain-HTTP context inherits all other fields from the main context. Later changes to those fields
   // therefore apply to both contexts.
   const plain: HttpContext = Object.create(context, { options: { value: { ...options, urlOf } } });

@@ -46,7 +46,7 @@ export interface HttpServerOptions extends GateOptions {
   /** Returns undefined if the node keeps no history, as does omitting this method. */
   history?(): HistoryReader | undefined;
   /** Supplies the body of `GET /metrics`, which is empty if this option is omitted. */
-  readonly metrics?: { readonly contentType: string; text(): Promise<string>; noteBackup?(): void };
+  readonly metrics?: { readonly contentType: string; text(): Promise<string>; recordBackup?(): void };
   /** Called after each response. `route` is an ID from the route table, or `none`. */
   onResponse?(route: string, status: number, ms: number): void;
   /** Called for each error response, including errors inside a batch response. */
@@ -60,7 +60,7 @@ export interface HttpServerOptions extends GateOptions {
    * Returns a member's client URL, given its ID or (for redirects) its name, or undefined if unknown. The
    * scheme is https if `tls` is set.
    */
-  urlOf(who: string): string | undefined;
+  urlOf(member: string): string | undefined;
   /**
    * Returns true if the lowercase host name appears in the cluster file or in a member's address. IP
    * addresses and `localhost` are always accepted. If this method is omitted, all other names are rejected.

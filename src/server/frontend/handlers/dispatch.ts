@@ -16,9 +16,9 @@ import { handlers } from "./routes/table.ts";
 export const dispatch: Dispatch = (context, incoming) => {
   const { options } = context;
   const { request, match, target, authorization, identify } = incoming;
-  const { problem, isDoubtful } = authorization;
+  const { problem, needsConfirmedRead } = authorization;
   if (problem !== undefined) return problem;
-  const validationError = isDoubtful ? undefined : validateForRoute(match.id, request);
+  const validationError = needsConfirmedRead ? undefined : validateForRoute(match.id, request);
   if (validationError !== undefined) return validationError;
   if (context.isClosing) return shuttingDown;
   const node = options.node();
@@ -30,7 +30,7 @@ export const dispatch: Dispatch = (context, incoming) => {
   if (!context.requestSlots.take(caller)) return tooManyRequests;
   const exchange = new Exchange(context, incoming, { node, target, param: match.param });
   exchange.onEnd(() => context.requestSlots.release(caller));
-  if (isDoubtful) rejectAfterConfirmedRead(exchange, identify, match);
+  if (needsConfirmedRead) rejectAfterConfirmedRead(exchange, identify, match);
   else exchange.guard(() => handlers[match.id](exchange, dispatch, incoming));
   return undefined;
 };

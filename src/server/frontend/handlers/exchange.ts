@@ -396,7 +396,7 @@ export class Exchange {
     if (!this.#end()) return;
     const { part } = this.request;
     for (const claimId of named)
-      if (part === undefined) this.node.noteResponded(claimId);
+      if (part === undefined) this.node.recordResponded(claimId);
       else part.addNamedClaim(claimId);
     this.#write(status, jsonType, json);
   }

@@ -50,7 +50,7 @@ import { compileAhead, validateRequest } from "../handlers/request/validate.ts";
 import { handlers } from "../handlers/routes/table.ts";
 import { identifyCaller, identifyWithoutSlot, isSecure, ownerOfSender } from "../listener/authenticate.ts";
 import { wasDeniedSlot } from "../listener/connection-slots.ts";
-import { handleClientError, heldBytes, noteRequest } from "./client-error.ts";
+import { handleClientError, heldBytes, recordRequest } from "./client-error.ts";
 import { type LeaderProxy, proxyToLeader } from "./leader-proxy.ts";
 import { loadPage, servePage, servePageFile } from "./page.ts";
 import { serveHealth, serveMetrics, serveOpenApi } from "./probes.ts";
@@ -71,7 +71,7 @@ const authorizationKey = Symbol("authorization");
 
 type Message = IncomingMessage & { [targetKey]?: Target; [authorizationKey]?: Authorization };
 
-const anonymous: Authorization = { caller: { grants: [] }, problem: undefined, isDoubtful: false };
+const anonymous: Authorization = { caller: { grants: [] }, problem: undefined, needsConfirmedRead: false };
 
 /** Creates the app. `proxy` is undefined if requests cannot be forwarded to other members. */
 export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyInstance {
@@ -106,7 +106,7 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
   readBodiesAsJson(app);
   loadPage();
   app.addHook("onRequest", (request, reply, done) => {
-    noteRequest(request.raw, reply.raw);
+    recordRequest(request.raw, reply.raw);
     maybePrecompile(context);
     const { match } = targetOf(request);
     // Health checks have priority, so that a supervisor does not time out and kill a node that is merely
@@ -186,7 +186,7 @@ function problemBeforeBody(context: HttpContext, request: FastifyRequest): Probl
   if (!hasOneHost(message))
     return { code: "bad-request", detail: "An HTTP/1.1 request must have exactly one Host header." };
   if ("caller" in identified)
-    message[authorizationKey] = { caller: identified.caller, problem: undefined, isDoubtful: false };
+    message[authorizationKey] = { caller: identified.caller, problem: undefined, needsConfirmedRead: false };
   if (!isHealthCheck(match)) {
     if ("problem" in identified) return identified.problem;
     const error = identified.caller.id === undefined ? checkBrowserRequest(context, request.raw) : undefined;
@@ -221,8 +221,8 @@ function reserveBody(
   const isOfUnknownLength = headers["transfer-encoding"] !== undefined;
   const bytes = isOfUnknownLength ? routeOptions.bodyLimit : Number(headers["content-length"] ?? 0);
   if (!(bytes > largeBodyBytes)) return undefined;
-  const { caller, isDoubtful } = authorizationOf(request);
-  if (isDoubtful && caller.name === undefined) return notKnownYet;
+  const { caller, needsConfirmedRead } = authorizationOf(request);
+  if (needsConfirmedRead && caller.name === undefined) return notKnownYet;
   if (context.bodyBytes + bytes > context.limits.keptBytes) return tooManyBytes;
   context.bodyBytes += bytes;
   raw.once("close", () => {
@@ -268,9 +268,13 @@ export function isConnecting(
   maybePrecompile(context);
   if (!hasOneHost(request)) return false;
   const identified = identifyCaller(context.options, request);
-  const { caller, problem, isDoubtful } = authorize(identified, { kind: "route", id: "connect", param: "" });
+  const { caller, problem, needsConfirmedRead } = authorize(identified, {
+    kind: "route",
+    id: "connect",
+    param: "",
+  });
   if (wasDeniedSlot(request.socket)) return false;
-  if (problem !== undefined || isDoubtful) return false;
+  if (problem !== undefined || needsConfirmedRead) return false;
   if (caller.id === undefined && checkBrowserRequest(context, request) !== undefined) return false;
   if (node.notLeading() === undefined) return true;
   // Always redirect a plain-HTTP client of a TLS node, so that it learns the https URL.
@@ -356,7 +360,7 @@ function addRoute(
       if (Object.hasOwn(handlers, id))
         return serveNodeRoute(context, { id: id as NodeRoute, proxy }, request, reply);
       const { query, body } = request;
-      const error = authorizationOf(request).isDoubtful
+      const error = authorizationOf(request).needsConfirmedRead
         ? undefined
         : validateForRoute(id, { query, body, validateRequest });
       if (error !== undefined) sendProblem(context, error, request, reply);

@@ -21,7 +21,7 @@ interface PendingRequest {
 const requests = new WeakMap<Socket, readonly PendingRequest[]>();
 
 /** Records a request once its headers have arrived, even if it never reaches a handler. */
-export function noteRequest(request: IncomingMessage, response: ServerResponse): void {
+export function recordRequest(request: IncomingMessage, response: ServerResponse): void {
   const before = requests
     .get(request.socket)
     ?.filter(({ response: { writableFinished } }) => !writableFinished);

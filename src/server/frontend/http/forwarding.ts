@@ -33,11 +33,11 @@ export interface ForwardedResponses {
 
 /**
  * A message from a forwarding member to the leader. A null `text` means that the client has disconnected.
- * `who` is sent with each client's first frame.
+ * `caller` is sent with each client's first frame.
  */
 export interface ForwardedFrames {
   readonly link: number;
-  readonly frames: readonly (readonly [client: number, text: string | null, who?: ForwardedCaller])[];
+  readonly frames: readonly (readonly [client: number, text: string | null, caller?: ForwardedCaller])[];
   /**
    * Flow control: how many response characters each client has read over this link. The leader stops
    * producing responses for a client that is not reading them. The first message on a link always includes
@@ -48,9 +48,9 @@ export interface ForwardedFrames {
 
 /** A client that is connected to this node. */
 export interface ConnectedClient {
-  readonly who: ForwardedCaller;
+  readonly caller: ForwardedCaller;
   /** True for a client that cannot be redirected. */
-  readonly mustStay?: boolean;
+  readonly requiresProxy?: boolean;
   /** Sends a response frame to the client. */
   send(text: string): void;
   /** Returns true if the client has read nearly all of its responses. */
@@ -60,9 +60,9 @@ export interface ConnectedClient {
   pause(): void;
   resume(): void;
   /** Terminates the connection, leaving the outcome of its pending requests unknown. */
-  cutOff(): void;
+  terminate(): void;
   /** Stops forwarding and serves the client locally, starting with these frames. */
-  serveHere(frames: readonly string[]): void;
+  serveLocally(frames: readonly string[]): void;
 }
 
 /** Forwards one client's frames. */
@@ -153,12 +153,12 @@ export class Forwarding {
   /**
    * Returns true if a new client may stay connected to this node and be forwarded. Returns false if this node
    * should handle the client itself, by serving it or redirecting it to the leader. On a follower, each call
-   * counts toward the redirect quota, unless `mustStay` is set. `mustStay` marks a client that cannot reach
+   * counts toward the redirect quota, unless `requiresProxy` is set. `requiresProxy` marks a client that cannot reach
    * the leader and is always forwarded.
    */
-  mayStay(mustStay = false): boolean {
+  mayStay(requiresProxy = false): boolean {
     if (performance.now() - this.#polledMs > 2 * pollEveryMs) this.#poll();
-    return this.#serving === "none" || (this.#serving !== "here" && (mustStay || !this.#takeRedirect()));
+    return this.#serving === "none" || (this.#serving !== "here" && (requiresProxy || !this.#takeRedirect()));
   }
 
   /** Counts a new client, and returns true if it is within the current window's redirect quota. */
@@ -174,8 +174,8 @@ export class Forwarding {
   /** Starts forwarding a client for which `mayStay` returned true. */
   add(connected: ConnectedClient): Forwarder {
     const id = ++this.#lastId;
-    const client = new ForwardedClient(connected, (text, who, isDeferrable) =>
-      this.#send(who === undefined ? [id, text] : [id, text, who], isDeferrable),
+    const client = new ForwardedClient(connected, (text, caller, isDeferrable) =>
+      this.#send(caller === undefined ? [id, text] : [id, text, caller], isDeferrable),
     );
     this.#clients.set(id, client);
     if (this.#clients.size === 1) this.#pollAfter(pollEveryMs);
@@ -218,7 +218,7 @@ export class Forwarding {
       // of them.
       const isLeaving =
         this.#link === undefined ||
-        (client.isNew && client.isWaiting && !client.mustStay && this.#takeRedirect());
+        (client.isNew && client.isWaiting && !client.requiresProxy && this.#takeRedirect());
       if (isLeaving) {
         this.#clients.delete(id);
         client.leave();
@@ -287,7 +287,7 @@ export class Forwarding {
     this.#hasSent = true;
     for (const [id] of read) {
       this.#readers.delete(id);
-      this.#clients.get(id)?.noteReported();
+      this.#clients.get(id)?.recordReported();
     }
     this.#outbox = [];
     this.#characters = 0;
@@ -305,7 +305,7 @@ export class Forwarding {
   }
 }
 
-type Send = (text: string, who: ForwardedCaller | undefined, isDeferrable: boolean) => boolean;
+type Send = (text: string, caller: ForwardedCaller | undefined, isDeferrable: boolean) => boolean;
 
 /** A client whose frames are forwarded to the leader. */
 class ForwardedClient {
@@ -334,8 +334,8 @@ class ForwardedClient {
     return this.#waiting.length > 0;
   }
 
-  get mustStay(): boolean {
-    return this.#connected.mustStay === true;
+  get requiresProxy(): boolean {
+    return this.#connected.requiresProxy === true;
   }
 
   take(text: string): void {
@@ -350,7 +350,7 @@ class ForwardedClient {
     // A renewal can wait for the next poll, because the leader delays renewals for longer than that to batch
     // them. A renewal that acknowledges a notification (`seen`) may free a lock, so it is sent immediately.
     const isDeferrable = isResendable && !text.includes('"seen"');
-    if (!this.#send(text, this.isKnown ? undefined : this.#connected.who, isDeferrable)) return false;
+    if (!this.#send(text, this.isKnown ? undefined : this.#connected.caller, isDeferrable)) return false;
     this.isKnown = true;
     this.isNew = false;
     this.#sent++;
@@ -380,7 +380,7 @@ class ForwardedClient {
     return this.#connected.isReading() ? this.#received : undefined;
   }
 
-  noteReported(): void {
+  recordReported(): void {
     this.#reported = this.#received;
   }
 
@@ -399,7 +399,7 @@ class ForwardedClient {
    */
   handleLinkLost(): boolean {
     if (this.#resendable === undefined) {
-      this.#connected.cutOff();
+      this.#connected.terminate();
       return false;
     }
     this.#waiting = [...this.#resendable, ...this.#waiting];
@@ -413,6 +413,6 @@ class ForwardedClient {
 
   leave(): void {
     this.#connected.resume();
-    this.#connected.serveHere(this.#waiting);
+    this.#connected.serveLocally(this.#waiting);
   }
 }

@@ -85,13 +85,13 @@ export class LeaderProxy {
     };
     const lose = (): void => end(() => done(this.#lost(proxied)));
     const forwarder = this.#forwarding.add({
-      who: callerOf(proxied),
-      mustStay: true,
+      caller: callerOf(proxied),
+      requiresProxy: true,
       send: (text) => end(() => done(parseResponse(text))),
       isReading: () => true,
       close: lose,
-      cutOff: lose,
-      serveHere: () => end(() => done(undefined)),
+      terminate: lose,
+      serveLocally: () => end(() => done(undefined)),
       pause: () => undefined,
       resume: () => undefined,
     });

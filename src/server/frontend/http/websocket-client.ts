@@ -58,7 +58,7 @@ export function serveWebSocket(context: HttpContext, socket: WebSocket, opened: 
     frames.handleFrame(text, isOverloaded);
   };
   const client: ConnectedClient = {
-    get who() {
+    get caller() {
       const { authorization, "holdfast-token": token } = opened.headers;
       const headers = {
         ...(authorization && { authorization }),
@@ -66,14 +66,14 @@ export function serveWebSocket(context: HttpContext, socket: WebSocket, opened: 
       };
       return { address: from.address, headers };
     },
-    mustStay: opened.headers[passOnHeader] !== undefined,
+    requiresProxy: opened.headers[passOnHeader] !== undefined,
     send,
     isReading: () => socket.bufferedAmount < unreadBytes,
     close,
     pause: () => socket.pause(),
     resume: () => socket.resume(),
-    cutOff: () => socket.terminate(),
-    serveHere: (waiting) => {
+    terminate: () => socket.terminate(),
+    serveLocally: (waiting) => {
       forwarder = undefined;
       for (const text of waiting) guard(() => handleLocally(text));
     },
@@ -87,7 +87,7 @@ export function serveWebSocket(context: HttpContext, socket: WebSocket, opened: 
       forwarder === undefined &&
       isNotLeader() &&
       frames?.isIdle !== false &&
-      forwarding?.mayStay(client.mustStay)
+      forwarding?.mayStay(client.requiresProxy)
     )
       forwarder = forwarding.add(client);
     if (forwarder === undefined) handleLocally(text);

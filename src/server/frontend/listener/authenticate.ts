@@ -18,7 +18,7 @@ import { isToken, tokenIdOf } from "../../../api/tokens.ts";
 import { realmOf, type Token } from "../../../core/locks/records.ts";
 import type { PortTls } from "../../certs/reloader.ts";
 import type { HoldfastNode } from "../../node/contract.ts";
-import { noteRequestOf } from "./connection-slots.ts";
+import { recordRequestOf } from "./connection-slots.ts";
 import { ownerOf } from "./fair-share.ts";
 
 /** This node's access control configuration. */
@@ -110,13 +110,13 @@ const identityCache = new WeakMap<object, CachedIdentity>();
  */
 export function identifyCaller(options: GateOptions, sender: Sender): Identified {
   const identified = identifyCached(options, sender);
-  noteRequestOf(sender.socket, "caller" in identified && hasRole(identified.caller, "monitor"));
+  recordRequestOf(sender.socket, "caller" in identified && hasRole(identified.caller, "monitor"));
   return identified;
 }
 
 /** Like `identifyCaller`, for a request that needs no role. Never takes a connection slot. */
 export function identifyWithoutSlot(options: GateOptions, sender: Sender): Identified {
-  noteRequestOf(sender.socket, false);
+  recordRequestOf(sender.socket, false);
   return identifyCached(options, sender);
 }
 

@@ -23,7 +23,7 @@ export interface AcceptedConnection {
 const bySocket = new WeakMap<object, AcceptedConnection>();
 
 /** Records a request on this connection. `hasRight` is true if the caller's role entitles it to a slot. */
-export function noteRequestOf(socket: object, hasRight: boolean): void {
+export function recordRequestOf(socket: object, hasRight: boolean): void {
   const connection = bySocket.get(socket);
   if (connection === undefined) return;
   if (hasRight) connection.wasDenied = !connection.slots.take(connection);

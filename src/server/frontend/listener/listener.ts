@@ -11,7 +11,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createSecureServer, type SecureContextOptions } from "node:tls";
 import type { NodeCertificates } from "../../certs/folder.ts";
 import type { PortTls } from "../../certs/reloader.ts";
-import { peekFirstBytes, tlsHandshake } from "../../certs/sniff-protocol.ts";
+import { peekFirstBytes, tlsHandshake } from "../../sniff-protocol.ts";
 import { isSecure } from "./authenticate.ts";
 import { type AcceptedConnection, ConnectionSlots } from "./connection-slots.ts";
 import { Connections } from "./connections.ts";
@@ -46,7 +46,7 @@ export interface Listener {
   closeAll(): void;
 }
 
-const noTimeout: Activity = { kind: "at-ease", progress: 0, keptBytes: 0 };
+const noTimeout: Activity = { kind: "exempt", progress: 0, keptBytes: 0 };
 
 /** Timeout for the TLS handshake. */
 const handshakeMsMax = 5_000;
@@ -95,7 +95,7 @@ export function createListener(
         const activity = others.serve(socket);
         // Assign a connection slot now, because the requests are proxied to the leader and this node never
         // sees the client's token.
-        if (accepted !== undefined && activity().kind === "at-ease") slots.take(accepted);
+        if (accepted !== undefined && activity().kind === "exempt") slots.take(accepted);
         return connections.add(socket, { isHttp: false }, activity);
       }
       const activity = (): Activity => {

@@ -7,13 +7,13 @@ import type { ListenerLimits } from "./limits.ts";
 
 export interface Activity {
   /**
-   * - `at-ease`: no timeout applies.
+   * - `exempt`: no timeout applies.
    * - `idle`: no request is in flight, and the client is not exempt from the idle timeout.
-   * - `asking`: a request has been partially received.
+   * - `receiving`: a request has been partially received.
    * - `unread`: the client is not reading its responses.
-   * - `leaving`: this node is closing the connection.
+   * - `closing`: this node is closing the connection.
    */
-  readonly kind: "at-ease" | "idle" | "asking" | "unread" | "leaving";
+  readonly kind: "exempt" | "idle" | "receiving" | "unread" | "closing";
   /** A counter that changes whenever the client makes progress. */
   readonly progress: number;
   /** Bytes buffered for the client, excluding the socket's own buffer. */
@@ -22,14 +22,14 @@ export interface Activity {
 
 function limitOf({ kind }: Activity, limits: ListenerLimits): number {
   switch (kind) {
-    case "at-ease":
+    case "exempt":
       return Infinity;
     case "idle":
       return limits.keepAliveMs;
-    case "asking":
+    case "receiving":
       return limits.requestMs;
     case "unread":
-    case "leaving":
+    case "closing":
       return limits.stalledMs;
   }
 }

@@ -216,10 +216,10 @@ function addressIn(url: string): { readonly host: string; readonly port: number 
 function activityOf({ socket, connection, isLeaving }: OpenConnection): Activity {
   const keptBytes = connection?.keptBytes ?? 0;
   if (isLeaving || socket.writableNeedDrain)
-    return { kind: isLeaving ? "leaving" : "unread", progress: socket.writableLength, keptBytes };
+    return { kind: isLeaving ? "closing" : "unread", progress: socket.writableLength, keptBytes };
   // No timeout here: the leader supervises proxied connections, and a client waiting for a leader has its own
   // timeout.
-  if (connection === undefined) return { kind: "at-ease", progress: 0, keptBytes };
-  const kind = connection.hasPartialRequest ? "asking" : connection.hasAnyRight ? "at-ease" : "idle";
+  if (connection === undefined) return { kind: "exempt", progress: 0, keptBytes };
+  const kind = connection.hasPartialRequest ? "receiving" : connection.hasAnyRight ? "exempt" : "idle";
   return { kind, progress: connection.requests, keptBytes };
 }

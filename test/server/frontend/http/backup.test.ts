@@ -121,7 +121,7 @@ describe("a backup from a follower", () => {
       snapshotPart: (_index, offset, _max, reply) =>
         reply(isTruncated && offset > 0 ? undefined : { bytes: new Uint8Array(15), total: 30 }),
     });
-    const metrics = { contentType: "text/plain", text: async () => "", noteBackup: () => void recorded++ };
+    const metrics = { contentType: "text/plain", text: async () => "", recordBackup: () => void recorded++ };
     const node = await serve(follower, { http: { metrics } });
     const outcome = await fetch(`${node.url}/v1/cluster/backup${query}`, { redirect: "manual" })
       .then(async (response) => {

@@ -25,7 +25,7 @@ function changesOf(count: number): Changes {
     state: "held",
     claimId: `c-${i}`,
     label: "",
-    asked: Array.from({ length: resourcesPerClaim }, (__, n) => ({
+    requested: Array.from({ length: resourcesPerClaim }, (__, n) => ({
       kind: "lock",
       name: `${i % 100 === 0 && n === 0 ? "open" : "app"}/${i}/${n}`,
       mode: "exclusive",

@@ -152,7 +152,7 @@ describe("a follower", () => {
 describe("/readyz", () => {
   it.each([
     [{ leader: undefined }, "no leader"],
-    [{ isFounded: false }, "settings"],
+    [{ isBootstrapped: false }, "settings"],
     [{ role: "leader" as const, leader: "n1", isServing: false }, "not yet committed"],
     [{ missing: 2 }, "2 committed entries"],
     [{ leader: undefined, members: [] }, "no leader is known"],
@@ -228,7 +228,7 @@ describe("losing leadership mid-request", () => {
       status: () => followerOf("n2"),
       staleView: () => server.node.staleView(),
       propose: (proposal, reply) => server.node.propose(proposal, reply),
-      noteResponded: (claimId) => server.node.noteResponded(claimId),
+      recordResponded: (claimId) => server.node.recordResponded(claimId),
       watchClaim: (claimId, listener) => {
         listeners.set(claimId, listener);
         return () => listeners.delete(claimId);

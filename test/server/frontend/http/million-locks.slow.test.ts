@@ -87,7 +87,7 @@ describe.skipIf(!existsSync(schedstat)).each([
         revision++;
         reply({ kind: "confirmed", view: view() });
       },
-      noteResponded: () => {},
+      recordResponded: () => {},
       snapshot: (reply) => reply({ kind: "failed", why: "snapshots are made by another process" }),
     });
     const text = async () => JSON.stringify(await new OldestClaims().read(state));

@@ -101,7 +101,7 @@ class WatcherFixture {
         this.scans++;
         const found = this.changes.list
           .slice(this.changes.indexAfter(watcher.since))
-          .filter(({ asked: resources }) => resources[0]?.name.startsWith(about));
+          .filter(({ requested: resources }) => resources[0]?.name.startsWith(about));
         watcher.since = this.bench.state.revision;
         if (found.length === 0) return { work: 1, next: "wait" };
         this.notified.set(about, [

@@ -39,7 +39,7 @@ const login = encoded("AUTH", token);
 
 it("the progress timeout expires for a stalled client but not for one that makes progress", () => {
   const timeout = new ProgressTimeout({ ...defaultLimits, requestMs: 10, keepAliveMs: 100 });
-  const activity = { kind: "asking", progress: 1, keptBytes: 0 } as const;
+  const activity = { kind: "receiving", progress: 1, keptBytes: 0 } as const;
 
   const expired = [
     timeout.hasExpired(activity, 0),
@@ -48,8 +48,8 @@ it("the progress timeout expires for a stalled client but not for one that makes
     timeout.hasExpired({ ...activity, kind: "idle" }, 30),
     timeout.hasExpired({ ...activity, kind: "idle" }, 129),
     timeout.hasExpired({ ...activity, kind: "idle" }, 130),
-    timeout.hasExpired({ ...activity, kind: "at-ease" }, 1_000),
-    timeout.hasExpired({ ...activity, kind: "at-ease" }, 1_000_000),
+    timeout.hasExpired({ ...activity, kind: "exempt" }, 1_000),
+    timeout.hasExpired({ ...activity, kind: "exempt" }, 1_000_000),
   ];
 
   expect(expired).toEqual([false, false, false, false, false, true, false, false]);

@@ -5,7 +5,10 @@ import { connect as connectSecurely } from "node:tls";
 import { afterEach, expect, it } from "vitest";
 import { WebSocket } from "ws";
 import { tokenBytes, tokenOf } from "../../../../src/api/tokens.ts";
-import { ConnectionSlots, noteRequestOf } from "../../../../src/server/frontend/listener/connection-slots.ts";
+import {
+  ConnectionSlots,
+  recordRequestOf,
+} from "../../../../src/server/frontend/listener/connection-slots.ts";
 import { authority, Files, issued } from "../../../support/certificates.ts";
 import { until } from "../../../support/wait.ts";
 import { openFrames } from "../http/frame-client.ts";
@@ -131,11 +134,11 @@ it("the longest-idle unauthenticated connection is closed when there are too man
     FakeSocket,
   ];
 
-  noteRequestOf(client, true);
+  recordRequestOf(client, true);
   busy.bytesRead = 10;
-  noteRequestOf(busy, false);
+  recordRequestOf(busy, false);
   // Re-authenticating without new bytes does not count as activity.
-  noteRequestOf(idle, false);
+  recordRequestOf(idle, false);
   for (let i = 0; i < 2; i++) slots.add(new FakeSocket() as unknown as Socket);
 
   expect([client, busy, idle, next, silent].map(({ isClosed }) => isClosed)).toEqual([

@@ -226,13 +226,13 @@ export function endedClaim(claim: Claim, view: View, budget?: ResponseBudget): P
   if (claim.end?.reason === "refused" || claim.end?.reason === "wait-timeout")
     return rejectedClaim(claim, view, budget);
   if (claim.end?.reason === "exceeds-capacity") return shrunkBelow(claim);
-  if (claim.end?.reason === "superseded") return superseded(claim, claim.end.refusal, view, budget);
+  if (claim.end?.reason === "superseded") return superseded(claim, claim.end.rejection, view, budget);
   return claim.session.end === undefined ? claimEnded(claim, view) : sessionEnded(claim.session);
 }
 
 function rejectedClaim(claim: Claim, view: View, budget?: ResponseBudget): Problem {
   const isTimeout = claim.end?.reason === "wait-timeout";
-  const rejection = claim.end?.refusal;
+  const rejection = claim.end?.rejection;
   if (rejection?.reason === "deadlock") return deadlock(claim, rejection, view, budget);
   const obstacle =
     rejection === undefined
@@ -309,14 +309,14 @@ function superseded(
  * allows.
  */
 function shrunkBelow(claim: Claim): Problem {
-  const [requested] = claim.asked;
+  const [first] = claim.requested;
   return {
     code: "exceeds-capacity",
     detail:
       "While the claim was waiting, the semaphore's capacity was reduced below the requested number of permits.",
     fields: {
       claimId: chosenClaimId(claim),
-      ...(requested?.kind === "semaphore" ? { permits: requested.permits } : undefined),
+      ...(first?.kind === "semaphore" ? { permits: first.permits } : undefined),
     },
   };
 }

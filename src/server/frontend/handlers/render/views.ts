@@ -158,7 +158,7 @@ export function endedHolds(ends: readonly Claim[]): readonly EndedHold[] {
     revision: claim.revision,
     ...(claim.revocation && { note: claim.revocation.note }),
     // A process that resumes a named holder's session does not know the session's earlier claims.
-    ...(claim.session.id.startsWith("as.") ? { names: claim.asked.map(({ name }) => name) } : undefined),
+    ...(claim.session.id.startsWith("as.") ? { names: claim.requested.map(({ name }) => name) } : undefined),
   }));
 }
 
@@ -355,7 +355,7 @@ function overdueReason({ resources }: Claim): ClaimRejection {
 
 /** Explains why a waiting or rejected claim cannot be granted now. */
 export function obstacleView(
-  { asked: [requested] }: Claim,
+  { requested: [first] }: Claim,
   { reason, blockedBy, queueLength, availableAt, name }: ClaimRejection,
   view: View,
   budget = new ResponseBudget(),
@@ -367,7 +367,7 @@ export function obstacleView(
   readonly delayedBy?: EndedHolderView;
 } {
   const isDelayed = availableAt !== undefined && availableAt > view.clusterTimeMs;
-  const resource = isDelayed ? view.state.resources.get(name ?? requested?.name ?? "") : undefined;
+  const resource = isDelayed ? view.state.resources.get(name ?? first?.name ?? "") : undefined;
   return {
     reason,
     blockedBy: blockedBy.map((blocker) => blockerView(blocker, view, budget, name)),

@@ -31,7 +31,7 @@ export interface Authorization {
    * True if the caller lacks a permission according to this node's token data, which may be stale. The
    * request is rejected only after a linearizable read (`rejectAfterConfirmedRead`).
    */
-  readonly isDoubtful: boolean;
+  readonly needsConfirmedRead: boolean;
 }
 
 export function authorize(
@@ -39,17 +39,17 @@ export function authorize(
   match: Extract<RouteMatch, { kind: "route" }>,
 ): Authorization {
   if ("problem" in identified)
-    return { caller: { grants: [] }, problem: identified.problem, isDoubtful: false };
+    return { caller: { grants: [] }, problem: identified.problem, needsConfirmedRead: false };
   const { caller } = identified;
-  const { problem, isDoubtful = false } = routeRejectionOf(caller, match) ?? {};
-  return { caller, problem: isDoubtful ? undefined : problem, isDoubtful };
+  const { problem, needsConfirmedRead = false } = routeRejectionOf(caller, match) ?? {};
+  return { caller, problem: needsConfirmedRead ? undefined : problem, needsConfirmedRead };
 }
 
 /** The reason why a caller is denied access to a route. */
 export interface RouteRejection {
   readonly problem: Problem;
   /** True if the rejection depends on this node's copy of the token, which may be stale. */
-  readonly isDoubtful: boolean;
+  readonly needsConfirmedRead: boolean;
 }
 
 export function routeRejectionOf(
@@ -62,7 +62,7 @@ export function routeRejectionOf(
   const lacking = missingPermission(caller, match);
   if (lacking === undefined && !(isUnsure && needsCluster)) return undefined;
   const problem = isUnsure && realm === undefined ? unknownToken : (lacking ?? tokensJustSynced);
-  return { problem, isDoubtful: needsCluster && (isUnsure || realm !== undefined) };
+  return { problem, needsConfirmedRead: needsCluster && (isUnsure || realm !== undefined) };
 }
 
 /**

@@ -83,7 +83,7 @@ export function ownClaimId(
 export function findReadableClaim(exchange: Exchange, claimId: string, { state }: View): Claim | undefined {
   const claim = state.claims.get(ownClaimId(exchange, claimId, state)) ?? state.claims.get(claimId);
   const mayRead = createRoleFilter(exchange.request.caller, "read");
-  return claim?.asked.every(({ name }) => mayRead(name)) === true ? claim : undefined;
+  return claim?.requested.every(({ name }) => mayRead(name)) === true ? claim : undefined;
 }
 
 /** Returns the claim ID in the path, as sent by the client. */

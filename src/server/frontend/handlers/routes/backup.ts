@@ -29,7 +29,7 @@ function sendBackup(exchange: Exchange, { index, bytes }: CreatedSnapshot): void
   exchange.setHeader("holdfast-revision", String(index));
   exchange.setHeader("content-disposition", `attachment; filename="holdfast-${index}.backup"`);
   const body = Readable.from(readChunks(exchange.node, index, bytes), { objectMode: false });
-  body.once("end", () => exchange.context.options.metrics?.noteBackup?.());
+  body.once("end", () => exchange.context.options.metrics?.recordBackup?.());
   exchange.stream("application/octet-stream", bytes, body);
 }
 

@@ -75,7 +75,7 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
   const onApplied = ({ outcome, view }: AppliedProposal): void => {
     // The client now relies on the existing hold, even if another client acquired it, so mark the claim as
     // reported.
-    if (outcome.kind === "already-held") node.noteResponded(outcome.claim.id);
+    if (outcome.kind === "already-held") node.recordResponded(outcome.claim.id);
     if (outcome.kind !== "claim")
       return exchange.problem(problemForOutcome(outcome, view, exchange.budget()));
     if (outcome.claim.state !== "waiting" || body.pollMs === 0)
@@ -236,7 +236,7 @@ function attach(exchange: Exchange, sessionId: string, claimId: string): void {
  */
 function leavePoll(exchange: Exchange, { id, session }: Claim): void {
   if (pollingSession(exchange) === session.id) exchange.node.abandon(id);
-  else exchange.node.noteResponded(id);
+  else exchange.node.recordResponded(id);
 }
 
 /** Returns the session presented by a poll. Read-only callers have none. */

@@ -153,10 +153,10 @@ export function unreadyReasons(options: HttpServerOptions, isClosing: boolean): 
   if (node === undefined) return [options.starting()];
   const status = node.status();
   if (status.isRemoved === true) return ["this node has been removed from the cluster"];
-  const { leader, isFounded, role, isServing, missing, fetching, problems } = status;
+  const { leader, isBootstrapped, role, isServing, missing, fetching, problems } = status;
   const reasons: string[] = [];
   if (leader === undefined) reasons.push(describeLeaderless(status));
-  if (!isFounded) reasons.push("this node has not received the cluster settings yet");
+  if (!isBootstrapped) reasons.push("this node has not received the cluster settings yet");
   else if (role === "leader" && !isServing)
     reasons.push("this leader has not yet committed an entry in its term");
   if (fetching !== undefined) reasons.push(describeFetch(fetching));

@@ -45,7 +45,7 @@ export function reserveNote(exchange: Exchange): void {
   const { noteBytesMax: bytesMax } = exchange.context.options;
   exchange.write({ kind: "reserve-note", ...fields, isKey, bytesMax }, ({ outcome, view }) => {
     if (outcome.kind !== "note-reserved") return reject(exchange, outcome, view);
-    const lock = resolveResourceName(view.state, fields.name ?? outcome.claim.asked[0]?.name ?? "");
+    const lock = resolveResourceName(view.state, fields.name ?? outcome.claim.requested[0]?.name ?? "");
     const note = visibleNote(view.state, lock)?.text ?? "";
     exchange.respond(200, { claimId: chosenClaimId(outcome.claim), done: outcome.isDone, note });
   });
@@ -79,7 +79,7 @@ function checkedFields(exchange: Exchange, version: number): NoteFields | undefi
     throw invalid("/note", "must be well-formed Unicode without NUL");
   if (utf8Length(text) > settings.metadataBytes)
     throw invalid("/note", `must be at most ${settings.metadataBytes} bytes`);
-  const claimedNames = state.claims.get(claimId)?.asked.map((one) => one.name);
+  const claimedNames = state.claims.get(claimId)?.requested.map((one) => one.name);
   const names = lock === undefined ? claimedNames : [checkedName(lock, "/lock")];
   for (const name of names ?? []) demandOfHolder(request.caller, name);
   return { sessionId, claimId, name: lock, text };

@@ -68,8 +68,8 @@ function* scanChangedNames(changes: Changes, since: number, visit: (name: string
   let count = 0;
   for (let i = changes.indexAfter(revision); i < changes.list.length; ) {
     const change = changes.list[i++] as Changes["list"][number];
-    for (const { name } of change.asked) visit(name);
-    count += change.asked.length;
+    for (const { name } of change.requested) visit(name);
+    count += change.requested.length;
     // Pause only between entries, because the position in the feed is a revision.
     if (count < stepItems || changes.list[i]?.revision === change.revision) continue;
     [revision, count] = [change.revision, 0];

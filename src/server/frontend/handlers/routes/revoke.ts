@@ -23,7 +23,7 @@ export function revokeClaim(exchange: Exchange): void {
     if (confirmed.state.version < revokeVersion) return exchange.problem(olderMembers("`:revoke` requires"));
     const claim = findReadableClaim(exchange, requestedId, confirmed);
     if (claim === undefined) return exchange.problem(claimUnknown);
-    for (const { name } of claim.asked) demandRole(exchange.request.caller, "operate", name);
+    for (const { name } of claim.requested) demandRole(exchange.request.caller, "operate", name);
     const command = {
       kind: "revoke",
       claimId: claim.id,

@@ -13,12 +13,13 @@ export class ChangeJsonCache {
   /** Returns the change as JSON, including only the resources that the caller may read. */
   serialize(change: Change, to: { mayKnow(name: string): boolean; readonly wantsValues: boolean }): string {
     const mayKnow = ({ name }: ResourceRequest): boolean => to.mayKnow(name);
-    if (!change.asked.every(mayKnow)) return JSON.stringify(changeView(change, change.asked.filter(mayKnow)));
+    if (!change.requested.every(mayKnow))
+      return JSON.stringify(changeView(change, change.requested.filter(mayKnow)));
     if (to.wantsValues && change.value !== undefined)
-      return JSON.stringify({ ...changeView(change, change.asked), value: change.value });
+      return JSON.stringify({ ...changeView(change, change.requested), value: change.value });
     let json = this.#cache.get(change);
     if (json !== undefined) return json;
-    json = JSON.stringify(changeView(change, change.asked));
+    json = JSON.stringify(changeView(change, change.requested));
     this.#characters += json.length;
     if (this.#characters > cacheCharactersMax) {
       this.#cache.clear();
@@ -29,7 +30,7 @@ export class ChangeJsonCache {
   }
 }
 
-function changeView(change: Change, shown: Change["asked"]): ChangeView | RevokedView | NotedView {
+function changeView(change: Change, shown: Change["requested"]): ChangeView | RevokedView | NotedView {
   const { revision, wallMs, state, claimId, sessionRef, label, owner, fence, reason, note, leftMs } = change;
   const holder = {
     resources: shown.map((one) => resourceView(one, change)),

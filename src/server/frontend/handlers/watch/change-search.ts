@@ -60,9 +60,9 @@ export class ChangeFilter {
     this.mayKnow = createRoleFilter(caller, "read");
   }
 
-  has({ asked, isOverwrite }: Change): boolean {
+  has({ requested, isOverwrite }: Change): boolean {
     if (isOverwrite && !this.wantsValues) return false;
-    for (const { name } of asked) if (this.#isRequested(name) && this.mayKnow(name)) return true;
+    for (const { name } of requested) if (this.#isRequested(name) && this.mayKnow(name)) return true;
     return false;
   }
 
@@ -78,7 +78,7 @@ class ScanPass {
   names = 0;
 
   visit(change: Change, filter: ChangeFilter, cache: ChangeJsonCache): void {
-    this.names += change.asked.length;
+    this.names += change.requested.length;
     if (!filter.has(change)) return;
     const json = cache.serialize(change, filter);
     this.serialized.add(change, json);
@@ -143,7 +143,7 @@ export class LatestChangesScan {
       const change = list[from - 1] as Change;
       hasMore = names >= scanNamesMax && change.revision !== list[from]?.revision;
       if (hasMore) break;
-      names += change.asked.length;
+      names += change.requested.length;
       if (filter.has(change)) {
         this.#found.push(change);
         this.#characters += cache.serialize(change, filter).length;

@@ -169,7 +169,7 @@ export class Watchers {
     const { list, completeAfter } = this.#changes;
     if (since < completeAfter) return watchers.takeAll();
     const changes = list.slice(this.#changes.indexAfter(since));
-    return watchers.take(changes.flatMap(({ asked }) => asked.map(({ name }) => name)));
+    return watchers.take(changes.flatMap(({ requested }) => requested.map(({ name }) => name)));
   }
 
   /**
