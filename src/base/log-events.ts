@@ -4,7 +4,7 @@
  * description as its `message`.
  */
 export const logEvents = {
-  listening: "The node is accepting connections at `httpAddress` and `peerAddress`.",
+  listening: "The node is accepting connections.",
   peers: "The connections to other members changed.",
   founded: "The cluster was bootstrapped.",
   joined: "The node joined an existing cluster.",

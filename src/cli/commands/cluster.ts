@@ -53,7 +53,7 @@ export async function status({ options, output }: Online): Promise<number> {
   if (leader !== undefined) return exitCodes.ok;
   output.note(
     "no-leader",
-    `${node} reports that the cluster has no leader\nA quorum of members must be running and able to reach each other. Start any that are down.`,
+    `${node} reports that the cluster has no leader\nA quorum of members must be running and able to reach each other. Start any that are down. If they are lost for good, see \`holdfast recover --help\`.`,
   );
   return exitCodes.unavailable;
 }
