@@ -8,6 +8,7 @@
  *   other short claims                                  within quota     omitted
  */
 import type { Claim, ClaimEnd, ClaimEndReason } from "../../core/locks/records.ts";
+import { familyOf } from "./families.ts";
 import type { Lane } from "./manifest.ts";
 
 /** A claim is short if its wait and its hold together took less than this. */
@@ -38,15 +39,6 @@ export class Admission {
     if ((isEventful || exitCode === 0) && this.#main.take(name)) return "main";
     return isEventful || this.#short.take(name) ? "short" : undefined;
   }
-}
-
-/**
- * Returns the start of a name, up to its first separator or digit. An application that has a lock per item
- * (`orders/17`, `user:17`, `job-17`) thus draws on one quota.
- */
-export function familyOf(name: string): string {
-  const end = name.search(/[/:\d]/);
-  return end < 0 ? name : name.slice(0, end);
 }
 
 interface QuotaLimits {

@@ -58,6 +58,8 @@ export interface AppliedChanges {
 export interface HistoryQuery {
   /** Every requested name starts with this string. */
   readonly prefix: string;
+  /** True if `prefix` is the only requested name. */
+  readonly isExact?: boolean;
   /** Returns true if the name is requested and the caller may read it. */
   readonly isWanted: (name: string) => boolean;
   /** Returns true if `isWanted` may accept a name that starts with the given string. */

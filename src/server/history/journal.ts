@@ -14,6 +14,7 @@ import type {
   HistorySearch,
   JournalFiles,
 } from "./contract.ts";
+import { familyOf } from "./families.ts";
 import { damageGap, rotationGap, withGap } from "./gaps.ts";
 import { encodeManifest, isSegmentName, type Lane, type Manifest, segmentName } from "./manifest.ts";
 import { OmissionCounter } from "./omissions.ts";
@@ -107,7 +108,12 @@ export class Journal implements HistoryReader {
       }
       const record = recordOf(claim, end, applied, ordinal);
       const { position, requestedWallMs: fromWallMs, endedWallMs: toWallMs } = record;
-      this.#append(lane, record, { position, fromWallMs, toWallMs });
+      this.#append(
+        lane,
+        record,
+        { position, fromWallMs, toWallMs },
+        asked.map(({ name }) => familyOf(name)),
+      );
     }
     this.#applied = { revision, wallMs };
   }
@@ -120,8 +126,8 @@ export class Journal implements HistoryReader {
     this.#applied = { revision, wallMs };
   }
 
-  #append(lane: Lane, line: object, span: LineSpan): void {
-    this.#unwrittenBytes += this.#segments.append(lane, `${JSON.stringify(line)}\n`, span);
+  #append(lane: Lane, line: object, span: LineSpan, families: readonly string[]): void {
+    this.#unwrittenBytes += this.#segments.append(lane, `${JSON.stringify(line)}\n`, span, families);
     this.#isDirty = true;
   }
 
@@ -129,7 +135,7 @@ export class Journal implements HistoryReader {
     const line = this.#omissions.lineAt(this.#applied.revision);
     if (line === undefined) return;
     this.#omissions = new OmissionCounter();
-    this.#append("short", line, line);
+    this.#append("short", line, line, [...line.omitted.map(([name]) => familyOf(name)), ...line.families]);
   }
 
   #addGap(reason: GapReason, after: Mark, through: Mark): void {

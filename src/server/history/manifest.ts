@@ -5,6 +5,7 @@
  */
 import { crc32 } from "node:zlib";
 import type { Gap, Position } from "./contract.ts";
+import type { FamilyFilter } from "./families.ts";
 
 /** Raise this for any change that an older build would misread. Adding a field is not such a change. */
 export const journalFormat = 1;
@@ -17,11 +18,12 @@ export interface StoredSegment {
   /** The committed length, and the CRC-32 of those bytes. */
   bytes: number;
   checksum: number;
-  /** Bounds on the positions and times of the lines, which let a search skip the file. */
+  /** Bounds on the positions and times of the lines, and their families, which let a search skip the file. */
   readonly first: Position;
   last: Position;
   fromWallMs: number;
   toWallMs: number;
+  families: FamilyFilter;
 }
 
 export interface Manifest {

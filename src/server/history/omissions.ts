@@ -1,7 +1,7 @@
 /** Counts the claims that the quotas leave out, so that a response can say how many it does not show. */
 import type { ResourceRequest } from "../../core/locks/commands.ts";
-import { familyOf } from "./admission.ts";
 import type { Position } from "./contract.ts";
+import { familyOf } from "./families.ts";
 
 /** A line of the journal. A multi-lock claim counts once for each of its names. */
 export interface Omissions {

@@ -1,12 +1,14 @@
 /**
- * Finds one page of history, newest first. There is no index. The manifest's bounds rule out most segments,
+ * Finds one page of history, newest first. There is no index. The manifest rules out most segments,
  * and within a segment a substring search picks the lines that are worth parsing.
  *
  * The two lanes overlap in time. Segments are therefore visited in the order of their last lines, and a record
  * belongs to the page only once no remaining segment can hold a newer one.
  */
 import type { ClaimRecord, Gap, HistoryPage, HistoryQuery, HistorySearch, Position } from "./contract.ts";
+import { familyOf, mayHaveFamily } from "./families.ts";
 import { damageGap, withGap } from "./gaps.ts";
+import type { Lane } from "./manifest.ts";
 import type { Omissions } from "./omissions.ts";
 import { comparePositions, recordedName } from "./records.ts";
 import type { LineSpan, Segment } from "./segments.ts";
@@ -24,9 +26,9 @@ export interface SearchSource {
 
 /** A page ends early once its records take this many bytes. */
 const pageBytesMax = 800_000;
-/** A page ends early after this much work, in bytes parsed. Reading a byte is much cheaper than parsing it. */
+/** A page ends early after this much work, in bytes parsed. Reading a byte is cheaper than parsing it. */
 const workMax = 32 * 1_048_576;
-const readWork = 1 / 16;
+const readWork = 1 / 3;
 const newline = 10;
 
 interface Match {
@@ -55,7 +57,10 @@ export class Search implements HistorySearch {
     this.#query = query;
     this.#source = source;
     this.#before = query.before !== undefined && isBefore(query.before, end) ? query.before : end;
+    const family = familyOf(query.prefix);
+    const isOneFamily = query.isExact === true || family !== query.prefix;
     this.#remaining = source.segments
+      .filter(({ stored }) => !isOneFamily || mayHaveFamily(stored.families, family))
       .filter(({ stored }) => this.#isInRange({ ...stored, position: stored.first }))
       .map((segment) => ({ segment, last: segment.stored.last }))
       .sort((a, b) => comparePositions(a.last, b.last));
@@ -68,7 +73,7 @@ export class Search implements HistorySearch {
     this.#source.read(next.segment, (result) => {
       try {
         if ("reason" in result) this.#unreadable = withGap(this.#unreadable, result);
-        else this.#scan(result, next.last);
+        else this.#scan(result, next.segment.stored.lane, next.last);
       } catch {
         // A malformed line passed the checksum. That costs the segment, and must not stop the node.
         this.#unreadable = withGap(this.#unreadable, damageGap(next.segment.stored));
@@ -83,9 +88,10 @@ export class Search implements HistorySearch {
   }
 
   /** Ignores the lines after `last`, which were appended since the search began. */
-  #scan(lines: Buffer, last: Position): void {
+  #scan(lines: Buffer, lane: Lane, last: Position): void {
     this.#work += lines.length * readWork;
-    const texts = new Set([...linesWith(lines, needleOf(this.#query)), ...linesWith(lines, '{"omitted":')]);
+    const omissions = lane === "short" ? linesWith(lines, 'omitted":') : [];
+    const texts = new Set([...linesWith(lines, needleOf(this.#query)), ...omissions]);
     for (const text of texts) {
       this.#work += text.length;
       const line = JSON.parse(text) as ClaimRecord | Omissions;
@@ -173,7 +179,9 @@ function isBefore(a: Position, b: Position): boolean {
 function needleOf({ fence, prefix, token }: HistoryQuery): string {
   if (fence !== undefined) return `"fence":${fence},`;
   if (prefix === "" && token !== undefined) return `"token":${JSON.stringify(token)}`;
-  return JSON.stringify(prefix).slice(0, -1);
+  // The opening quote slows the search down, because quotes are so frequent. A short prefix needs it to be
+  // selective.
+  return JSON.stringify(prefix).slice(prefix.length < 5 ? 0 : 1, -1);
 }
 
 function* linesWith(lines: Buffer, needle: string): Generator<string> {

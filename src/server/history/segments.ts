@@ -3,6 +3,7 @@
  * of the space. Performs no I/O.
  */
 import type { Position } from "./contract.ts";
+import { noFamilies, withFamilies } from "./families.ts";
 import type { Lane, StoredSegment } from "./manifest.ts";
 
 export interface Segment {
@@ -23,7 +24,7 @@ export interface LineSpan {
 /** A search scans one segment without yielding, which takes about 10 ms at this size. */
 const segmentBytesMax = 1_048_576;
 /** The space for a segment's entry in the manifest, which exists twice while it is being replaced. */
-const entryBytes = 512;
+const entryBytes = 640;
 /** The space for the rest of the two manifests, which is mostly their gaps. */
 const reservedBytes = 24_576;
 const shares: Readonly<Record<Lane, number>> = { main: 3 / 4, short: 1 / 4 };
@@ -52,7 +53,7 @@ export class Segments {
   }
 
   /** Returns the size of the line in bytes. */
-  append(lane: Lane, line: string, span: LineSpan): number {
+  append(lane: Lane, line: string, span: LineSpan, families: readonly string[]): number {
     const bytes = Buffer.byteLength(line);
     const tail = this.#tails.get(lane);
     const fits = tail !== undefined && tail.size + bytes <= Math.min(segmentBytesMax, this.#bytesMax / 32);
@@ -60,6 +61,7 @@ export class Segments {
     const { stored } = segment;
     segment.unwritten.push(line);
     segment.size += bytes;
+    stored.families = withFamilies(stored.families, families);
     stored.last = span.position;
     stored.fromWallMs = Math.min(stored.fromWallMs, span.fromWallMs);
     stored.toWallMs = Math.max(stored.toWallMs, span.toWallMs);
@@ -68,7 +70,17 @@ export class Segments {
 
   #begin(lane: Lane, { position, fromWallMs, toWallMs }: LineSpan): Segment {
     const id = this.#nextId++;
-    const stored = { id, lane, bytes: 0, checksum: 0, first: position, last: position, fromWallMs, toWallMs };
+    const stored = {
+      id,
+      lane,
+      bytes: 0,
+      checksum: 0,
+      first: position,
+      last: position,
+      fromWallMs,
+      toWallMs,
+      families: noFamilies,
+    };
     const segment = { stored, unwritten: [], size: 0 };
     this.#all.push(segment);
     this.#tails.set(lane, segment);

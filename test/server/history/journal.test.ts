@@ -1,6 +1,6 @@
 /** Tests the journal with a real lock machine and a folder in memory. */
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import type { ClaimRecord, Gap, HistoryQuery } from "../../../src/server/history/contract.ts";
 import { withGap } from "../../../src/server/history/gaps.ts";
 import { recordedName } from "../../../src/server/history/records.ts";
@@ -23,6 +23,7 @@ function start(bytesMax = 1_000_000) {
 
 const named = (name: string): Partial<HistoryQuery> => ({
   prefix: name,
+  isExact: true,
   isWanted: (other) => other === name,
 });
 const idsOf = ({ records }: { readonly records: readonly ClaimRecord[] }) =>
@@ -176,6 +177,17 @@ describe("a search", () => {
     expect(idsOf(readAll(journal, { fence: 102 }))).toEqual([ids[1]]);
     expect(idsOf(readAll(journal, { fence: 10 }))).toEqual([]);
     expect(idsOf(readAll(journal, { isLatestOnly: true }))).toEqual([ids[2], ids[1]]);
+  });
+
+  it("reads only the files that have claims of the requested family", () => {
+    const { folder, journal, feeder, write } = start(2 * smallest);
+    const deploy = feeder.cycle("deploy/prod", { heldMs: minute });
+    for (let i = 0; i < 200; i++) feeder.cycle(`orders/${i}`, { heldMs: minute });
+    write();
+    const read = vi.spyOn(folder, "read");
+
+    expect(idsOf(readAll(journal, named("deploy/prod")))).toEqual([deploy]);
+    expect([read.mock.calls.length, folder.segments.size > 5]).toEqual([1, true]);
   });
 
   it("ends a page early if its records are large", () => {

@@ -1,6 +1,7 @@
 /**
- * Runs a server's history searches one step at a time, serving callers round-robin. Each step is followed by
- * a pause of equal length, so searches use at most half of the node's time and one thread of its pool.
+ * Runs a server's history searches one step at a time, serving callers round-robin. Other requests run while
+ * a step reads its file, and during a pause after every 20 ms. Searches thus use one thread of the pool and
+ * about two thirds of the node's time at most.
  */
 import type { HistoryPage, HistorySearch } from "../../../history/contract.ts";
 import { FairShare, ownerOf, RoundRobinQueue } from "../../listener/fair-share.ts";
@@ -8,6 +9,7 @@ import type { Exchange, HttpContext } from "../exchange.ts";
 
 /** Each search holds up to a page of results in memory. */
 const searchesMax = 32;
+const pauseMs = 10;
 
 type Step = (done: () => void) => void;
 
@@ -16,6 +18,8 @@ class StepQueue {
   readonly #host: HttpContext["host"];
   readonly #waiting = new RoundRobinQueue<Step>();
   #isBusy = false;
+  /** The duration of the steps since the last pause. */
+  #spentMs = 0;
 
   constructor(host: HttpContext["host"]) {
     this.#host = host;
@@ -34,12 +38,14 @@ class StepQueue {
     const step = this.#waiting.next();
     this.#isBusy = step !== undefined;
     const beganMs = performance.now();
-    step?.(() => this.#host.after(Math.min(performance.now() - beganMs, pauseMsMax), () => this.#runNext()));
+    step?.(() => {
+      this.#spentMs += performance.now() - beganMs;
+      if (this.#spentMs < 2 * pauseMs) return this.#runNext();
+      this.#spentMs = 0;
+      this.#host.after(pauseMs, () => this.#runNext());
+    });
   }
 }
-
-/** A longer step was waiting for the disk or for other requests, not using the CPU. */
-const pauseMsMax = 20;
 
 /** One queue per server. */
 const queues = new WeakMap<HttpContext["connections"], StepQueue>();

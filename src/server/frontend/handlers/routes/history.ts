@@ -63,11 +63,16 @@ function parseQuery(parameters: HistoryRequest, caller: Caller): HistoryQuery {
 function nameFilterOf(
   { name, prefix: given = "" }: HistoryRequest,
   caller: Caller,
-): Pick<HistoryQuery, "prefix" | "isWanted" | "mayWant"> {
+): Pick<HistoryQuery, "prefix" | "isExact" | "isWanted" | "mayWant"> {
   const prefix = name === undefined ? given : trimName(name);
   const mayRead = createRoleFilter(caller, "read");
   if (name !== undefined)
-    return { prefix, isWanted: (other) => other === prefix, mayWant: (start) => prefix.startsWith(start) };
+    return {
+      prefix,
+      isExact: true,
+      isWanted: (other) => other === prefix,
+      mayWant: (start) => prefix.startsWith(start),
+    };
   const readable = caller.grants.filter(({ role }) => isAllowed(role, "read"));
   return {
     prefix,
