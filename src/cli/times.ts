@@ -13,8 +13,9 @@ const zonePattern = String.raw`(?<zone>z|utc|(?:utc)?[+-]\d\d:?\d\d)`;
 const timePattern = new RegExp(`^${dayPattern}?[ t]?(?:${clockPattern})? ?${zonePattern}?$`);
 
 /**
- * Accepts `12h`, `12h ago`, `now`, `today`, `yesterday 23:00`, `02:30`, `3am`, `2027-01-31`, `2027-01-31 02:30
- * UTC` and RFC 3339. A time of day alone means its most recent occurrence. Returns undefined for anything else.
+ * Accepts `12h`, `12h ago`, `now`, `today`, `yesterday 23:00`, `02:30`, `3am`, `2027-01-31`, RFC 3339, and
+ * `2027-01-31 02:30 UTC`. A time of day alone means its most recent occurrence. Returns undefined for anything
+ * else.
  */
 export function parseTime(written: string, nowMs: number): Period | undefined {
   const text = written.trim().toLowerCase().replace(/\s+/g, " ");

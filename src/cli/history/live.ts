@@ -1,4 +1,4 @@
-/** Reads the claims that have not ended. The journal lacks them, but they are part of the answer to "who". */
+/** Reads the claims that have not ended. The journal has only finished ones. */
 import type { HistoryClaimView, ListView, LockView, SemaphoreView } from "../../api/types.ts";
 import { viewOf } from "../../clients/typescript/cli-values.ts";
 import type { HttpClient } from "../http-client.ts";

@@ -91,8 +91,8 @@ export class Search implements HistorySearch {
   #scan(lines: Buffer, lane: Lane, last: Position): void {
     this.#work += lines.length * readWork;
     const omissions = lane === "short" ? linesWith(lines, 'omitted":') : [];
-    const texts = new Set([...linesWith(lines, needleOf(this.#query)), ...omissions]);
-    for (const text of texts) {
+    const candidates = new Set([...linesWith(lines, needleOf(this.#query)), ...omissions]);
+    for (const text of candidates) {
       this.#work += text.length;
       const line = JSON.parse(text) as ClaimRecord | Omissions;
       if (isBefore(last, line.position)) continue;

@@ -19,7 +19,7 @@ export interface PageData {
   /** True if the caller may read at least some locks. */
   readonly isReader: boolean;
   readonly found: PageContent;
-  /** The finished claims for the location's timeline. Undefined if it has none, or the node keeps no history. */
+  /** The timeline's claims. Undefined if the location has no timeline or the node provided no history. */
   readonly history?: HistoryView | undefined;
 }
 
