@@ -111,7 +111,7 @@ it("the curl commands in docs/reference/http-api.md succeed when run in order", 
 it.each([
   {
     page: "README.md",
-    commands: 4,
+    commands: 5,
     prints: ["backup", ...["fencing token: N", "query", "leading"].flatMap((line) => [line, line])],
   },
   {

@@ -44,7 +44,9 @@ class Holder:
 
 def list_holders(nodes: Nodes, name: str) -> list[Holder]:
     holders = expect_success(nodes.request("GET", lock_path(name)))["holders"]
-    return [Holder(each["label"], each["fence"], each.get("metadata", {}), each.get("token")) for each in holders]
+    return [
+        Holder(each["label"], each["fence"], each.get("metadata", {}), each.get("token")) for each in holders
+    ]
 
 
 class ChangeSource:
