@@ -486,7 +486,7 @@ class RunningServer implements Server {
         installed: () => {
           const { state } = driver.staleView();
           this.#metrics.recordInstalled(countSessions(state));
-          history?.journal.noteSnapshot(state);
+          history?.journal.recordSnapshot(state);
         },
         guard: (input) => this.#guard(input),
         reconfigured: (committed, newest) => this.#reconfigured(committed, newest),

@@ -42,7 +42,7 @@ describe("the history journal", () => {
     });
     feeder.pass(10);
     for (let i = 0; i < 62; i++) feeder.cycle("busy");
-    journal.noteSnapshot({ revision: 1_000, wallMs: epochMs + 60_000 });
+    journal.recordSnapshot({ revision: 1_000, wallMs: epochMs + 60_000 });
     await flushed(journal);
     const recording = recordingOf(journalFormat);
     if (process.env["UPDATE"] === "1" && !existsSync(recording))

@@ -112,14 +112,14 @@ export class Journal implements HistoryReader {
         lane,
         record,
         { position, fromWallMs, toWallMs },
-        asked.map(({ name }) => familyOf(name)),
+        requested.map(({ name }) => familyOf(name)),
       );
     }
     this.#applied = { revision, wallMs };
   }
 
   /** Records that the state came from a snapshot, at startup or from another member. */
-  noteSnapshot({ revision, wallMs }: Mark): void {
+  recordSnapshot({ revision, wallMs }: Mark): void {
     if (revision <= this.#applied.revision) return;
     this.#appendOmissions();
     this.#addGap("snapshot", this.#applied, { revision, wallMs });

@@ -63,7 +63,7 @@ export class NodeHistory {
 
   /** `state` is the state that the node starts from. Nothing is written before this call. */
   start(state: ReadableState): void {
-    this.journal.noteSnapshot(state);
+    this.journal.recordSnapshot(state);
     this.#timer = setInterval(() => this.journal.maybeFlush(), flushEveryMs).unref();
   }
 

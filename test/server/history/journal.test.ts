@@ -233,7 +233,7 @@ describe("a gap", () => {
   it("covers the entries that a snapshot skipped, for searches that a claim ending in it could match", () => {
     const { journal, feeder } = start();
     feeder.cycle("deploy", { heldMs: minute });
-    journal.noteSnapshot({ revision: 50, wallMs: epochMs + 3 * minute });
+    journal.recordSnapshot({ revision: 50, wallMs: epochMs + 3 * minute });
 
     const gap = {
       afterRevision: 6,

@@ -38,7 +38,7 @@ async function withOneDeploy() {
   await flushed(journal);
   const restart = async () => {
     const restarted = await openJournal(data.path, bytesMax, logged);
-    restarted.noteSnapshot(feeder.state);
+    restarted.recordSnapshot(feeder.state);
     feeder.journal = restarted;
     return restarted;
   };

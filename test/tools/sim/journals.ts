@@ -109,7 +109,7 @@ export class MemberJournal {
   /** Whatever the previous process had not written is lost. */
   started(state: ReadableState): void {
     this.#journal = this.#folder.open(this.#bytesMax);
-    this.#journal.noteSnapshot(state);
+    this.#journal.recordSnapshot(state);
     this.#revision = state.revision;
   }
 
@@ -123,7 +123,7 @@ export class MemberJournal {
   }
 
   installed(state: ReadableState): void {
-    this.#journal.noteSnapshot(state);
+    this.#journal.recordSnapshot(state);
     this.#revision = state.revision;
   }
 

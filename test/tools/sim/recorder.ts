@@ -276,7 +276,7 @@ export class Recorder {
     if (event.kind === "vote" && !event.granted) this.count("vote refused");
     if (event.kind === "version") this.count("version raised");
     if (event.kind === "configuration") this.#noteMembers(member, event.index);
-    this.#noteSnapshots(member, event);
+    this.#recordSnapshots(member, event);
   }
 
   readonly #configurationOf = new Map<SimMember, number>();
@@ -308,7 +308,7 @@ export class Recorder {
     if (reason.includes("disk stalled")) this.count("hung disk step-down");
   }
 
-  #noteSnapshots(member: SimMember, event: NodeEvent): void {
+  #recordSnapshots(member: SimMember, event: NodeEvent): void {
     if (event.kind === "snapshot-begun") this.#noteHash(member.name, stateOf(member), event.index);
     if (event.kind === "snapshot-made") this.count("snapshot made");
     if (event.kind === "compact") this.count("log given up");
