@@ -355,16 +355,21 @@ describe("the pre-commit hook", () => {
     await finish("ann");
     const script = `echo 2 > 'a b.txt'; git ${author.map((word) => `'${word}'`).join(" ")} commit -qam x`;
     const environment = { ...noAgent, HOLDFAST_ENDPOINTS: cluster.urls.join() };
-    const running = start(["run", repository, "--", "sh", "-c", `${script}; sleep 1`], {
-      cwd: clone,
-      environment,
-    });
+    const done = join(cluster.directory, "edit-was-tried");
+    const running = start(
+      ["run", repository, "--", "sh", "-c", `${script}; until [ -e '${done}' ]; do sleep 0.05; done`],
+      {
+        cwd: clone,
+        environment,
+      },
+    );
     await eventually(
       async () => git(clone, "log", "-1", "--format=%s") === "x\n",
       () => `nothing was committed: ${running.stderr()}`,
     );
 
     expect(await edit("ann", shop, join(shop, "a b.txt"))).toMatchObject({ code: 2 });
+    writeFileSync(done, "");
     expect(await running.ended).toMatchObject(allowed);
   });
 

@@ -76,7 +76,10 @@ describe.skipIf(!hasRedis)("compared with redis-server 7", () => {
       const space = new MemoryKeys();
       const replies: string[] = [];
       for (const command of sequenceOf(seed, sequenceLength)) {
-        const theirs = comparable(await send(command));
+        // Time passes in redis-server, but not in `space`. All TTLs in a sequence are multiples of 100 s.
+        const theirs = comparable(await send(command)).replace(/(?<=^:)[1-9]\d*/, (number) =>
+          command[0] === "TTL" ? String(Math.ceil(Number(number) / 100) * 100) : number,
+        );
         expect([...command, comparable(encodeReply(execute(space, command), 2))]).toEqual([
           ...command,
           theirs,
