@@ -8,6 +8,7 @@ import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { NewerVersionError } from "../../core/locks/machine.ts";
 import { type LoadedSnapshot, SnapshotDamage, SnapshotReader } from "../node/snapshot-reader.ts";
+import { syncDirectoryAsync } from "../storage/files.ts";
 
 type Parts = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
@@ -66,7 +67,7 @@ export async function receiveBackup(parts: Parts, path: string): Promise<Backup>
     await rename(temporary, path).catch((error: Error) => {
       throw new BackupError("file", `cannot write ${path}: ${error.message}`, error);
     });
-    await syncFolder(dirname(path));
+    await syncDirectoryAsync(dirname(path));
     return backup;
   } catch (error) {
     throw asDownloadError(error);
@@ -115,15 +116,6 @@ async function read(parts: Parts, copy?: FileHandle): Promise<Backup> {
     });
   }
   return { loaded: reader.end(), sha256: hash.digest("hex"), bytes };
-}
-
-async function syncFolder(path: string): Promise<void> {
-  const folder = await open(path, "r");
-  try {
-    await folder.sync();
-  } finally {
-    await folder.close();
-  }
 }
 
 /**

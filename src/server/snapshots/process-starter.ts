@@ -62,7 +62,11 @@ export class ProcessStarter {
   #lastWords = "";
 
   /** `program` is the path of a module. */
-  constructor(program: string, onSpawn: SpawnListener, hasShell = existsSync(shell)) {
+  constructor(
+    program: string,
+    onSpawn: SpawnListener,
+    hasShell = process.platform !== "win32" && existsSync(shell),
+  ) {
     this.#program = program;
     this.#onSpawn = onSpawn;
     this.#hasShell = hasShell;

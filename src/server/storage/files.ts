@@ -1,6 +1,6 @@
 /**
  * Writes small files atomically, so that a crash leaves either the complete old file or the complete new one.
- * The functions are synchronous: they are used at startup and bootstrap, never while the node is serving.
+ * The synchronous functions are used at startup and bootstrap, never while the node is serving.
  */
 import {
   chmodSync,
@@ -15,7 +15,11 @@ import {
   statSync,
   writeSync,
 } from "node:fs";
+import { open } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+
+/** Windows syncs only a file that is open for writing, and so never a directory. */
+const isWindows = process.platform === "win32";
 
 /**
  * Creates a directory and its missing parents, accessible only to their owner. Syncs the parent of each new
@@ -81,7 +85,7 @@ export function replaceFile(path: string, bytes: Uint8Array, mode = 0o600): void
 export function copyDurably(from: string, to: string): void {
   copyFileSync(from, to, constants.COPYFILE_EXCL);
   // Open read-only, because the copy inherits the original's mode, which may forbid writing.
-  const file = openSync(to, "r");
+  const file = openSync(to, isWindows ? "r+" : "r");
   try {
     fchmodSync(file, 0o600);
     fsyncSync(file);
@@ -90,13 +94,25 @@ export function copyDurably(from: string, to: string): void {
   }
 }
 
-/** Makes creations, renames and deletions in the directory durable. */
+/** Makes creations, renames and deletions in the directory durable, except on Windows. */
 export function syncDirectory(path: string): void {
+  if (isWindows) return;
   const file = openSync(path, "r");
   try {
     fsyncSync(file);
   } finally {
     closeSync(file);
+  }
+}
+
+/** Like `syncDirectory`, without blocking the event loop. */
+export async function syncDirectoryAsync(path: string): Promise<void> {
+  if (isWindows) return;
+  const directory = await open(path, "r");
+  try {
+    await directory.sync();
+  } finally {
+    await directory.close();
   }
 }
 

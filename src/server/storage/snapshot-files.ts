@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { assert } from "../../base/assert.ts";
 import type { LogIndex } from "../../core/raft/types.ts";
 import type { FileChunk, FileDone, ReadDone, SnapshotFiles, UnfinishedFile } from "./contract.ts";
-import { ensureDirectory } from "./files.ts";
+import { ensureDirectory, syncDirectoryAsync } from "./files.ts";
 
 /** A file is synced each time this many bytes have been appended. */
 const syncEveryBytes = 4 * 1024 * 1024;
@@ -194,12 +194,7 @@ class Unfinished implements UnfinishedFile {
     await this.#handle.sync();
     await this.end();
     await rename(path, to);
-    const directory = await open(folder, "r");
-    try {
-      await directory.sync();
-    } finally {
-      await directory.close();
-    }
+    await syncDirectoryAsync(folder);
   }
 
   abandon(how: "keep" | "remove", done: FileDone): void {
