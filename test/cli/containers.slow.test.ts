@@ -53,7 +53,7 @@ test("kubernetes.yaml requires TLS, and never schedules two members on one machi
 
   expect(security).toMatchObject({ tls: "/etc/holdfast-tls", plain: false });
   expect(spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution).toEqual([
-    { topologyKey: "kubernetes.io/hostname", labelSelector: { matchLabels: metadata.labels } },
+    { topologyKey: "kubernetes.io/hostname", labelSelector: { matchLabels: { app: metadata.labels.app } } },
   ]);
 });
 
@@ -73,13 +73,14 @@ test("the example clusters are reachable only from localhost, members and labele
   const policy = manifestObject("NetworkPolicy");
   const { template } = manifestObject("StatefulSet").spec;
   const [container] = template.spec.containers;
+  const members = { app: template.metadata.labels.app };
   const from = (labels: object): object => ({ from: [{ podSelector: { matchLabels: labels } }] });
 
   for (const { ports = [] } of Object.values<{ readonly ports?: readonly string[] }>(compose.services))
     for (const port of ports) expect(port).toMatch(/^127\.0\.0\.1:/);
-  expect(policy.spec.podSelector.matchLabels).toEqual(template.metadata.labels);
+  expect(policy.spec.podSelector.matchLabels).toEqual(members);
   expect(policy.spec.ingress).toEqual([
-    from(template.metadata.labels),
+    from(members),
     { ...from({ "holdfast-client": "true" }), ports: [{ port: container.ports[0].name }] },
   ]);
 });

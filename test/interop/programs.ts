@@ -12,9 +12,11 @@ type ExternalProgram =
   | "ip"
   | "javac"
   | "kube-apiserver"
+  | "kube-controller-manager"
   | "kubectl"
   | "logrotate"
   | "nginx"
+  | "node.exe"
   | "promtool"
   | "python3"
   | "ruff"
@@ -22,6 +24,7 @@ type ExternalProgram =
   | "tofu"
   | "traefik"
   | "uwsgi"
+  | "wine"
   | "zkServer.sh";
 
 /**

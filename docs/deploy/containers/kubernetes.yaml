@@ -4,7 +4,11 @@
 # Takes effect only with a network plugin that enforces policies, such as Calico or Cilium.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata: { name: holdfast }
+metadata:
+  name: holdfast
+  labels:
+    app.kubernetes.io/name: holdfast
+    app.kubernetes.io/instance: "holdfast"
 spec:
   podSelector: { matchLabels: { app: holdfast } }
   policyTypes: [Ingress]
@@ -16,7 +20,11 @@ spec:
 # Source: holdfast/templates/disruption-budget.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata: { name: holdfast }
+metadata:
+  name: holdfast
+  labels:
+    app.kubernetes.io/name: holdfast
+    app.kubernetes.io/instance: "holdfast"
 spec:
   maxUnavailable: 1
   selector: { matchLabels: { app: holdfast } }
@@ -24,7 +32,11 @@ spec:
 # Source: holdfast/templates/config.yaml
 apiVersion: v1
 kind: ConfigMap
-metadata: { name: holdfast }
+metadata:
+  name: holdfast
+  labels:
+    app.kubernetes.io/name: holdfast
+    app.kubernetes.io/instance: "holdfast"
 data:
   cluster.yaml: |
     clusterName: "kubernetes"
@@ -32,16 +44,80 @@ data:
       - { id: holdfast-0, peer: "holdfast-0.holdfast:7410", http: "holdfast-0.holdfast:7400" }
       - { id: holdfast-1, peer: "holdfast-1.holdfast:7410", http: "holdfast-1.holdfast:7400" }
       - { id: holdfast-2, peer: "holdfast-2.holdfast:7410", http: "holdfast-2.holdfast:7400" }
-    # A pod keeps its name across restarts, but not its address.
-    listen: { http: 0.0.0.0:7400, peer: 0.0.0.0:7410 }
+    # All IPv4 and IPv6 addresses. A pod keeps its name across restarts, but not its address.
+    listen: { http: "[::]:7400", peer: "[::]:7410" }
     security:
-      hosts: "holdfast"
+      hosts: holdfast
       tls: /etc/holdfast-tls
+  # For the preStop hook.
+  members: |
+    holdfast-0.holdfast
+    holdfast-1.holdfast
+    holdfast-2.holdfast
+  pre-stop.mjs: |
+    /**
+     * The members' preStop hook: `node pre-stop.mjs HOST`, where HOST is this pod's name in the Service. It exits
+     * when the node can stop without taking the quorum with it. Until then the node keeps serving.
+     *
+     * A rollout needs this hook, because the StatefulSet controller deletes the highest pod even if a lower one
+     * is down, and ignores the disruption budget.
+     */
+    import { readFileSync } from "node:fs";
+    import http from "node:http";
+    import https from "node:https";
+    import { setTimeout as sleep } from "node:timers/promises";
+
+    /** Far longer than an election, during which no node is ready. */
+    const unreadyMsMax = 20_000;
+
+    const self = process.argv[2];
+    let lastNeededAt = performance.now();
+
+    // A node that stays unready is part of no working quorum. That includes a node whose Service was deleted.
+    while (performance.now() - lastNeededAt < unreadyMsMax) {
+      // The kubelet updates this file when the release is scaled.
+      const members = readFileSync(new URL("members", import.meta.url), "utf8")
+        .trim()
+        .split("\n");
+      // With fewer than three members, every restart interrupts the quorum.
+      if (members.length < 3) break;
+      const [own, ...others] = await Promise.all([self, ...members.filter((host) => host !== self)].map(stateOf));
+      if (others.filter((state) => state === "ready").length > members.length / 2) break;
+      if (own !== "unready") lastNeededAt = performance.now();
+      await sleep(1_000);
+    }
+
+    /** Returns "ready", "unready", or "unknown" during a DNS outage. A rollout may be turning TLS on or off. */
+    async function stateOf(host) {
+      try {
+        const status = await probe(https, host).catch(() => probe(http, host));
+        return status === 200 ? "ready" : "unready";
+      } catch (error) {
+        return error.code === "EAI_AGAIN" ? "unknown" : "unready";
+      }
+    }
+
+    /** Returns the status of `/readyz`. Like the kubelet's probe, it sends no secret and verifies no certificate. */
+    function probe(protocol, host) {
+      return new Promise((resolve, reject) => {
+        const options = { host, port: 7400, path: "/readyz", agent: false, rejectUnauthorized: false };
+        const request = protocol.get(options, (response) => resolve(response.resume().statusCode));
+        // The timer starts after the lookup, so that a slow DNS server is not mistaken for a hung node.
+        request.on("socket", (socket) =>
+          socket.once("lookup", () => socket.setTimeout(3_000, () => request.destroy(new Error("timed out")))),
+        );
+        request.on("error", reject);
+      });
+    }
 ---
 # Source: holdfast/templates/service.yaml
 apiVersion: v1
 kind: Service
-metadata: { name: holdfast }
+metadata:
+  name: holdfast
+  labels:
+    app.kubernetes.io/name: holdfast
+    app.kubernetes.io/instance: "holdfast"
 spec:
   clusterIP: None
   selector: { app: holdfast }
@@ -54,25 +130,33 @@ spec:
 # Source: holdfast/templates/stateful-set.yaml
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: { name: holdfast }
+metadata:
+  name: holdfast
+  labels:
+    app.kubernetes.io/name: holdfast
+    app.kubernetes.io/instance: "holdfast"
 spec:
   serviceName: holdfast
   replicas: 3
   selector: { matchLabels: { app: holdfast } }
   # Readiness needs a quorum, so the pods must start together. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
+  minReadySeconds: 30
   template:
     metadata:
-      labels: { app: holdfast }
-      # Restarts the pods when the cluster file changes.
-      annotations: { checksum/config: "cab15450a754ab019f1062109f72ac247f37a00829212c9051cb97a40421dbe8" }
+      labels:
+        app: holdfast
+        app.kubernetes.io/instance: holdfast
+        app.kubernetes.io/name: holdfast
+      annotations:
+        # Restarts the pods when the cluster file changes.
+        checksum/config: "cd7e721114460df001e0d1d23d64de8e76630c57ed66fb8b5e5e3588bbb17432"
     spec:
       automountServiceAccountToken: false
       # Service links would define HOLDFAST_* variables.
       enableServiceLinks: false
-      securityContext:
-        { runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000, runAsNonRoot: true, seccompProfile: { type: RuntimeDefault } }
-      # Never two members on one machine, and in different zones if possible.
+      securityContext: {"fsGroup":1000,"runAsGroup":1000,"runAsNonRoot":true,"runAsUser":1000,"seccompProfile":{"type":"RuntimeDefault"}}
+      # Never two members on one machine.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -83,13 +167,30 @@ spec:
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
           labelSelector: { matchLabels: { app: holdfast } }
+      terminationGracePeriodSeconds: 86400
       containers:
         - name: holdfast
           image: "holdfast"
           imagePullPolicy: IfNotPresent
-          command: [sh, -c, "holdfast init --if-needed && exec holdfast server -o json"]
-          securityContext:
-            { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
+          securityContext: {"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}
+          command:
+            - sh
+            - -c
+            - |
+              # A kernel without IPv6 cannot bind [::].
+              [ -e /proc/net/if_inet6 ] || export HOLDFAST_LISTEN_HTTP=0.0.0.0:7400 HOLDFAST_LISTEN_PEER=0.0.0.0:7410
+              holdfast init --if-needed && exec holdfast server -o json
+          lifecycle:
+            # Keeps the node running while the quorum needs it.
+            preStop:
+              exec:
+                command: [sh, -c, 'PATH=/opt/holdfast/runtime:$PATH exec node /etc/holdfast/pre-stop.mjs "$HOLDFAST_ID.holdfast"']
+          readinessProbe: { httpGet: { path: /readyz, port: http, scheme: HTTPS }, periodSeconds: 2 }
+          livenessProbe:
+            httpGet: { path: /livez, port: http, scheme: HTTPS }
+            initialDelaySeconds: 30
+            # A hung node must not get the pod's long grace period.
+            terminationGracePeriodSeconds: 30
           resources: {"requests":{"cpu":"1","memory":"1Gi"}}
           env:
             - { name: HOLDFAST_ID, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
@@ -99,15 +200,16 @@ spec:
           ports:
             - { name: http, containerPort: 7400 }
             - { name: peer, containerPort: 7410 }
-          readinessProbe: { httpGet: { path: /readyz, port: http, scheme: HTTPS }, periodSeconds: 2 }
-          livenessProbe: { httpGet: { path: /livez, port: http, scheme: HTTPS }, initialDelaySeconds: 30 }
           volumeMounts:
             - { name: config, mountPath: /etc/holdfast }
             - { name: data, mountPath: /var/lib/holdfast }
-            # Mounts only this pod's part of the volume.
-            - { name: tls, mountPath: /etc/holdfast-tls, subPathExpr: $(HOLDFAST_ID), readOnly: true }
+            # For `holdfast doctor` and `holdfast recover`, which work on copies.
+            - { name: tmp, mountPath: /tmp }
+            # The whole volume, because the kubelet does not update a part that is mounted by itself.
+            - { name: tls, mountPath: /etc/holdfast-tls, readOnly: true }
       volumes:
         - { name: config, configMap: { name: holdfast } }
+        - { name: tmp, emptyDir: {} }
         - name: tls
           projected:
             defaultMode: 288 # 0440
@@ -115,27 +217,27 @@ spec:
               - secret:
                   name: holdfast-0
                   items:
-                    - { key: ca.crt, path: holdfast-0/holdfast-0/ca.crt }
-                    - { key: node.crt, path: holdfast-0/holdfast-0/node.crt }
-                    - { key: node.key, path: holdfast-0/holdfast-0/node.key }
-                    - { key: admin.hash, path: holdfast-0/holdfast-0/admin.hash }
-                    - { key: sequencer.key, path: holdfast-0/holdfast-0/sequencer.key }
+                    - { key: ca.crt, path: holdfast-0/ca.crt }
+                    - { key: node.crt, path: holdfast-0/node.crt }
+                    - { key: node.key, path: holdfast-0/node.key }
+                    - { key: admin.hash, path: holdfast-0/admin.hash }
+                    - { key: sequencer.key, path: holdfast-0/sequencer.key }
               - secret:
                   name: holdfast-1
                   items:
-                    - { key: ca.crt, path: holdfast-1/holdfast-1/ca.crt }
-                    - { key: node.crt, path: holdfast-1/holdfast-1/node.crt }
-                    - { key: node.key, path: holdfast-1/holdfast-1/node.key }
-                    - { key: admin.hash, path: holdfast-1/holdfast-1/admin.hash }
-                    - { key: sequencer.key, path: holdfast-1/holdfast-1/sequencer.key }
+                    - { key: ca.crt, path: holdfast-1/ca.crt }
+                    - { key: node.crt, path: holdfast-1/node.crt }
+                    - { key: node.key, path: holdfast-1/node.key }
+                    - { key: admin.hash, path: holdfast-1/admin.hash }
+                    - { key: sequencer.key, path: holdfast-1/sequencer.key }
               - secret:
                   name: holdfast-2
                   items:
-                    - { key: ca.crt, path: holdfast-2/holdfast-2/ca.crt }
-                    - { key: node.crt, path: holdfast-2/holdfast-2/node.crt }
-                    - { key: node.key, path: holdfast-2/holdfast-2/node.key }
-                    - { key: admin.hash, path: holdfast-2/holdfast-2/admin.hash }
-                    - { key: sequencer.key, path: holdfast-2/holdfast-2/sequencer.key }
+                    - { key: ca.crt, path: holdfast-2/ca.crt }
+                    - { key: node.crt, path: holdfast-2/node.crt }
+                    - { key: node.key, path: holdfast-2/node.key }
+                    - { key: admin.hash, path: holdfast-2/admin.hash }
+                    - { key: sequencer.key, path: holdfast-2/sequencer.key }
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:

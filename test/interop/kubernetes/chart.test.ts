@@ -1,56 +1,64 @@
 /**
- * Checks the Helm chart with Helm and a real Kubernetes API server. There is no kubelet, so local processes
- * emulate the pods. Each process gets the chart's cluster file and the files that the chart's volumes would
- * mount. `UPDATE=1` regenerates the plain manifest.
+ * Checks the Helm chart with Helm and a real Kubernetes API server, but without controllers: pods.full.test.ts
+ * adds those. `UPDATE=1` regenerates the plain manifest.
  */
-import { execFileSync, spawnSync } from "node:child_process";
-import { generateKeyPairSync } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { generateKeyPairSync, X509Certificate } from "node:crypto";
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { endAll, type RunningProcess, run, startFile } from "../cli/process.ts";
-import { freePorts } from "../support/ports.ts";
-import { program, root } from "../support/root.ts";
-import { temporaryDirectory } from "../support/temporary-directory.ts";
-import { find } from "./programs.ts";
+import { coversHost, readNodeFolder } from "../../../src/server/certs/folder.ts";
+import { issue, memberUses } from "../../../src/server/certs/issue.ts";
+import { parseClusterFile } from "../../../src/server/config/cluster-file.ts";
+import { endAll, type RunningProcess, run, startFile } from "../../cli/process.ts";
+import { authority, tenDays } from "../../support/certificates.ts";
+import { freePorts } from "../../support/ports.ts";
+import { root } from "../../support/root.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { until } from "../../support/wait.ts";
+import { find } from "../programs.ts";
+import {
+  ControlPlane,
+  chart,
+  commandsUnder,
+  extractReleasedChart,
+  hasControlPlane,
+  hasReleasedChart,
+} from "./control-plane.ts";
+import { type DataObject, filesOf, type Pod } from "./objects.ts";
 
-const chart = join(root, "docs/deploy/helm");
 const temporary = temporaryDirectory();
-const env = {
-  PATH: `${temporary.path}:${process.env["PATH"]}`,
-  HOME: temporary.path,
-  KUBECONFIG: join(temporary.path, "kubeconfig"),
-};
+const at = (...names: readonly string[]): string => join(temporary.path, ...names);
+let plane: ControlPlane;
 
-function shell(
-  script: string,
-  input = "",
-  cwd = root,
-): { status: number | null; stdout: string; stderr: string } {
-  const { status, stdout, stderr } = spawnSync("bash", ["-ec", script], {
-    cwd,
-    env,
-    input,
-    encoding: "utf8",
-  });
-  return { status, stdout, stderr };
-}
-
-const render = (...settings: readonly string[]): string =>
-  execFileSync("helm", ["template", "holdfast", chart, ...settings.flatMap((one) => ["--set", one])], {
-    env,
-    encoding: "utf8",
-  });
+const render = (settings = ""): Promise<string> =>
+  plane.shell(`helm template holdfast ${chart} --set '${settings}'`);
 
 const objectIn = (manifest: string, kind: string) =>
   parseAllDocuments(manifest)
     .map((document) => document.toJS())
     .find((object) => object?.kind === kind);
 
+/** Writes the files of a pod's certificate volume. */
+function writeCertificates({ volumes }: Pod["spec"], secrets: readonly DataObject[], to: string): void {
+  const volume = volumes.find(({ name }) => name === "tls");
+  for (const [path, text] of (volume && filesOf(volume, secrets)) ?? []) {
+    mkdirSync(dirname(join(to, path)), { recursive: true });
+    writeFileSync(join(to, path), text, { mode: 0o600 });
+  }
+}
+
+/** Creates a chart whose only dependency is the chart that `writeDependency` writes. */
+function writeParent(name: string, writeDependency: (to: string) => void): void {
+  rmSync(at(name), { recursive: true, force: true });
+  writeDependency(at(name, "charts/holdfast"));
+  writeFileSync(at(name, "Chart.yaml"), `apiVersion: v2\nname: ${name}\nversion: 1.0.0\n`);
+}
+
+const copyChart = (to: string): void => cpSync(chart, to, { recursive: true });
+
 beforeAll(() => {
-  const launcher = `#!/bin/sh\nexec '${process.execPath}' '${program}' "$@"\n`;
-  writeFileSync(join(temporary.path, "holdfast"), launcher, { mode: 0o755 });
+  plane = new ControlPlane(temporary.path);
 });
 
 afterAll(async () => {
@@ -59,164 +67,240 @@ afterAll(async () => {
 });
 
 describe.skipIf(find("helm") === undefined)("the Helm chart", () => {
-  it("passes helm lint, and rejects an unknown TLS mode", () => {
-    expect(shell(`helm lint --strict ${chart}`)).toMatchObject({ status: 0 });
-    expect(shell(`helm lint ${chart} --set tls=on`)).toMatchObject({ status: 1 });
+  it("passes helm lint", async () => {
+    expect(await plane.shell(`helm lint --strict ${chart}`)).toContain("0 chart(s) failed");
   });
 
-  it("generates the plain manifest", () => {
+  it.each([
+    "tls=on",
+    "replicaCount=5",
+    "image.tag=1",
+    "backup.keeep=3",
+    "config.listen.http=a:1",
+    "podLabels.app=a",
+  ])("rejects %s", async (setting) => {
+    await expect(render(setting)).rejects.toThrow("values don't meet the specifications");
+  });
+
+  it("generates the plain manifest", async () => {
     const path = join(root, "docs/deploy/containers/kubernetes.yaml");
     const header =
       "# Generated by `helm template holdfast docs/deploy/helm`. See docs/operations/containers.md.\n";
-    const manifest = header + render().replace(/\n+(---\n|$)/g, "\n$1");
+    const manifest = header + (await render()).replace(/\n+(---\n|$)/g, "\n$1");
     if (process.env["UPDATE"] === "1") writeFileSync(path, manifest);
 
     expect(readFileSync(path, "utf8")).toBe(manifest);
   });
 
-  it("allows traffic only from members if allowFrom is empty", () => {
-    expect(objectIn(render("allowFrom=null"), "NetworkPolicy").spec.ingress).toHaveLength(1);
+  it("runs its hook with the Node.js of the release archive", async () => {
+    expect(await render()).toContain("PATH=/opt/holdfast/runtime:$PATH exec node ");
+    expect(readFileSync(join(root, "release.mjs"), "utf8")).toContain('"runtime/node"');
+  });
+
+  it("allows traffic only from members if allowFrom is empty", async () => {
+    expect(objectIn(await render("allowFrom=null"), "NetworkPolicy").spec.ingress).toHaveLength(1);
+  });
+
+  it("admits the pods of backups, but does not select them as members", async () => {
+    const manifest = await render("backup.claimName=backups");
+    const { app } = objectIn(manifest, "CronJob").spec.jobTemplate.spec.template.metadata.labels;
+
+    expect(objectIn(manifest, "NetworkPolicy").spec.ingress.at(-1).from).toEqual([
+      { podSelector: { matchLabels: { app } } },
+    ]);
+    expect(objectIn(manifest, "Service").spec.selector.app).not.toBe(app);
+  });
+
+  it("applies the pod values to members and backups", async () => {
+    const manifest = await render(
+      "backup.claimName=b,imagePullSecrets[0].name=pull,nodeSelector.pool=infra,podSecurityContext.runAsUser=4000",
+    );
+    const spec = {
+      imagePullSecrets: [{ name: "pull" }],
+      nodeSelector: { pool: "infra" },
+      securityContext: { runAsUser: 4000, runAsNonRoot: true },
+    };
+
+    expect(objectIn(manifest, "StatefulSet").spec.template.spec).toMatchObject(spec);
+    expect(objectIn(manifest, "CronJob").spec.jobTemplate.spec.template.spec).toMatchObject(spec);
+  });
+
+  it("adds `config` to the cluster file", async () => {
+    writeFileSync(
+      at("more.yaml"),
+      "config: { node: { logBytes: 268435456 }, security: { hosts: a.example } }",
+    );
+
+    const manifest = await plane.shell(`helm template holdfast ${chart} -f more.yaml`);
+
+    const text = objectIn(manifest, "ConfigMap").data["cluster.yaml"];
+    const { config } = parseClusterFile({ file: "cluster.yaml", text, environment: {}, flags: new Map() });
+    expect(config).toMatchObject({
+      node: { logBytes: 268_435_456 },
+      security: { tls: "/etc/holdfast-tls", hosts: ["holdfast", "a.example"] },
+    });
+  });
+
+  it("has its own names as a dependency", async () => {
+    writeParent("shop", copyChart);
+
+    const manifest = await plane.shell("helm template shop ./shop --set global.a=b");
+
+    expect(objectIn(manifest, "StatefulSet").metadata.name).toBe("shop-holdfast");
+    expect(objectIn(manifest, "NetworkPolicy").spec.podSelector.matchLabels).toEqual({
+      app: "shop-holdfast",
+    });
+  });
+
+  it("requests certificates from cert-manager that a node accepts", async () => {
+    const manifest = await render("certManager.issuerRef.name=ca,domain=locks.svc");
+    const secretOf = (name: string, files: Readonly<Record<string, string>>): DataObject => ({
+      kind: "Secret",
+      metadata: { name },
+      data: Object.fromEntries(Object.entries(files).map(([key, text]) => [key, btoa(text)])),
+    });
+    const secrets = [
+      secretOf("holdfast-keys", { "admin.hash": "0".repeat(64), "sequencer.key": sequencerKey() }),
+    ];
+    for (const { kind, spec } of parseAllDocuments(manifest).map((document) => document.toJS())) {
+      if (kind !== "Certificate") continue;
+      expect(spec.usages).toEqual(expect.arrayContaining(["server auth", "client auth"]));
+      const subject = { name: spec.commonName, uris: spec.uris, hosts: spec.dnsNames, uses: memberUses };
+      const { certificate, key } = issue(authority, subject, tenDays);
+      secrets.push(
+        secretOf(spec.secretName, {
+          "ca.crt": authority.certificate,
+          "tls.crt": certificate,
+          "tls.key": key,
+        }),
+      );
+    }
+
+    writeCertificates(objectIn(manifest, "StatefulSet").spec.template.spec, secrets, at("issued"));
+
+    const self = { clusterName: "kubernetes", id: "holdfast-1" };
+    const { http, adminHash } = readNodeFolder(at("issued", self.id), self, new Date());
+    expect(coversHost(new X509Certificate(http.certificate), "holdfast-1.holdfast.locks.svc")).toBe(true);
+    expect(adminHash).toBe("0".repeat(64));
   });
 });
 
-const hasApiServer = (["helm", "etcd", "kube-apiserver", "kubectl"] as const).every(find);
+function sequencerKey(): string {
+  return generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" }).toString();
+}
 
-describe.skipIf(!hasApiServer)("with a Kubernetes API server", { timeout: 120_000 }, () => {
+describe.skipIf(!hasControlPlane)("with a Kubernetes API server", () => {
   const ids = ["holdfast-0", "holdfast-1", "holdfast-2"];
   const pods = new Map<string, RunningProcess>();
   let ports: readonly number[];
 
   beforeAll(async () => {
-    const [client, peer, api, ...others] = await freePorts(9);
-    ports = others;
-    const at = (name: string): string => join(temporary.path, name);
-    const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
-    writeFileSync(at("accounts.key"), privateKey.export({ type: "sec1", format: "pem" }));
-    writeFileSync(at("tokens.csv"), "secret,test,1,system:masters\n");
-    const etcd = `http://127.0.0.1:${client}`;
-    const start = (name: string, flags: Record<string, string>): RunningProcess =>
-      startFile(
-        name,
-        Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`),
-        { environment: env },
-      );
-    start("etcd", {
-      "data-dir": at("etcd-data"),
-      "listen-client-urls": etcd,
-      "advertise-client-urls": etcd,
-      "listen-peer-urls": `http://127.0.0.1:${peer}`,
-    });
-    start("kube-apiserver", {
-      "etcd-servers": etcd,
-      "bind-address": "127.0.0.1",
-      "advertise-address": "127.0.0.1",
-      "endpoint-reconciler-type": "none",
-      "secure-port": `${api}`,
-      "cert-dir": at("api-certs"),
-      "token-auth-file": at("tokens.csv"),
-      "service-account-issuer": "test",
-      "service-account-key-file": at("accounts.key"),
-      "service-account-signing-key-file": at("accounts.key"),
-    });
-    shell(`
-      kubectl config set-cluster test --server https://127.0.0.1:${api} --insecure-skip-tls-verify
-      kubectl config set-credentials test --token secret
-      kubectl config set-context test --cluster test --user test
-      kubectl config use-context test`);
-    const restrict =
-      "kubectl label --overwrite namespace default pod-security.kubernetes.io/enforce=restricted";
-    await vi.waitFor(() => expect(shell(restrict)).toMatchObject({ status: 0 }), {
-      timeout: 60_000,
-      interval: 500,
-    });
-  }, 90_000);
+    await plane.startApiServer();
+    ports = await freePorts(6);
+  });
 
-  /**
-   * Replaces a pod using the installed release, as a StatefulSet would. Returns the new pod's readiness URL.
-   */
+  /** Replaces a pod with a process on loopback, using the installed release. Returns its readiness URL. */
   async function replacePod(id: string): Promise<string> {
     pods.get(id)?.child.kill("SIGTERM");
     await pods.get(id)?.ended;
-    const get = (what: string) => JSON.parse(shell(`kubectl get ${what} -o json`).stdout);
-    const { containers, volumes } = get("statefulset holdfast").spec.template.spec;
-    const folder = join(temporary.path, id);
-    mkdirSync(folder, { recursive: true });
-    const sources = volumes.find(({ name }: { name: string }) => name === "tls")?.projected.sources ?? [];
-    for (const { secret } of sources) {
-      const { data } = get(`secret ${secret.name}`);
-      for (const { key, path } of secret.items) {
-        mkdirSync(dirname(join(folder, "volume", path)), { recursive: true });
-        writeFileSync(join(folder, "volume", path), Buffer.from(data[key], "base64"), { mode: 0o440 });
-      }
-    }
-    const mount = containers[0].volumeMounts.find(({ name }: { name: string }) => name === "tls");
-    const config: string = get("configmap holdfast").data["cluster.yaml"];
+    const { spec } = (await plane.get<{ spec: { template: Pod } }>("statefulset holdfast")).spec.template;
+    mkdirSync(at(id), { recursive: true });
+    writeCertificates(spec, (await plane.get<{ items: DataObject[] }>("secrets")).items, at(id, "volume"));
+    const { "cluster.yaml": config = "" } = (await plane.get<DataObject>("configmap holdfast")).data;
     writeFileSync(
-      join(folder, "cluster.yaml"),
+      at(id, "cluster.yaml"),
       config
         .replace(/^listen: .*\n/m, "")
         .replace(
           /holdfast-(\d)\.holdfast:74(\d)0/g,
           (_, i, isPeer) => `127.0.0.1:${ports[3 * isPeer + Number(i)]}`,
         )
-        .replace(
-          mount?.mountPath,
-          join(folder, "volume", mount?.subPathExpr.replace("$(HOLDFAST_ID)", id) ?? ""),
-        ),
+        .replace("/etc/holdfast-tls", "volume"),
     );
-    const [file, ...words] = containers[0].command;
+    const [{ command, readinessProbe }] = spec.containers;
+    // These processes share a network, so they must not fall back to the chart's ports.
+    const script = command.at(-1)?.replace(/^.*HOLDFAST_LISTEN.*$/m, "") ?? "";
     const variables = { HOLDFAST_ID: id, HOLDFAST_CONFIG: "cluster.yaml", HOLDFAST_DATA: "data" };
-    pods.set(id, startFile(file, words, { cwd: folder, environment: { ...env, ...variables } }));
-    const { scheme, path } = containers[0].readinessProbe.httpGet;
+    pods.set(
+      id,
+      startFile("sh", ["-c", script], { cwd: at(id), environment: { ...plane.environment, ...variables } }),
+    );
+    const { scheme = "", path } = readinessProbe?.httpGet ?? {};
     return `${scheme.toLowerCase()}://127.0.0.1:${ports[ids.indexOf(id)]}${path}`;
   }
 
   /** Like the kubelet, the probe does not verify certificates. */
   const becomesReady = (url: string): Promise<void> =>
-    vi.waitFor(() => expect(shell(`curl -fsSk ${url}`)).toMatchObject({ status: 0 }), {
-      timeout: 40_000,
-      interval: 250,
+    until(() => plane.shell(`curl -fsSk ${url}`).then(Boolean, () => false));
+
+  it.each([
+    "tls=required",
+    "tls=optional",
+    "tls=disabled,backup.claimName=b",
+    "replicas=5,domain=a.svc,storageClassName=ssd,backup.claimName=b,maintenance=true",
+    "podLabels.a=b,podAnnotations.a=b,extraEnv[0].name=A,tolerations[0].key=a",
+    "extraVolumes[0].name=a,extraVolumes[0].secret.secretName=a,extraVolumeMounts[0].name=a,extraVolumeMounts[0].mountPath=/a",
+  ])("accepts the chart with %s under the restricted Pod Security Standard", async (settings) => {
+    const apply = "kubectl apply --dry-run=server --validate=strict --warnings-as-errors -f -";
+    const manifest = await render(settings);
+
+    expect(await plane.shell(apply, manifest)).toContain("statefulset.apps/holdfast created");
+    await expect(
+      plane.shell(apply, manifest.replaceAll('"runAsNonRoot":true', '"runAsNonRoot":false')),
+    ).rejects.toThrow("PodSecurity");
+  });
+
+  describe.skipIf(!hasReleasedChart)("a release of chart 0.3.0", () => {
+    const uidOf = async (name: string): Promise<string> =>
+      (await plane.get<Pod>(`statefulset ${name}`)).metadata.uid;
+
+    it("upgrades in place, and --reuse-values gives the defaults of the new values", async () => {
+      extractReleasedChart(at("released"));
+      await plane.shell("helm install old ./released");
+      const uid = await uidOf("old");
+      const upgrade = (flags: string): Promise<string> =>
+        plane.shell(`helm upgrade old ${chart} --set backup.claimName=b ${flags} >&2; helm get manifest old`);
+
+      const reused = await upgrade("--reuse-values");
+
+      expect(reused).toContain("preStop");
+      expect(await upgrade("--reset-values")).toBe(reused);
+      expect(await uidOf("old")).toBe(uid);
     });
 
-  it.each(["tls=required", "tls=optional", "tls=disabled", "replicas=5,domain=a.svc,storageClassName=ssd"])(
-    "accepts the chart with %s under the restricted Pod Security Standard",
-    (settings) => {
-      const apply = "kubectl apply --dry-run=server --validate=strict --warnings-as-errors -f -";
-      const manifest = render(settings);
+    it("keeps its parent's name as a dependency", async () => {
+      writeParent("shop", extractReleasedChart);
+      await plane.shell("helm install shop ./shop");
+      const uid = await uidOf("shop");
+      writeParent("shop", copyChart);
 
-      expect(shell(apply, manifest)).toMatchObject({ status: 0, stderr: "" });
-      expect(shell(apply, manifest.replace("runAsNonRoot: true", "runAsNonRoot: false")).stderr).toMatch(
-        /PodSecurity/,
-      );
-    },
-  );
+      const manifest = await plane.shell("helm upgrade shop ./shop >&2; helm get manifest shop");
+
+      expect(manifest).toContain("preStop");
+      expect(await uidOf("shop")).toBe(uid);
+    });
+  });
 
   it("secures a running cluster one pod at a time, using the commands from the manual", async () => {
-    const page = readFileSync(join(root, "docs/operations/containers.md"), "utf8");
-    const [, createSecrets = ""] = /```sh\n(kubectl get configmap[^]*?)```/.exec(page) ?? [];
-    expect(shell(`helm install holdfast ${chart} --set tls=disabled`)).toMatchObject({ status: 0 });
+    await plane.shell(`helm install holdfast ${chart} --set tls=disabled`);
     await Promise.all((await Promise.all(ids.map(replacePod))).map(becomesReady));
     const plain = { environment: { HOLDFAST_ENDPOINTS: `http://127.0.0.1:${ports[0]}` } };
     expect(await run(["acquire", "kept", "--as", "test", "--ttl", "10m"], plain)).toMatchObject({ code: 0 });
 
     // The emulated pods listen on loopback, so their certificates must cover that address too.
-    const created = shell(`export HOLDFAST_SECURITY_HOSTS=127.0.0.1\n${createSecrets}`, "", temporary.path);
-    expect(created).toMatchObject({ status: 0 });
+    await plane.shell(`export HOLDFAST_SECURITY_HOSTS=127.0.0.1\n${commandsUnder("Kubernetes")[1]}`);
     for (const mode of ["optional", "required"]) {
-      expect(shell(`helm upgrade holdfast ${chart} --set tls=${mode}`)).toMatchObject({ status: 0 });
+      await plane.shell(`helm upgrade holdfast ${chart} --set tls=${mode}`);
       for (const id of ids) await becomesReady(await replacePod(id));
     }
 
     const environment = {
       HOLDFAST_ENDPOINTS: `https://127.0.0.1:${ports[0]}`,
-      HOLDFAST_CA: join(temporary.path, "tls/ca.crt"),
+      HOLDFAST_CA: at("tls/ca.crt"),
     };
     const show = ["show", "kept", "-o", "json"];
-    const shown = await run([...show, "--token-file", join(temporary.path, "tls/admin.token")], {
-      environment,
-    });
+    const shown = await run([...show, "--token-file", at("tls/admin.token")], { environment });
     expect(JSON.parse(shown.stdout)).toMatchObject({ state: "held" });
     expect(await run(show, { environment })).toMatchObject({ code: 77 });
-    for (const id of ids) expect(readdirSync(join(temporary.path, id, "volume", id))).toEqual([id]);
   });
 });

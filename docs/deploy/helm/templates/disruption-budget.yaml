@@ -1,6 +1,6 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata: { name: {{ .Release.Name }} }
+{{ include "holdfast.metadata" . }}
 spec:
   maxUnavailable: 1
-  selector: { matchLabels: { app: {{ .Release.Name }} } }
+  selector: { matchLabels: { app: {{ include "holdfast.name" . }} } }

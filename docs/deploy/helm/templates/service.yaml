@@ -1,9 +1,9 @@
 apiVersion: v1
 kind: Service
-metadata: { name: {{ .Release.Name }} }
+{{ include "holdfast.metadata" . }}
 spec:
   clusterIP: None
-  selector: { app: {{ .Release.Name }} }
+  selector: { app: {{ include "holdfast.name" . }} }
   # Members must find each other before any of them is ready.
   publishNotReadyAddresses: true
   ports:

@@ -1,82 +1,126 @@
-{{- $name := .Release.Name }}
-{{- $service := trimSuffix "." (printf "%s.%s" $name .Values.domain) }}
+{{- $name := include "holdfast.name" . }}
 {{- $hasTls := ne .Values.tls "disabled" }}
 {{- $scheme := ternary "HTTPS" "HTTP" $hasTls }}
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: { name: {{ $name }} }
+{{ include "holdfast.metadata" . }}
 spec:
   serviceName: {{ $name }}
   replicas: {{ .Values.replicas }}
   selector: { matchLabels: { app: {{ $name }} } }
   # Readiness needs a quorum, so the pods must start together. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
+  minReadySeconds: {{ hasKey .Values "minReadySeconds" | ternary .Values.minReadySeconds 30 | int }}
   template:
     metadata:
-      labels: { app: {{ $name }} }
-      # Restarts the pods when the cluster file changes.
-      annotations: { checksum/config: {{ include (print .Template.BasePath "/config.yaml") . | sha256sum | quote }} }
+      labels:
+        app: {{ $name }}
+        {{- merge (include "holdfast.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
+      annotations:
+        # Restarts the pods when the cluster file changes.
+        checksum/config: {{ include (print .Template.BasePath "/config.yaml") . | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      automountServiceAccountToken: false
-      # Service links would define HOLDFAST_* variables.
-      enableServiceLinks: false
-      securityContext:
-        { runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000, runAsNonRoot: true, seccompProfile: { type: RuntimeDefault } }
-      # Never two members on one machine, and in different zones if possible.
+      {{- include "holdfast.pod" . | nindent 6 }}
+      {{- with .Values.affinity }}
+      affinity: {{ toJson . }}
+      {{- else }}
+      # Never two members on one machine.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector: { matchLabels: { app: {{ $name }} } }
+      {{- end }}
+      {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints: {{ toJson . }}
+      {{- else }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
           labelSelector: { matchLabels: { app: {{ $name }} } }
+      {{- end }}
+      terminationGracePeriodSeconds: {{ if .Values.maintenance }}1{{ else }}{{ .Values.terminationGracePeriodSeconds | default 86400 | int }}{{ end }}
       containers:
         - name: holdfast
-          image: {{ .Values.image | quote }}
-          imagePullPolicy: {{ .Values.imagePullPolicy }}
-          command: [sh, -c, "holdfast init --if-needed && exec holdfast server -o json"]
-          securityContext:
-            { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
+          {{- include "holdfast.container" . | nindent 10 }}
+          {{- if .Values.maintenance }}
+          command: [sleep, infinity]
+          {{- else }}
+          command:
+            - sh
+            - -c
+            - |
+              # A kernel without IPv6 cannot bind [::].
+              [ -e /proc/net/if_inet6 ] || export HOLDFAST_LISTEN_HTTP=0.0.0.0:7400 HOLDFAST_LISTEN_PEER=0.0.0.0:7410
+              holdfast init --if-needed && exec holdfast server -o json
+          lifecycle:
+            # Keeps the node running while the quorum needs it.
+            preStop:
+              exec:
+                command: [sh, -c, 'PATH=/opt/holdfast/runtime:$PATH exec node /etc/holdfast/pre-stop.mjs "$HOLDFAST_ID.{{ $name }}"']
+          readinessProbe: { httpGet: { path: /readyz, port: http, scheme: {{ $scheme }} }, periodSeconds: 2 }
+          livenessProbe:
+            httpGet: { path: /livez, port: http, scheme: {{ $scheme }} }
+            initialDelaySeconds: 30
+            # A hung node must not get the pod's long grace period.
+            terminationGracePeriodSeconds: 30
+          {{- end }}
           resources: {{ toJson .Values.resources }}
           env:
             - { name: HOLDFAST_ID, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             # For commands run with kubectl exec.
-            - { name: HOLDFAST_ENDPOINTS, value: "{{ lower $scheme }}://$(HOLDFAST_ID).{{ $service }}:7400" }
+            - { name: HOLDFAST_ENDPOINTS, value: "{{ lower $scheme }}://$(HOLDFAST_ID).{{ include "holdfast.service" . }}:7400" }
             {{- if $hasTls }}
             - { name: HOLDFAST_CA, value: "/etc/holdfast-tls/$(HOLDFAST_ID)/ca.crt" }
             {{- end }}
+            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - { name: http, containerPort: 7400 }
             - { name: peer, containerPort: 7410 }
-          readinessProbe: { httpGet: { path: /readyz, port: http, scheme: {{ $scheme }} }, periodSeconds: 2 }
-          livenessProbe: { httpGet: { path: /livez, port: http, scheme: {{ $scheme }} }, initialDelaySeconds: 30 }
           volumeMounts:
             - { name: config, mountPath: /etc/holdfast }
             - { name: data, mountPath: /var/lib/holdfast }
+            # For `holdfast doctor` and `holdfast recover`, which work on copies.
+            - { name: tmp, mountPath: /tmp }
             {{- if $hasTls }}
-            # Mounts only this pod's part of the volume.
-            - { name: tls, mountPath: /etc/holdfast-tls, subPathExpr: $(HOLDFAST_ID), readOnly: true }
+            # The whole volume, because the kubelet does not update a part that is mounted by itself.
+            - { name: tls, mountPath: /etc/holdfast-tls, readOnly: true }
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - { name: config, configMap: { name: {{ $name }} } }
+        - { name: tmp, emptyDir: {} }
         {{- if $hasTls }}
         - name: tls
           projected:
             defaultMode: 288 # 0440
             sources:
-              {{- range until (int .Values.replicas) }}
-              {{- $id := printf "%s-%d" $name . }}
+              {{- range $id := splitList " " (include "holdfast.ids" .) }}
+              {{- if (($.Values.certManager).issuerRef).name }}
+              - secret:
+                  name: {{ $id }}-tls
+                  items:
+                    - { key: ca.crt, path: {{ $id }}/ca.crt }
+                    - { key: tls.crt, path: {{ $id }}/node.crt }
+                    - { key: tls.key, path: {{ $id }}/node.key }
+              - secret:
+                  name: {{ $name }}-keys
+                  items:
+                    - { key: admin.hash, path: {{ $id }}/admin.hash }
+                    - { key: sequencer.key, path: {{ $id }}/sequencer.key }
+              {{- else }}
               - secret:
                   name: {{ $id }}
                   items:
                     {{- range list "ca.crt" "node.crt" "node.key" "admin.hash" "sequencer.key" }}
-                    - { key: {{ . }}, path: {{ $id }}/{{ $id }}/{{ . }} }
+                    - { key: {{ . }}, path: {{ $id }}/{{ . }} }
                     {{- end }}
               {{- end }}
+              {{- end }}
         {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:

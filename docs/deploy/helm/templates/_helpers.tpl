@@ -1,0 +1,70 @@
+{{- /*
+`helm upgrade --reuse-values` does not read the new values.yaml, so the templates must work with the values of release 0.3.0
+alone. That is why they repeat the defaults of later keys.
+*/}}
+
+{{- /*
+The name of the objects, and the value of the selector `app`. Member IDs, volumes and the immutable selector derive from it, so a
+dependency that release 0.3.0 installed under its parent's name keeps that name.
+*/}}
+{{- define "holdfast.name" }}
+{{- if .Values.fullnameOverride }}
+{{- .Values.fullnameOverride }}
+{{- else if or (not (contains "/charts/" .Template.BasePath)) (include "holdfast.hasParentName" .) }}
+{{- .Release.Name }}
+{{- else }}
+{{- printf "%s-%s" .Release.Name .Chart.Name | lower }}
+{{- end }}
+{{- end }}
+
+{{- define "holdfast.hasParentName" }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- range dig "spec" "template" "spec" "containers" list $installed }}
+{{- if eq .name "holdfast" }}true{{ end }}
+{{- end }}
+{{- end }}
+
+{{- /* The name of the Service for clients. */}}
+{{- define "holdfast.service" }}
+{{- trimSuffix "." (printf "%s.%s" (include "holdfast.name" .) (.Values.domain | default "")) }}
+{{- end }}
+
+{{- /* The member IDs, separated by spaces. */}}
+{{- define "holdfast.ids" }}
+{{- $name := include "holdfast.name" . }}
+{{- range until (int .Values.replicas) }}{{ if . }} {{ end }}{{ $name }}-{{ . }}{{ end }}
+{{- end }}
+
+{{- define "holdfast.labels" -}}
+app.kubernetes.io/name: holdfast
+app.kubernetes.io/instance: {{ quote .Release.Name }}
+{{- end }}
+
+{{- define "holdfast.metadata" -}}
+metadata:
+  name: {{ include "holdfast.name" . }}
+  labels:
+    {{- include "holdfast.labels" . | nindent 4 }}
+{{- end }}
+
+{{- /* The fields that all pods share. */}}
+{{- define "holdfast.pod" -}}
+{{- $context := dict "runAsUser" 1000 "runAsGroup" 1000 "fsGroup" 1000 "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") -}}
+automountServiceAccountToken: false
+# Service links would define HOLDFAST_* variables.
+enableServiceLinks: false
+securityContext: {{ .Values.podSecurityContext | default $context | toJson }}
+{{- range $key, $value := pick .Values "imagePullSecrets" "serviceAccountName" "priorityClassName" "nodeSelector" "tolerations" }}
+{{- if $value }}
+{{ $key }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* The fields that all containers share. */}}
+{{- define "holdfast.container" -}}
+{{- $context := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
+image: {{ .Values.image | quote }}
+imagePullPolicy: {{ .Values.imagePullPolicy }}
+securityContext: {{ .Values.securityContext | default $context | toJson }}
+{{- end }}

@@ -1,0 +1,19 @@
+{{- if and .Values.maintenance (.Values.backup).claimName }}
+# Lets `kubectl exec` read the backups during a restore.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: {{ include "holdfast.name" . }}-backup-reader
+  labels:
+    {{- include "holdfast.labels" . | nindent 4 }}
+spec:
+  {{- include "holdfast.pod" . | nindent 2 }}
+  terminationGracePeriodSeconds: 1
+  containers:
+    - name: reader
+      {{- include "holdfast.container" . | nindent 6 }}
+      command: [sleep, infinity]
+      volumeMounts: [{ name: backups, mountPath: /backups, readOnly: true }]
+  volumes:
+    - { name: backups, persistentVolumeClaim: { claimName: {{ quote .Values.backup.claimName }} } }
+{{- end }}

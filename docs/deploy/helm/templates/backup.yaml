@@ -1,0 +1,58 @@
+{{- if (.Values.backup).claimName }}
+{{- $name := include "holdfast.name" . }}
+{{- $service := include "holdfast.service" . }}
+{{- $hasTls := ne .Values.tls "disabled" }}
+{{- $endpoints := list }}
+{{- range splitList " " (include "holdfast.ids" .) }}
+{{- $endpoints = append $endpoints (printf "%s://%s.%s:7400" (ternary "https" "http" $hasTls) . $service) }}
+{{- end }}
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ $name }}-backup
+  labels:
+    {{- include "holdfast.labels" . | nindent 4 }}
+spec:
+  schedule: {{ .Values.backup.schedule | default "17 3 * * *" | quote }}
+  suspend: {{ .Values.maintenance | default false }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      # A stuck job would block all later ones.
+      activeDeadlineSeconds: 1800
+      template:
+        metadata:
+          labels:
+            app: {{ $name }}-backup
+            {{- include "holdfast.labels" . | nindent 12 }}
+        spec:
+          {{- include "holdfast.pod" . | nindent 10 }}
+          restartPolicy: Never
+          containers:
+            - name: backup
+              {{- include "holdfast.container" . | nindent 14 }}
+              command: [holdfast, cluster, backup, /backups, --keep, "{{ .Values.backup.keep | default 14 }}", --timeout, 2m]
+              env:
+                - { name: HOLDFAST_ENDPOINTS, value: {{ join "," $endpoints | quote }} }
+                {{- if $hasTls }}
+                - { name: HOLDFAST_CA, value: /etc/holdfast-client/ca.crt }
+                - { name: HOLDFAST_TOKEN_FILE, value: /etc/holdfast-client/token }
+                {{- end }}
+              volumeMounts:
+                - { name: backups, mountPath: /backups }
+                {{- if $hasTls }}
+                - { name: client, mountPath: /etc/holdfast-client, readOnly: true }
+                {{- end }}
+          volumes:
+            - { name: backups, persistentVolumeClaim: { claimName: {{ quote .Values.backup.claimName }} } }
+            {{- if $hasTls }}
+            - name: client
+              projected:
+                defaultMode: 288 # 0440
+                sources:
+                  - secret: { name: {{ $name }}-backup, items: [{ key: token, path: token }] }
+                  - secret:
+                      name: {{ $name }}-0{{ if ((.Values.certManager).issuerRef).name }}-tls{{ end }}
+                      items: [{ key: ca.crt, path: ca.crt }]
+            {{- end }}
+{{- end }}
