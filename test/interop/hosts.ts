@@ -69,14 +69,18 @@ export class Host {
     return host;
   }
 
+  /** The flags that make `nsenter` run a program on this host. */
+  get namespaceFlags(): readonly string[] {
+    const own = `/proc/${this.#process.pid}/ns`;
+    return [`--mount=${own}/mnt`, `--net=${own}/net`, `--pid=${own}/pid_for_children`];
+  }
+
   /** Runs a script as root and returns its stdout. Variables carry over to the next call, as in one shell. */
   async run(script: string): Promise<string> {
-    const own = `/proc/${this.#process.pid}/ns`;
-    const enter = [`--mount=${own}/mnt`, `--net=${own}/net`, `--pid=${own}/pid_for_children`];
     const variables = join(this.#folder, "variables");
     const session = `cd; . ${variables}; set -a\n${script}\nexport -p > ${variables}`;
     const env = { HOME: this.home, PATH: `${join(this.#folder, "bin")}:/usr/sbin:/usr/bin:/sbin:/bin` };
-    const words = [...enter, "bash", "-ec", session];
+    const words = [...this.namespaceFlags, "bash", "-ec", session];
     try {
       return (await promisify(execFile)("nsenter", words, { env, timeout: 150_000 })).stdout;
     } catch (error) {

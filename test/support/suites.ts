@@ -10,6 +10,7 @@ interface Suite {
 const slow = ["test/e2e/**/*.test.ts", "test/**/*.slow.test.ts"];
 const alone = ["test/**/*.alone.test.ts"];
 const clients = ["test/interop/**/*.test.ts"];
+const full = ["test/interop/**/*.full.test.ts"];
 const conformance = ["test/conformance/**/*.test.ts"];
 const elsewhere = [...clients, ...conformance, "test/.artifacts/**"];
 
@@ -21,7 +22,9 @@ export const suites = {
   /** The end of `npm run test:slow`: tests that need all CPUs to themselves. */
   alone: { include: alone, exclude: elsewhere },
   /** `npm run clients`. */
-  clients: { include: clients, exclude: [] },
+  clients: { include: clients, exclude: full },
+  /** `npm run test:full`, which only `.ci/run --full` runs. */
+  full: { include: full, exclude: [] },
   /** `npm run conformance`. */
   conformance: { include: conformance, exclude: [] },
 } satisfies Readonly<Record<string, Suite>>;
