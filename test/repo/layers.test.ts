@@ -268,7 +268,7 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   "server/snapshots/backup-file.ts": {
     pure: [],
-    imports: ["core/locks/machine.ts", "server/node/snapshot-reader.ts"],
+    imports: ["core/locks/machine.ts", "server/node/snapshot-reader.ts", "server/storage/files.ts"],
     packages: ["node:"],
   },
   "cli/doctor": {

@@ -47,6 +47,8 @@ export class StateFolder {
   }
 
   async #sync(): Promise<void> {
+    // Windows cannot sync a directory.
+    if (process.platform === "win32") return;
     const folder = await open(this.#path);
     await folder.sync().finally(() => folder.close());
   }
