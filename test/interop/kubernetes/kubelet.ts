@@ -91,7 +91,10 @@ export class Kubelet {
 
   async #bind(name: string): Promise<void> {
     const binding = { apiVersion: "v1", kind: "Binding", metadata: { name }, target: { name: "local" } };
-    await this.#plane.shell("kubectl create -f -", JSON.stringify(binding));
+    await this.#plane.shell("kubectl create -f -", JSON.stringify(binding)).catch((error: Error) => {
+      // The pod may have been deleted since it was listed.
+      if (!/NotFound|being deleted/.test(error.message)) throw error;
+    });
   }
 
   async #report(local: LocalPod): Promise<void> {

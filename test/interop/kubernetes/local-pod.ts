@@ -2,6 +2,7 @@
  * Runs a pod's container as a process on a simulated host, with the pod's own command, environment, volumes,
  * readiness probe and preStop hook. It ignores the security context, resources and liveness probe.
  */
+import { randomUUID } from "node:crypto";
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type RunningProcess, startFile } from "../../cli/process.ts";
@@ -27,6 +28,8 @@ export class LocalPod {
   readonly #host: Host;
   readonly #container: Container;
   readonly #folder: string;
+  /** On the host. Each start has its own, so that a signal never goes to an earlier process's ID. */
+  #pidFile = "";
 
   constructor(pod: Pod, host: Host, plane: ControlPlane) {
     this.pod = pod;
@@ -59,12 +62,14 @@ export class LocalPod {
   }
 
   start(): void {
-    const recordPid = ["sh", "-c", 'echo $$ > /etc/container.pid; exec "$@"', "sh"];
+    this.#pidFile = `/etc/${randomUUID()}.pid`;
+    const recordPid = ["sh", "-c", `echo $$ > ${this.#pidFile}; exec "$@"`, "sh"];
     this.process = this.#exec([...recordPid, ...this.#container.command]);
   }
 
   async signal(name: "TERM" | "KILL"): Promise<void> {
-    if (this.isRunning) await this.#exec(["sh", "-c", `kill -${name} $(cat /etc/container.pid)`]).ended;
+    const script = `until [ -s ${this.#pidFile} ]; do sleep 0.1; done; kill -${name} $(cat ${this.#pidFile})`;
+    if (this.isRunning) await this.#exec(["sh", "-c", script]).ended;
   }
 
   async isReady(): Promise<boolean> {
@@ -113,11 +118,11 @@ export class LocalPod {
     for (const { name, mountPath, subPathExpr = "" } of this.#container.volumeMounts) {
       const source = join(this.#pathOf(name), expand(subPathExpr));
       if (/^\/(etc|var\/lib)\//.test(mountPath)) mounts.push(`mount --mkdir --bind ${source} ${mountPath}`);
-      else
-        rewrites.push(
-          `set -- "\${@// ${mountPath.replaceAll("/", "\\/")}/ ${source}}"`,
-          `set -- "\${@/#${mountPath.replaceAll("/", "\\/")}/${source}}"`,
-        );
+      else {
+        const pattern = mountPath.replaceAll("/", "\\/");
+        // At the start of an argument, and after a space inside one.
+        rewrites.push(`set -- "\${@/#${pattern}/${source}}"`, `set -- "\${@// ${pattern}/ ${source}}"`);
+      }
     }
     const enter = ["nsenter", ...this.#host.namespaceFlags, "unshare", "--mount"];
     const assignments = Object.entries(variables).map(([name, value]) => `${name}=${value}`);

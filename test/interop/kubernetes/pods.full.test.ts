@@ -19,7 +19,7 @@ import {
   hasReleasedChart,
 } from "./control-plane.ts";
 import { Kubelet, members } from "./kubelet.ts";
-import type { Pod } from "./objects.ts";
+import type { DataObject, Pod } from "./objects.ts";
 
 describe.skipIf(!hasControlPlane || !canCreateHosts || !hasReleasedChart)("a release of chart 0.3.0", () => {
   const temporary = temporaryDirectory();
@@ -148,6 +148,13 @@ describe.skipIf(!hasControlPlane || !canCreateHosts || !hasReleasedChart)("a rel
       await until(async () => (await client(served)).includes(serialNumber));
     }
     expect(processes()).toEqual(before);
+  });
+
+  it("creates the secret that accompanies cert-manager's", async () => {
+    await plane.shell(commandsUnder("cert-manager").join(""));
+
+    const { data } = await plane.get<DataObject>("secret holdfast-keys");
+    expect(Object.keys(data)).toEqual(["admin.hash", "sequencer.key"]);
   });
 
   it("restores the backup that the CronJob took", async () => {
