@@ -119,7 +119,7 @@ export function headlinesOf(result: BenchResult): string | undefined {
     ?.failovers?.find(({ fault }) => fault === "stop");
   const etcdMs = etcd && median(etcd.repetitions.map(({ nobodyMs: outageMs }) => outageMs));
   return [
-    `Version ${result.version} (commit \`${result.commit?.slice(0, 8)}\`):`,
+    `Version ${result.version}:`,
     "",
     `- **Throughput:** about ${rounded} acquire-release cycles per second with 64 clients: ${others.join(" and ")}.`,
     `- **Failover:** a median of ${figure(killedMs)} ms if the leader's process is killed, and ${figure(stoppedMs)} ms if it stops responding${etcdMs === undefined ? "" : ` (etcd: ${figure(etcdMs)} ms)`}.`,
