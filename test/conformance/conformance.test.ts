@@ -1,7 +1,7 @@
 /** Runs every scenario with every client, and checks that the scenarios catch the seeded client bugs. */
+import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Cluster } from "../support/cluster.ts";
-import { readManual } from "../support/manual.ts";
 import { type Client, clients } from "./clients.ts";
 import { Driver, type DriverCommand } from "./driver.ts";
 import { documentedFeatures, type Feature } from "./features.ts";
@@ -47,7 +47,7 @@ beforeAll(async () => {
 afterAll(() => shared.destroy());
 
 it.runIf(isFullRun && documented.every(({ features }) => features !== undefined))(
-  "the manual's table of features matches what the drivers declare",
+  "the README's table of features matches what the drivers declare",
   () => {
     const rows = Object.entries(documentedFeatures).map(([feature, text]) => [
       text,
@@ -58,7 +58,7 @@ it.runIf(isFullRun && documented.every(({ features }) => features !== undefined)
     );
     table.splice(1, 0, `|${"---|".repeat(documented.length + 1)}`);
 
-    expect(readManual("reference/other-languages.md")).toContain(table.join("\n"));
+    expect(readFileSync(new URL("README.md", import.meta.url), "utf8")).toContain(table.join("\n"));
   },
 );
 

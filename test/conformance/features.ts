@@ -1,6 +1,6 @@
 /** The optional capabilities that a driver can declare. Every client must offer exclusive locks. */
 
-/** Features that users choose a client by. The manual's table has a row for each. */
+/** Features that users choose a client by. The README's table has a row for each. */
 export const documentedFeatures = {
   shared: "Shared locks",
   permits: "Semaphores",

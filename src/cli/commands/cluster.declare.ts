@@ -224,7 +224,7 @@ export const clusterCommands: CommandTable = {
       "--despite-clock": "restore even if the backup's timestamp is in the future",
     },
     examples: {
-      "holdfast cluster restore monday.backup --config cluster.yaml --id n1 --data /var/lib/holdfast":
+      "holdfast cluster restore monday.backup --config cluster.yaml --id n1 --data /var/lib/holdfast/n1":
         "restore the data directory of n1",
     },
     load: async () => (await import("./backup.ts")).restore,

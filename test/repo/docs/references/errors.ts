@@ -96,7 +96,7 @@ export function errorsPage(): string {
     table(["Status", "Code", "Retryable", "Cause", "Remedy"], rows),
     `Reserved for later versions: ${reservedErrorCodes.map(code).join(", ")}.`,
     "## Reasons",
-    "The values of the `reason` field.",
+    "The values of the `reason` field. Each is a fixed identifier, even if it reads like a phrase.",
     ...Object.entries(reasons).flatMap(([subject, described]) => [
       `### ${subject}`,
       table(
