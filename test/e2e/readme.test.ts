@@ -124,9 +124,8 @@ it.each([
   async ({ page, commands, prints }) => {
     const text = readFileSync(new URL(`../../${page}`, import.meta.url), "utf8");
     const blocks = [...text.matchAll(/```sh\n([\s\S]*?)```/g)].flatMap(([, block = ""]) => block.split("\n"));
-    const lines = blocks
-      .map((line) => line.replace(/^node bin\/holdfast\.js /, "holdfast "))
-      .filter((line) => line.startsWith("holdfast "));
+    // The test's cluster stands in for `holdfast dev`, which would never exit.
+    const lines = blocks.filter((line) => line.startsWith("holdfast ") && line !== "holdfast dev");
     const script = [
       `holdfast() { "${process.execPath}" "${program}" "$@"; }`,
       // Quote `#` to simulate interactive zsh, which does not recognize comments.
