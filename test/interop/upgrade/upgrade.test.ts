@@ -139,7 +139,7 @@ async function reachVersion(cluster: Cluster, version: number): Promise<void> {
 function expectLongLivedClaims(snapshotPath: string, hasNotes: boolean): void {
   const used = new Set<string>();
   for (const record of imageOf(readSnapshot(snapshotPath))) addUsedFeatures(record, "", used);
-  const wanted = ["(claim).slots[][]:number", "(claim).turn:number", "(claim).revocation"];
+  const wanted = ["(claim).slots[][]:number", "(claim).queueOrder:number", "(claim).revocation"];
   if (hasNotes) wanted.push("(claim).terms.latestNumber:number", "(note)");
   expect(wanted.filter((feature) => !used.has(feature))).toEqual([]);
 }

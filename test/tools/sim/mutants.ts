@@ -1455,7 +1455,7 @@ export const mutants: readonly Mutant[] = [
     name: "granting stops after a grant that serves other waiters of its named holder",
     file: "src/core/locks/grants.ts",
     changes: [["const isDone = !isAnyDue && !isAnyServed;", "const isDone = !isAnyDue;"]],
-    killedBy: ["I6-handed-on"],
+    killedBy: ["I6-handed-on", "lock-invariants"],
     plan: withNamedHolders,
   },
   {
