@@ -166,7 +166,8 @@ export async function startServer(options: ServerOptions): Promise<Server> {
 function certificatesOf({ config, id, log }: ServerOptions, host: string): CertificateReloader | undefined {
   const { clusterName, security } = config;
   if (security.tls === undefined) return undefined;
-  return new CertificateReloader({ folder: join(security.tls, id), self: { clusterName, id }, host, log });
+  const self = { clusterName, id, memberIdentity: security.memberIdentity };
+  return new CertificateReloader({ folder: join(security.tls, id), self, host, log });
 }
 
 class RunningServer implements Server {
@@ -264,7 +265,7 @@ class RunningServer implements Server {
     const { tls } = this.#security;
     this.#security = { ...config.security, tls };
     this.#addresses.reload(config);
-    this.#certificates?.reload();
+    this.#certificates?.reload(config.security);
     this.#options.log("info", "reloaded", {
       text: "reloaded the certificates and the cluster file's security settings",
     });

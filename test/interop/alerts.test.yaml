@@ -47,3 +47,19 @@ tests:
               summary: "n2: the node is running but unhealthy: disk-stalled."
               runbook: docs/operations/troubleshooting.md#unhealthy-member
       - { alertname: HoldfastMemberUnhealthy, eval_time: 20m, exp_alerts: [] }
+  - name: a one-day certificate is not renewed
+    interval: 5m
+    input_series:
+      - series: holdfast_tls_start_timestamp_seconds{instance="n1", certificate="member"}
+        values: 0x288
+      - series: holdfast_tls_expiry_timestamp_seconds{instance="n1", certificate="member"}
+        values: 86400x288
+    alert_rule_test:
+      - { alertname: HoldfastCertificateEnds, eval_time: 19h, exp_alerts: [] }
+      - alertname: HoldfastCertificateEnds
+        eval_time: 21h
+        exp_alerts:
+          - exp_labels: { instance: n1, certificate: member, severity: warning }
+            exp_annotations:
+              summary: "n1: its member certificate expires in 3h 0m 0s."
+              runbook: docs/operations/security.md#renew-certificates

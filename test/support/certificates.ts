@@ -31,10 +31,18 @@ export function filesOf(
   { certificate, key }: IssuedCertificate,
   ca = authority.certificate,
 ): NodeCertificates {
-  const pair = { certificate, key, expiresAt: tenDays.to };
+  const pair = {
+    certificate,
+    key,
+    file: "node.crt",
+    startsAt: tenDays.from,
+    expiresAt: tenDays.to,
+    externalIssuer: undefined,
+  };
   return {
     ca,
-    caExpiresAt: pair.expiresAt,
+    authority: pair,
+    memberIdentity: undefined,
     member: pair,
     http: pair,
     adminHash: undefined,

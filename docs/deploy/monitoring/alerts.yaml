@@ -15,7 +15,10 @@ groups:
           summary: "{{ $labels.job }}: no leader. Locks cannot be granted or renewed."
           runbook: docs/operations/troubleshooting.md#no-leader
       - alert: HoldfastCertificateEnds
-        expr: holdfast_tls_expiry_timestamp_seconds - time() < 21 * 86400
+        expr: >-
+          holdfast_tls_expiry_timestamp_seconds - time() < 21 * 86400
+          unless holdfast_tls_expiry_timestamp_seconds - time()
+          > (holdfast_tls_expiry_timestamp_seconds - holdfast_tls_start_timestamp_seconds) / 6
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: its {{ $labels.certificate }} certificate expires in {{ $value | humanizeDuration }}."

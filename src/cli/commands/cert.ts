@@ -1,12 +1,13 @@
 /** `holdfast cert`: creates a cluster's TLS certificates and renews those that are due for renewal. */
 import { dirname, join, resolve } from "node:path";
 import { formatAddress } from "../../base/host-port.ts";
-import { type CertificateRenewal, type Rotation, renewCertificates } from "../../server/certs/authority.ts";
+import { prepareForExternalCa, type Rotation, renewCertificates } from "../../server/certs/authority.ts";
 import type { MemberNames } from "../../server/certs/issue.ts";
+import { expectedName } from "../../server/certs/member-name.ts";
 import { loadClusterFile } from "../../server/config/cluster-file.ts";
 import type { ClusterConfig, MemberConfig } from "../../server/config/types.ts";
 import type { Invocation } from "../declare.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
+import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import type { ConfigOptions } from "../options.ts";
 import { columns } from "../output.ts";
 
@@ -16,17 +17,23 @@ export interface CertOptions extends ConfigOptions {
   readonly renew?: boolean;
   readonly newAdmin?: boolean;
   readonly rotate?: boolean;
+  readonly external?: boolean;
 }
 
-export async function cert({ options, output }: Invocation<CertOptions>): Promise<void> {
+export async function cert(invocation: Invocation<CertOptions>): Promise<void> {
+  const { options, output } = invocation;
   const { config, warnings } = loadClusterFile(options.config, {
     environment: process.env,
     flags: options.set ?? new Map(),
   });
   for (const warning of warnings) output.note("warning", `warning: ${warning}`);
   const folder = resolve(options.to ?? config.security.tls ?? join(dirname(options.config), "tls"));
+  if (options.external === true) return certExternal(invocation, config, folder);
   const members = config.members.map((member) => namesOf(config, member));
-  const { isNew, isNewAdmin, rotation, issued, kept } = renew(folder, members, options);
+  const { renew: isForced = false, newAdmin = false, rotate: isRotating = false } = options;
+  const { isNew, isNewAdmin, rotation, issued, kept } = inFolder(folder, () =>
+    renewCertificates(folder, members, { now: new Date(), isForced, isNewAdmin: newAdmin, isRotating }),
+  );
   const rows = [
     ...issued.map((one) => ({ ...one, state: "new" })),
     ...kept.map((one) => ({ ...one, why: "", state: "kept" })),
@@ -71,13 +78,40 @@ export async function cert({ options, output }: Invocation<CertOptions>): Promis
   );
 }
 
-function renew(
+function certExternal(
+  { options, output }: Invocation<CertOptions>,
+  config: ClusterConfig,
   folder: string,
-  members: readonly MemberNames[],
-  { renew: isForced = false, newAdmin: isNewAdmin = false, rotate: isRotating = false }: CertOptions,
-): CertificateRenewal {
+): void {
+  if (options.renew === true || options.rotate === true)
+    throw usageError(
+      "--external cannot be combined with --renew or --rotate: your CA renews the certificates",
+    );
+  const ids = config.members.map(({ id }) => id);
+  const { isNewAdmin } = inFolder(folder, () =>
+    prepareForExternalCa(folder, ids, { isNewAdmin: options.newAdmin === true }),
+  );
+  const naming = { clusterName: config.clusterName, memberIdentity: config.security.memberIdentity };
+  const members = config.members.map(({ id, http }) => ({
+    member: id,
+    name: expectedName(naming, id),
+    host: http.host,
+    folder: join(folder, id),
+  }));
+  const next = [
+    "Request a certificate for each member with its name and host, for both server and client authentication.",
+    "Add it to the member's directory as node.crt (with the intermediate CAs) and node.key, and the root CA as ca.crt.",
+    `Clients need the root CA too: save it as ${join(folder, "ca.crt")}.`,
+    ...(isNewAdmin ? [`${join(folder, "admin.token")} is the initial admin token: it has full access.`] : []),
+    `Check the result with:  holdfast config check ${options.config}`,
+  ];
+  output.line({ folder, isNewAdmin, members }, [...columns(members), "", ...next].join("\n"));
+}
+
+/** Reports a file system error of `work` as a problem with `folder`. */
+function inFolder<T>(folder: string, work: () => T): T {
   try {
-    return renewCertificates(folder, members, { now: new Date(), isForced, isNewAdmin, isRotating });
+    return work();
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException;
     if (syscall === undefined) throw error;

@@ -47,14 +47,17 @@ export async function configCheck({ operands, options, output }: Invocation<Conf
  * Checks only the certificate directories that exist. A node's host has only that node's directory, whereas
  * an operator's host has all of them.
  */
-function certificateWarnings({ clusterName, members, security: { tls } }: ClusterConfig): readonly string[] {
+function certificateWarnings({ clusterName, members, security }: ClusterConfig): readonly string[] {
+  const { tls, memberIdentity } = security;
   if (tls === undefined) return [];
   const present = members.filter(({ id }) => existsSync(join(tls, id)));
   if (present.length === 0)
-    return [`${tls} contains no member certificates: create them with \`holdfast cert --config FILE\``];
+    return [
+      `${tls} contains no member certificates: create them with \`holdfast cert --config FILE${memberIdentity === undefined ? "" : " --external"}\``,
+    ];
   return present.flatMap(({ id }) => {
     try {
-      readNodeFolder(join(tls, id), { clusterName, id }, new Date());
+      readNodeFolder(join(tls, id), { clusterName, id, memberIdentity }, new Date());
       return [];
     } catch (error) {
       if (error instanceof CertificateError) return [error.message];

@@ -135,6 +135,7 @@ export const nodeCommands: CommandTable = {
       "--to <dir>": ["output directory (default: security.tls, or tls next to the cluster file)", nonEmpty],
       "--renew": "renew all member certificates, even if they are not due",
       "--rotate": "rotate the CA without downtime: run three times, copying the directories after each run",
+      "--external": "use your own CA: write only the admin token and the sequencer keys",
       "--new-admin":
         "replace the initial admin token; takes effect on each node when you copy its updated directory to it",
       ...overrides,

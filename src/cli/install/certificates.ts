@@ -13,13 +13,16 @@ const fileNames = ["ca.crt", "admin.hash", "sequencer.key", "http.crt", "http.ke
 /** Throws CertificateError if the node would reject the certificates. */
 export function planCertificates({ config, self, certificatesPath, deliveryPath }: Target): readonly Step[] {
   if (certificatesPath === undefined) return [];
+  const { memberIdentity } = config.security;
   const isDelivered = deliveryPath !== certificatesPath && existsSync(join(deliveryPath, "node.key"));
   if (!isDelivered && !existsSync(certificatesPath))
     throw rejection(
       `${self.id} has no certificates on this host`,
-      `Run \`holdfast cert\` on the host that has ca.key, and copy its directory ${self.id} to ${deliveryPath}.`,
+      memberIdentity !== undefined
+        ? `Put ca.crt, node.crt and node.key from your CA in ${deliveryPath}, with the files of \`holdfast cert --external\`.`
+        : `Run \`holdfast cert\` on the host that has ca.key, and copy its directory ${self.id} to ${deliveryPath}.`,
     );
-  const member = { clusterName: config.clusterName, id: self.id };
+  const member = { clusterName: config.clusterName, id: self.id, memberIdentity };
   readNodeFolder(isDelivered ? deliveryPath : certificatesPath, member, new Date());
   if (!isDelivered) return [];
   const text = `move the certificates from ${deliveryPath} to ${certificatesPath}`;

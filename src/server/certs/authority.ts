@@ -7,15 +7,16 @@
  *    ca-next.key ca-next.crt   the next CA, during a rotation
  *    admin.token               the initial admin token, with all permissions
  *    curl                      options for `curl -K`: CA, token, redirects
+ *    sequencer.key             only with an external CA; otherwise it is derived from ca.key
  *    sequencer.pub             for resources that verify signed sequencers
  *    n1/                       ca.crt node.crt node.key admin.hash sequencer.key (read by folder.ts)
  */
-import { createHash, randomBytes, X509Certificate } from "node:crypto";
+import { createHash, generateKeyPairSync, randomBytes, X509Certificate } from "node:crypto";
 import { chmodSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { tokenBytes, tokenOf } from "../../api/tokens.ts";
 import { publicKeyBlock, publicPartOf, sequencerKeyOf } from "../../fencing/signature.ts";
-import { CertificateError, certificateBlock, coversHost, readPair } from "./folder.ts";
+import { coversHost, readPair } from "./folder.ts";
 import {
   createAuthority,
   type IssuedCertificate,
@@ -24,6 +25,7 @@ import {
   memberUri,
   validFor,
 } from "./issue.ts";
+import { CertificateError, certificateBlock } from "./pem.ts";
 
 const authorityDays = 3_650;
 const memberDays = 400;
@@ -69,6 +71,12 @@ export function renewCertificates(
 ): CertificateRenewal {
   const clusterName = members[0]?.clusterName ?? "";
   for (const path of [folder, ...members.map(({ id }) => join(folder, id))]) checkNotWritableByOthers(path);
+  if (readIfExists(join(folder, "sequencer.key")) !== undefined)
+    throw new CertificateError(
+      folder,
+      "is set up for an external CA, whose certificates this command would overwrite",
+      "Add --external, or pass another directory with --to",
+    );
   const opened = openAuthority(folder, members, now);
   const rotation = isRotating ? rotate(folder, clusterName, now) : undefined;
   const { authority, isNew } = isRotating ? openAuthority(folder, members, now) : opened;
@@ -109,6 +117,45 @@ export function renewCertificates(
     issued.push({ id: member.id, why, expiresAt: validity.to });
   }
   return { isNew, isNewAdmin, rotation, issued, kept };
+}
+
+/**
+ * Writes the files that an external CA does not supply: the admin token and the sequencer keys. Keeps those
+ * that exist, so that a cluster can change its CA without changing either. Throws CertificateError.
+ */
+export function prepareForExternalCa(
+  folder: string,
+  ids: readonly string[],
+  { isNewAdmin: isReplacing = false }: { readonly isNewAdmin?: boolean },
+): { readonly isNewAdmin: boolean } {
+  const memberDirs = ids.map((id) => join(folder, id));
+  for (const path of [folder, ...memberDirs]) checkNotWritableByOthers(path);
+  const hasAdmin = memberDirs.some((path) => readIfExists(join(path, "admin.hash")) !== undefined);
+  if (hasAdmin && !isReplacing && readIfExists(join(folder, "admin.token")) === undefined)
+    throw new CertificateError(
+      join(folder, "admin.token"),
+      "is missing, but the members already have an admin token",
+      "Run this command on the host that has the file, or replace the token with --new-admin",
+    );
+  const [sequencerKey = createSequencerKey()] = [folder, ...memberDirs].flatMap(
+    (path) => readIfExists(join(path, "sequencer.key")) ?? [],
+  );
+  createFolder(folder);
+  const { hash, isNewAdmin } = openAdmin(folder, isReplacing);
+  write(join(folder, "sequencer.key"), sequencerKey, true);
+  const publicKey = publicPartOf(sequencerKey);
+  if (readIfExists(join(folder, "sequencer.pub"))?.includes(publicKey.trim()) !== true)
+    write(join(folder, "sequencer.pub"), publicKey, false);
+  for (const path of memberDirs) {
+    createFolder(path);
+    write(join(path, "admin.hash"), `${hash}\n`, false);
+    write(join(path, "sequencer.key"), sequencerKey, true);
+  }
+  return { isNewAdmin };
+}
+
+function createSequencerKey(): string {
+  return generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" }).toString();
 }
 
 /**

@@ -4,7 +4,6 @@
 import {
   createHash,
   createPrivateKey,
-  createPublicKey,
   generateKeyPairSync,
   type KeyObject,
   randomBytes,
@@ -194,11 +193,6 @@ function keyId(key: KeyObject): Buffer {
     .update(key.export({ type: "spki", format: "der" }))
     .digest()
     .subarray(0, 20);
-}
-
-/** Derives the public key from a private key, for comparison with a certificate's key. */
-export function publicKeyOf(key: string): KeyObject {
-  return createPublicKey(createPrivateKey(key));
 }
 
 function pem(label: string, der: Der): string {

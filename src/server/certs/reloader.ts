@@ -10,8 +10,9 @@ import type { Logger } from "../../base/logger.ts";
 import type { MemberProblem } from "../../base/member-problems.ts";
 import {
   CertificateError,
-  certificateBlock,
+  type FolderOwner,
   firstToExpire,
+  type Lifetime,
   mismatchedNames,
   type NodeCertificates,
   readNodeFolder,
@@ -26,7 +27,7 @@ export interface PortTls {
 
 export interface ReloaderOptions {
   readonly folder: string;
-  readonly self: { readonly clusterName: string; readonly id: string };
+  readonly self: FolderOwner;
   /**
    * The host part of this node's `http` address in the cluster file. Other nodes redirect clients to this
    * host.
@@ -36,8 +37,8 @@ export interface ReloaderOptions {
 }
 
 const dayMs = 86_400_000;
-/** A daily expiry warning is logged starting this many days before a certificate expires. */
-const expiryWarningDays = 30;
+/** Expiry warnings start in the last sixth of a certificate's lifetime, but at most this long before its end. */
+const expiryWarningMsMax = 30 * dayMs;
 
 export class CertificateReloader {
   #current: NodeCertificates;
@@ -46,11 +47,13 @@ export class CertificateReloader {
   /** The most recent reload error, kept so that it is logged only once. */
   #lastError = "";
   #coversHost = true;
+  #self: FolderOwner;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Throws CertificateError if the initial load fails. */
   constructor(options: ReloaderOptions) {
     this.#options = options;
+    this.#self = options.self;
     this.#current = this.#read();
     this.#checkHost();
     this.#maybeWarnExpiry();
@@ -62,11 +65,7 @@ export class CertificateReloader {
 
   /** Returns the reasons why clients or peers would reject the current certificates. */
   problems(): readonly MemberProblem[] {
-    const { ca, caExpiresAt, member, http } = this.#current;
-    // During a CA rotation, the CA that expires first may no longer sign any certificate in use.
-    const isOnlyCa = ca.match(certificateBlock)?.length === 1;
-    const expiries = [member.expiresAt, http.expiresAt, ...(isOnlyCa ? [caExpiresAt] : [])];
-    const isExpired = expiries.some((at) => at.getTime() <= Date.now());
+    const isExpired = firstToExpire(this.#current).expiresAt.getTime() <= Date.now();
     return [
       ...(isExpired ? ["certificate-expired" as const] : []),
       ...(this.#coversHost ? [] : ["certificate-name" as const]),
@@ -74,7 +73,7 @@ export class CertificateReloader {
   }
 
   #read(): NodeCertificates {
-    return readNodeFolder(this.#options.folder, this.#options.self, new Date());
+    return readNodeFolder(this.#options.folder, this.#self, new Date());
   }
 
   /** Calls `use` immediately, and again whenever new certificates are loaded. */
@@ -83,9 +82,17 @@ export class CertificateReloader {
     use(this.#current);
   }
 
-  /** Rereads the files and switches to them if they have changed and are valid. */
-  reload(): void {
+  /**
+   * Rereads the files and switches to them if they have changed and are valid. A new `memberIdentity` takes
+   * effect only together with files that are valid under it.
+   */
+  reload({ memberIdentity }: Pick<FolderOwner, "memberIdentity"> = this.#self): void {
+    this.#self = { ...this.#self, memberIdentity };
+    this.#load();
     this.#maybeWarnExpiry();
+  }
+
+  #load(): void {
     let loaded: NodeCertificates;
     try {
       loaded = this.#read();
@@ -103,8 +110,9 @@ export class CertificateReloader {
     if (JSON.stringify(loaded) === JSON.stringify(this.#current)) return;
     this.#current = loaded;
     for (const use of this.#subscribers) use(loaded);
-    const { file, at } = firstToExpire(loaded);
-    this.#options.log("info", "tls-renewed", { expiresAt: at.toISOString(), file });
+    this.#warnedAtMs = Number.NEGATIVE_INFINITY;
+    const { file, expiresAt } = firstToExpire(loaded);
+    this.#options.log("info", "tls-renewed", { expiresAt: expiresAt.toISOString(), file });
     this.#checkHost();
   }
 
@@ -130,26 +138,35 @@ export class CertificateReloader {
     this.#options.log("warn", "tls-names", { text });
   }
 
-  #clientFileOf({ http, member }: NodeCertificates): string {
-    return join(this.#options.folder, http === member ? "node.crt" : "http.crt");
+  #clientFileOf({ http }: NodeCertificates): string {
+    return join(this.#options.folder, http.file);
   }
 
+  /** Warns once a day. */
   #maybeWarnExpiry(): void {
     const nowMs = Date.now();
-    const { file, at } = firstToExpire(this.#current);
-    const remainingMs = at.getTime() - nowMs;
-    if (remainingMs > expiryWarningDays * dayMs || nowMs - this.#warnedAtMs < dayMs) return;
-    this.#warnedAtMs = nowMs;
-    const days = Math.max(0, Math.floor(remainingMs / dayMs));
-    const text = `${join(this.#options.folder, file)} expires in ${days} days: ${renewalHints[file]}; no restart is needed`;
-    this.#options.log("warn", "tls-ends", { days, text });
+    if (nowMs - this.#warnedAtMs < dayMs) return;
+    const { member, http, authority } = this.#current;
+    for (const lifetime of new Set([member, http, authority])) {
+      const remainingMs = Math.max(0, lifetime.expiresAt.getTime() - nowMs);
+      const lifetimeMs = lifetime.expiresAt.getTime() - lifetime.startsAt.getTime();
+      if (remainingMs > Math.min(lifetimeMs / 6, expiryWarningMsMax)) continue;
+      this.#warnedAtMs = nowMs;
+      const days = Math.floor(remainingMs / dayMs);
+      const remaining = days > 0 ? `${days} days` : `${Math.floor(remainingMs / 60_000)} minutes`;
+      const what = `${lifetime === authority ? "a CA in " : ""}${join(this.#options.folder, lifetime.file)}`;
+      const text = `${what} expires in ${remaining}: ${renewalHintFor(lifetime)}; no restart is needed`;
+      this.#options.log("warn", "tls-ends", { days, text });
+    }
   }
 }
 
-const renewalHints: Readonly<Record<ReturnType<typeof firstToExpire>["file"], string>> = {
-  "node.crt":
-    "run `holdfast cert --config FILE` on the host that has ca.key, then copy the node's directory here",
-  "http.crt": "get a new certificate from its issuer and install it here with its http.key",
-  "ca.crt":
-    "rotate the CA in three steps with `holdfast cert --config FILE --rotate` on the host that has ca.key",
-};
+function renewalHintFor({ file, externalIssuer }: Lifetime): string {
+  if (file === "http.crt")
+    return "get a new certificate from its issuer and install it here with its http.key";
+  if (externalIssuer !== undefined)
+    return `get a new certificate from "${externalIssuer}" and install it here`;
+  return file === "ca.crt"
+    ? "rotate the CA in three steps with `holdfast cert --config FILE --rotate` on the host that has ca.key"
+    : "run `holdfast cert --config FILE` on the host that has ca.key, then copy the node's directory here";
+}

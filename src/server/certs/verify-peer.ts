@@ -5,20 +5,22 @@
  */
 import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
+import { type MemberNaming, memberIn } from "./member-name.ts";
 
 export type PeerVerification =
   | { readonly kind: "member"; readonly name: string; readonly expiresAt: Date }
   | { readonly kind: "refused"; readonly why: string };
 
-/** Verifies the peer of a socket that has completed its handshake. `clusterName` is this node's cluster. */
-export function verifyPeer(socket: TLSSocket, clusterName: string): PeerVerification {
+/** Verifies the peer of a socket that has completed its handshake. */
+export function verifyPeer(socket: TLSSocket, naming: MemberNaming): PeerVerification {
+  const { clusterName } = naming;
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) return rejected("it presented no certificate");
   if (socket.isSessionReused()) return rejected("it resumed a TLS session instead of authenticating");
   // Node's types declare this property as an Error, but it is an OpenSSL error code.
   if (!socket.authorized)
     return rejected(describeVerifyError(String(socket.authorizationError), certificate));
-  const named = memberIn(certificate);
+  const named = memberIn(certificate, naming);
   if (named === undefined) return rejected("its certificate does not identify exactly one cluster member");
   if (named.clusterName !== clusterName)
     return rejected(
@@ -29,22 +31,6 @@ export function verifyPeer(socket: TLSSocket, clusterName: string): PeerVerifica
 
 function rejected(why: string): PeerVerification {
   return { kind: "refused", why };
-}
-
-/**
- * Returns the member that a certificate identifies, or undefined if the certificate does not name exactly one
- * member.
- */
-export function memberIn(
-  certificate: X509Certificate,
-): { readonly clusterName: string; readonly id: string } | undefined {
-  const names = (certificate.subjectAltName ?? "").split(", ").filter((name) => /holdfast:/i.test(name));
-  // Node.js quotes certificate names that contain unusual characters. Member names never contain such
-  // characters, so a quoted name is never a match.
-  const [, clusterName, id] = /^URI:holdfast:\/\/([\w.-]+)\/([\w.-]+)$/.exec(names[0] ?? "") ?? [];
-  return names.length !== 1 || clusterName === undefined || id === undefined
-    ? undefined
-    : { clusterName, id };
 }
 
 /** Both sides log this message, so its wording must not depend on which side reads it. */

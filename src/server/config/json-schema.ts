@@ -85,6 +85,8 @@ function typeSchema(type: FieldType): JsonSchema {
       return address;
     case "word":
       return { type: "string", enum: type.words };
+    case "pattern":
+      return { type: "string", pattern: type.pattern.source };
     case "path":
       return { type: "string", minLength: 1 };
     case "name":

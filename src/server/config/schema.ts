@@ -22,6 +22,8 @@ export type FieldType =
   | { readonly kind: "address" }
   /** One of `words`; absent by default. */
   | { readonly kind: "word"; readonly words: readonly string[] }
+  /** A string that matches `pattern`, which `rule` explains; absent by default. */
+  | { readonly kind: "pattern"; readonly pattern: RegExp; readonly rule: string }
   /** A file or directory, relative to the cluster file; absent by default. */
   | { readonly kind: "path" }
   /** 1–64 characters from `A-Za-z0-9._-`; required. */
@@ -134,6 +136,15 @@ export const fields: readonly Field[] = [
     path: "security.tls",
     type: { kind: "path" },
     doc: "Certificate directory written by `holdfast cert`, relative to this file. Enables TLS on both ports.",
+  },
+  {
+    path: "security.memberIdentity",
+    type: {
+      kind: "pattern",
+      pattern: /^(dns:[\w.-]*\{id\}[\w.-]*\.[\w.-]+|uri:[a-z][a-z0-9+.-]*:[\w.:/@~-]+\{id\}[\w.:/@~-]*)$/,
+      rule: 'use a DNS name or URI with one {id}, such as "dns:{id}.locks.example" or "uri:spiffe://example.org/holdfast/{id}"',
+    },
+    doc: "Name that identifies a member in certificates from an external CA, such as `dns:{id}.locks.example`.",
   },
   {
     path: "security.plain",

@@ -39,6 +39,8 @@ export interface ClusterConfig {
      * ports.
      */
     readonly tls: string | undefined;
+    /** The certificate name that identifies a member, such as `dns:{id}.locks.example`. */
+    readonly memberIdentity: string | undefined;
     /** Whether both ports also accept plaintext connections. Used when migrating a running cluster to TLS. */
     readonly plain: boolean;
     /** The role of callers without a token. Defaults to `none` if `tls` is set, otherwise `admin`. */

@@ -43,6 +43,9 @@ export function readValue(
         `must be one of ${type.words.join(", ")}, got ${describeValue(raw)}`,
         `use ${type.words[0]}, for example`,
       );
+    case "pattern":
+      if (type.pattern.test(spelling)) return { kind: "value", value: spelling };
+      return invalid(`has the wrong format, got ${describeValue(raw)}`, type.rule);
     case "path":
       if (typeof raw !== "string")
         return invalid(`must be a path, got ${spelling}`, `put it in quotes: "${spelling}"`);

@@ -45,6 +45,10 @@ export const metricCatalog = {
   late_ticks_total: counter(
     "ticks that ran more than five tick intervals late because the process was stalled",
   ),
+  tls_start_timestamp_seconds: gauge(
+    "start of the validity period of each of this node's certificates, in Unix seconds",
+    "certificate",
+  ),
   tls_expiry_timestamp_seconds: gauge(
     "expiry time of each of this node's certificates, in Unix seconds",
     "certificate",

@@ -125,10 +125,11 @@ export class Metrics implements Timings {
     this.#set("start_time_seconds", performance.timeOrigin / 1_000);
   }
 
-  recordCertificates({ member, http, caExpiresAt }: NodeCertificates): void {
-    const expiries = { member: member.expiresAt, http: http.expiresAt, ca: caExpiresAt };
-    for (const [certificate, expiresAt] of Object.entries(expiries))
+  recordCertificates({ member, http, authority }: NodeCertificates): void {
+    for (const [certificate, { startsAt, expiresAt }] of Object.entries({ member, http, ca: authority })) {
+      this.#set("tls_start_timestamp_seconds", startsAt.getTime() / 1_000, { certificate });
       this.#set("tls_expiry_timestamp_seconds", expiresAt.getTime() / 1_000, { certificate });
+    }
   }
 
   #register(name: MetricName, { kind, help, labels = [] }: MetricEntry): void {

@@ -117,7 +117,7 @@ export function outdatedBuildMessage(hello: Hello, version: number): string {
 
 export function badCertificateMessage(reason: string): string {
   const remedy =
-    `${reason}. On the host that has the cluster's CA, issue new certificates with: holdfast cert --config FILE; then copy the ` +
+    `${reason}. Get a new certificate from the cluster's CA (for the built-in CA: holdfast cert --config FILE); then copy the ` +
     "node's certificate directory to the node. No restart is needed";
   return reason === unknownAuthorityMessage
     ? `${remedy}. The rejecting node may have an outdated ca.crt: update its certificate directory too`

@@ -30,9 +30,11 @@ export class SecureLayer {
   /** This server never listens on a port. `accept` passes sockets to it instead. */
   readonly #server: Server;
   #context: SecureContext;
+  #memberIdentity: string | undefined;
 
   constructor(host: SecureHost, certificates: NodeCertificates) {
     this.#host = host;
+    this.#memberIdentity = certificates.memberIdentity;
     this.#context = createSecureContext(tlsOptionsOf(certificates));
     this.#server = createServer({
       ...tlsOptionsOf(certificates),
@@ -42,9 +44,7 @@ export class SecureLayer {
       handshakeTimeout: host.handshakeTimeoutMs,
       sessionIdContext: "holdfast-peers",
     });
-    this.#server.on("secureConnection", (stream) =>
-      host.accepted(stream, verifyPeer(stream, host.clusterName)),
-    );
+    this.#server.on("secureConnection", (stream) => host.accepted(stream, this.#verify(stream)));
     this.#server.on("tlsClientError", (error, stream) => {
       host.failed(stream.remoteAddress ?? "a peer that disconnected", error.message);
       stream.destroy();
@@ -53,6 +53,7 @@ export class SecureLayer {
 
   /** Switches to new certificates for future connections. */
   use(certificates: NodeCertificates): void {
+    this.#memberIdentity = certificates.memberIdentity;
     this.#context = createSecureContext(tlsOptionsOf(certificates));
     this.#server.setSecureContext(tlsOptionsOf(certificates));
   }
@@ -79,9 +80,13 @@ export class SecureLayer {
     stream.once("error", failed);
     stream.once("secureConnect", () => {
       stream.off("error", failed);
-      prove(verifyPeer(stream, this.#host.clusterName));
+      prove(this.#verify(stream));
     });
     return stream;
+  }
+
+  #verify(stream: TLSSocket): PeerVerification {
+    return verifyPeer(stream, { clusterName: this.#host.clusterName, memberIdentity: this.#memberIdentity });
   }
 }
 

@@ -115,7 +115,9 @@ describe("cluster certificates", () => {
     for (let step = 1; step <= 3; step++)
       renewCertificates(folder, members, { now: later, isRotating: true });
 
-    expect(readNodeFolder(file("n1"), self, later).caExpiresAt.getTime()).toBeGreaterThan(later.getTime());
+    expect(readNodeFolder(file("n1"), self, later).authority.expiresAt.getTime()).toBeGreaterThan(
+      later.getTime(),
+    );
   });
 
   it("are reissued only for a node whose files are unusable", () => {
@@ -213,7 +215,7 @@ describe("loading an invalid certificate directory", () => {
         writeFileSync(file("n1/http.crt"), certificate + certificate.slice(0, 200));
         writeFileSync(file("n1/http.key"), key, { mode: 0o600 });
       },
-      /http\.crt cannot be used for TLS/,
+      /http\.crt is truncated/,
     ],
     [
       "a client-facing certificate without its key",
@@ -296,13 +298,15 @@ describe("certificate reloading", () => {
   it("logs the earliest certificate expiry", () => {
     renewCertificates(folder, members, { now });
     const reloader = startReloader();
-    writeHttp(["127.0.0.1"], 20);
+    writeHttp(["127.0.0.1"], 0.1);
     reloader.reload();
-    startReloader();
 
     expect(logged).toMatchObject([
       { event: "tls-renewed", file: "http.crt", expiresAt: reloader.current.http.expiresAt.toISOString() },
-      { event: "tls-ends", text: expect.stringMatching(/http\.crt expires in \d+ days: .*from its issuer/) },
+      {
+        event: "tls-ends",
+        text: expect.stringMatching(/http\.crt expires in \d+ minutes: .*from its issuer/),
+      },
     ]);
   });
 

@@ -104,6 +104,7 @@ describe("a valid cluster file", () => {
       "listen.http",
       "listen.peer",
       "security.tls",
+      "security.memberIdentity",
       "security.plain",
       "security.anonymous",
       "security.open",
@@ -462,6 +463,7 @@ describe("config overrides from the environment and flags", () => {
       const word = type.kind === "word" ? (type.words[0] ?? "") : plain;
       environment[environmentName(path)] = type.kind === "address" ? `127.0.0.1:${index + 1}` : word;
     });
+    environment["HOLDFAST_SECURITY_MEMBER_IDENTITY"] = "dns:{id}.locks.example";
 
     const { config, origins, warnings } = parse(base, { environment });
 

@@ -52,7 +52,7 @@ def explain_failure(origin: str, error: Exception) -> tuple[str, bool]:
     """Returns a description, and whether a retry would fail in the same way."""
     if isinstance(error, ssl.SSLCertVerificationError):
         if error.verify_code == _EXPIRED_CODE:
-            return f"the certificate of {origin} has expired: renew it with `holdfast cert`", True
+            return f"the certificate of {origin} has expired: renew it on that node", True
         if error.verify_code in _NAME_MISMATCH_CODES:
             return (
                 f"the certificate of {origin} is for other names: use the address in the cluster file",

@@ -82,7 +82,7 @@ function memberViews(
   options: HttpServerOptions,
   { name: self, members, lastIndex }: NodeStatus,
 ): readonly MemberView[] {
-  const own = options.tls && firstToExpire(options.tls.certificates.current).at;
+  const own = options.tls && firstToExpire(options.tls.certificates.current).expiresAt;
   return members.map((one) => {
     const { name, member, role, isLeaving, state, problems, matchIndex, fetchedBytes, lastContactMs } = one;
     const url = options.urlOf(member);

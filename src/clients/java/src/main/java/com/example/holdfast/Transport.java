@@ -167,7 +167,7 @@ final class Transport {
 
   private static String explain(Origin origin, Throwable e) {
     if (hasCause(e, CertificateExpiredException.class)) {
-      return "the certificate of " + origin + " has expired; renew it with `holdfast cert`";
+      return "the certificate of " + origin + " has expired; renew it on that node";
     } else if (hasCause(e, CertificateNotYetValidException.class)) {
       return "the certificate of " + origin + " is not valid yet; check this machine's clock";
     } else if (hasCause(e, CertificateException.class)) {
