@@ -49,6 +49,8 @@ const handshakeMsMax = 3_000;
 const queuedMsMax = 30_000;
 /** How long to use HTTP before trying a WebSocket again. */
 const httpOnlyMs = 60_000;
+/** How long a connection with an outdated token stays open, while its requests are retried on a new one. */
+const retiredMs = 15_000;
 /** Kept below the nodes' limits, which are 256 requests and at least 64 KiB per frame. */
 const frameRequestsMax = 128;
 const frameCharactersMax = 16_384;
@@ -77,7 +79,7 @@ class Connections {
     if (response.status !== 401 || !connection.hasOldToken()) return response;
     // The node rejected the token that was sent in the handshake, so the request had no effect. Reconnect
     // with the new token.
-    connection.end();
+    connection.retire();
     return this.#isClosed ? response : this.#to(origin, request).send(url.slice(origin.length), request);
   }
 
@@ -129,6 +131,8 @@ interface PendingRequest {
   readonly request: ClientHttpRequest;
   readonly resolve: (response: ClientHttpResponse) => void;
   readonly reject: (failure: unknown) => void;
+  /** True once the node has reported that the request is waiting in a queue. */
+  isQueued?: boolean;
 }
 
 interface ConnectionParts {
@@ -212,6 +216,31 @@ class Connection {
     this.#fail(failure("the connection was terminated", this.#isOpen));
   }
 
+  /**
+   * Fails all pending requests, so that they are retried on a new connection, and closes this one later.
+   * Closing it first would make the leader cancel a named holder's waiting claims.
+   */
+  retire(): void {
+    if (this.#hasEnded) return;
+    if (this.#pending.size === 0 || !this.#isOpen) return this.end();
+    this.#fail(failure("the connection was replaced", true));
+    setTimeout(() => this.#webSocket?.terminate(), retiredMs).unref();
+  }
+
+  /**
+   * Returns true if the connection only carries waiting claims, and the token has changed. The node would
+   * close such a connection once it no longer accepts the old token.
+   */
+  #waitsWithOldToken(): boolean {
+    if (![...this.#pending.values()].every(({ isQueued }) => isQueued)) return false;
+    try {
+      return this.hasOldToken();
+    } catch {
+      // The next connection reports the unusable token.
+      return false;
+    }
+  }
+
   async #connect(): Promise<void> {
     const { WebSocket: Client } = await import("ws");
     if (this.#hasEnded) return;
@@ -272,6 +301,7 @@ class Connection {
     const isAwaited = (): boolean => [...this.#pending.values()].some(({ request }) => request.isPatient);
     if (this.#isSilent && !isLate && !isAwaited()) return this.end();
     if (this.#pending.size === 0) return;
+    if (this.#waitsWithOldToken()) return this.retire();
     this.#isSilent = true;
     this.#webSocket?.ping();
   }
@@ -318,8 +348,10 @@ class Connection {
   }
 
   #settle({ n, status, location, body }: ResponseFrame): void {
-    if (status === queuedStatus) return this.#pending.get(n)?.request.queued?.();
-    this.#take(n)?.resolve(new FrameResponse(status, location, body));
+    if (status !== queuedStatus) return this.#take(n)?.resolve(new FrameResponse(status, location, body));
+    const pending = this.#pending.get(n);
+    if (pending !== undefined) pending.isQueued = true;
+    pending?.request.queued?.();
   }
 
   /** Removes and returns a pending request, or undefined if it is no longer pending. */

@@ -255,6 +255,24 @@ describe("a request rejected because the connection's token is no longer valid",
     expect(node.tokens).toEqual(["hft_old", "hft_new"]);
   });
 
+  it("is avoided for a waiting claim, which moves to a new connection before the old one closes", async () => {
+    const sockets: WebSocket[] = [];
+    const node = await stub(
+      ({ n }, socket) =>
+        socket.send(socket === sockets[0] ? JSON.stringify({ n, status: 102 }) : responseFrame(n)),
+      { connected: (socket) => void sockets.push(socket) },
+    );
+    vi.stubEnv("HOLDFAST_TOKEN", "hft_old");
+    const { host } = createClient([node.url], 500);
+    const queued = (): void => void vi.stubEnv("HOLDFAST_TOKEN", "hft_new");
+    const url = `${node.url}/v1/claims`;
+
+    await expect(host.exchange(url, { queued, isPatient: true })).rejects.toThrow("replaced");
+
+    expect((await host.exchange(url, { isPatient: true })).status).toBe(200);
+    expect(sockets.map(({ readyState, OPEN }) => readyState === OPEN)).toEqual([true, true]);
+  });
+
   it("is not retried if there is no new token", async () => {
     vi.stubEnv("HOLDFAST_TOKEN", "hft_old");
     const node = await authenticatingStub(["hft_new"]);
