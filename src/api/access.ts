@@ -50,6 +50,8 @@ export interface Caller {
   readonly realm?: string;
   /** Token expiry time. After expiry, the caller may still release what it holds. */
   readonly expiresWallMs?: number | undefined;
+  /** Set if the caller sent a valid JWT: its subject, and the name of its token, which may not exist. */
+  readonly workload?: { readonly subject: string; readonly tokenName: string };
   /** Returns true if the caller's token has a live session. */
   readonly hasSession?: () => boolean;
   /**

@@ -38,7 +38,8 @@ export const errorCatalog = {
     status: 401,
     title: "Authentication required",
     retryable: false,
-    cause: "The token is `missing`, `malformed` (truncated) or `unknown`; see `reason`.",
+    cause:
+      "The token is `missing`, `malformed` (truncated) or `unknown`, or a JWT failed a check (`jwt-…`); see `reason`.",
     remedy: "Send a valid token in `Holdfast-Token`.",
   },
   forbidden: {

@@ -607,6 +607,7 @@ export const responseSchemas = {
     {
       name: text,
       id: { type: "string", description: "Public part of the token, shown in listings and logs." },
+      subject: { type: "string", description: "The `sub` claim, if the caller sent a JWT." },
       expiresAt: wallTime,
     },
   ),

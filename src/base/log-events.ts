@@ -68,6 +68,8 @@ export const logEvents = {
   "tls-kept": "The new certificate files are unusable, so the previous ones stay in use.",
   "tls-names": "A certificate does not cover all of the node's host names.",
   "tls-ends": "A certificate expires soon.",
+  "issuer-keys": "A JWT issuer's signing keys were loaded.",
+  "issuer-failed": "A JWT issuer's signing keys could not be fetched or cached.",
 } as const;
 
 export type LogEventName = keyof typeof logEvents;

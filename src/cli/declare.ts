@@ -103,6 +103,7 @@ function declare(parent: Command, host: ProgramHost, words: string, declaration:
     // `optsWithGlobals` returns the options of both.
     const options = command.optsWithGlobals();
     exportCredentialFiles(options);
+    await maybeExportGithubToken(command, host.argv);
     const hasExplicitTimeout = command.getOptionValueSourceWithGlobals("timeout") === "cli";
     const run = await load();
     const operandValues = received.slice(0, command.registeredArguments.length).flat() as (
@@ -229,4 +230,14 @@ function findByName(command: Command, word: string): readonly Command[] {
     ...(child.name() === word ? [child] : []),
     ...findByName(child, word),
   ]);
+}
+
+/** Only commands that connect to a cluster need a token. */
+async function maybeExportGithubToken(command: Command, argv: readonly string[]): Promise<void> {
+  const audience = process.env["HOLDFAST_OIDC_AUDIENCE"];
+  if (!audience || !command.options.some(({ long }) => long === "--token-file")) return;
+  const { exportGithubToken } = await import("./github-token.ts");
+  const output = createOutput(outputFormatOf(argv, process.env));
+  const stop = await exportGithubToken(audience, (text) => output.note("warning", `warning: ${text}`));
+  if (stop !== undefined) process.once("exit", stop);
 }

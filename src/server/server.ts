@@ -40,6 +40,7 @@ import type { AccessOptions } from "./frontend/listener/authenticate.ts";
 import type { RedisServer } from "./frontend/redis/server.ts";
 import { type NodeHistory, openHistory } from "./history/node-history.ts";
 import { appliedChangesOf } from "./history/records.ts";
+import { LazyIssuers } from "./identity/lazy-issuers.ts";
 import { checkNotLoopback } from "./loopback-check.ts";
 import type { createMetrics, Gauges, Metrics } from "./metrics/metrics.ts";
 import { OldestClaims } from "./metrics/oldest-claims.ts";
@@ -176,6 +177,7 @@ class RunningServer implements Server {
   readonly #modules: FrontendModules;
   readonly #addresses: AddressBook;
   readonly #loader: StateLoader;
+  readonly #issuers: LazyIssuers;
   #transport: TcpTransport | undefined;
   #http: HttpServer | undefined;
   #driver: NodeDriver | undefined;
@@ -207,6 +209,7 @@ class RunningServer implements Server {
       this.#reloadTimer = setInterval(() => certificates.reload(), certificateReloadMs).unref();
     this.#addresses = new AddressBook(options.config);
     this.#loader = new StateLoader(directoryOptionsOf(options), options.log);
+    this.#issuers = new LazyIssuers(options.dataPath, options.log);
     this.#metrics = modules.createMetrics({ version: options.version, readGauges: () => this.#readGauges() });
     certificates?.follow((loaded) => this.#metrics.recordCertificates(loaded));
   }
@@ -241,10 +244,11 @@ class RunningServer implements Server {
     const isRejected = status === 401 || status === 403;
     const suppression = isRejected ? this.#rejectionLogLimit.take(performance.now()) : {};
     if (suppression === undefined) return;
-    const { name, id } = caller;
+    const { name, id, workload } = caller;
     this.#options.log("info", "audit", {
       who: name ?? "nobody",
       token: id,
+      ...(workload && { subject: workload.subject }),
       ...fields,
       status,
       ...suppression,
@@ -258,6 +262,7 @@ class RunningServer implements Server {
     return {
       adminHash: () => this.#certificates?.current.adminHash,
       anonymous: () => anonymousRole(this.#security),
+      jwts: this.#issuers.verifier,
     };
   }
 
@@ -266,6 +271,7 @@ class RunningServer implements Server {
     this.#security = { ...config.security, tls };
     this.#addresses.reload(config);
     this.#certificates?.reload(config.security);
+    this.#issuers.reload(config.security.issuers);
     this.#options.log("info", "reloaded", {
       text: "reloaded the certificates and the cluster file's security settings",
     });
@@ -277,6 +283,7 @@ class RunningServer implements Server {
 
   async start(directory: Awaited<ReturnType<typeof openDataDirectory>>): Promise<void> {
     const { config, id, log } = this.#options;
+    await this.#issuers.configure(config.security.issuers);
     // Report the store's durable write count (its step) to peers even before the state is loaded. Otherwise a
     // peer that saw a higher step before the restart would conclude that this directory was rolled back.
     const founded = directory.kind === "founded" ? directory : undefined;
@@ -648,6 +655,7 @@ class RunningServer implements Server {
       await handOver(driver, { self: this.#self.id, electionTimeoutMs, log, isFailed: () => this.#isFailed });
     }
     clearInterval(this.#reloadTimer);
+    this.#issuers.close();
     await this.#http?.close();
     clearInterval(this.#ticker);
     this.#driver?.stop();

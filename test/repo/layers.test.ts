@@ -87,6 +87,11 @@ const layers: Readonly<Record<string, Layer>> = {
     imports: ["fencing/signature.ts", "api/tokens.ts", "base"],
     packages: ["node:"],
   },
+  "server/identity": {
+    pure: false,
+    imports: ["base", "server/config/token-template.ts", "server/config/types.ts", "server/storage/files.ts"],
+    packages: ["node:", "fast-jwt"],
+  },
   "server/transport": {
     pure: false,
     imports: ["base", "server/certs", "server/sniff-protocol.ts", "core/codec", "core/raft/types.ts"],
@@ -141,6 +146,7 @@ const layers: Readonly<Record<string, Layer>> = {
       "api",
       "base",
       "server/certs",
+      "server/identity/contract.ts",
       "server/sniff-protocol.ts",
       "core/locks/records.ts",
       "server/node/contract.ts",
@@ -354,6 +360,7 @@ const layers: Readonly<Record<string, Layer>> = {
       "fencing/signature.ts",
       "server/snapshots/backup-file.ts",
       "server/certs",
+      "server/identity/lazy-issuers.ts",
       "base",
       "core/codec/entry.ts",
       "core/codec/message.ts",

@@ -15,7 +15,8 @@ export class SecuredCluster {
     this.cluster = cluster;
     this.tls = join(cluster.directory, "tls");
     this.urls = cluster.urls.map((url) => url.replace("http:", "https:"));
-    this.#yaml = readFileSync(cluster.configPath, "utf8");
+    // A long TTL, so that a stalled machine costs no session.
+    this.#yaml = readFileSync(cluster.configPath, "utf8").replace(/defaultTtlMs: \d+/, "defaultTtlMs: 60000");
   }
 
   /** Creates the files, without starting any node. */

@@ -54,6 +54,7 @@ export const accessCommands: CommandTable = {
       "--expires <duration>":
         "token lifetime, such as 30d, or 0 for no expiry; an expired token can release but not acquire",
       "--new-secret": "rotate the secret; the old one stays valid for 10 minutes",
+      "--no-secret": "accept only JWTs (security.issuers): print no secret, and invalidate any existing one",
       "--now": "invalidate the old secret immediately, for example after a leak",
       "--sessions-max <count>": [
         "maximum number of live sessions (default 0: 90% of the cluster's limit)",

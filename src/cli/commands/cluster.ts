@@ -60,9 +60,9 @@ export async function status({ options, output }: Online): Promise<number> {
 
 export async function whoami({ options, output }: Online): Promise<void> {
   const response = await callApi<WhoamiView>(options, { method: "GET", path: "/v1/whoami" });
-  const { name = "anonymous (no token)", id, grants, expiresAt } = response.body;
+  const { name = "anonymous (no token)", id, subject, grants, expiresAt } = response.body;
   const permissions = grants.map(({ role, names }) => `${role} ${names}`);
-  output.data(response, properties({ name, token: id, permissions, expires: expiresAt }));
+  output.data(response, properties({ name, token: id, subject, permissions, expires: expiresAt }));
 }
 
 /**

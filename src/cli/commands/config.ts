@@ -24,7 +24,7 @@ export async function configCheck({ operands, options, output }: Invocation<Conf
   const [file = ""] = operands;
   try {
     const { config, warnings: warned } = load(file, options);
-    const warnings = [...warned, ...certificateWarnings(config)];
+    const warnings = [...warned, ...certificateWarnings(config), ...issuerWarnings(config)];
     const { clusterName } = config;
     const members = config.members.map(({ id }) => id);
     const text = `${file} is valid: cluster ${clusterName}, members ${members.join(", ")}`;
@@ -64,6 +64,14 @@ function certificateWarnings({ clusterName, members, security }: ClusterConfig):
       throw error;
     }
   });
+}
+
+function issuerWarnings({ security }: ClusterConfig): readonly string[] {
+  return security.issuers.flatMap(({ url, keys }) =>
+    [keys.file, keys.ca, keys.tokenFile]
+      .filter((file) => file !== undefined && !existsSync(file))
+      .map((file) => `${file} does not exist on this host: nodes need it to get the keys of ${url}`),
+  );
 }
 
 export async function configShow(

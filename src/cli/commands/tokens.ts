@@ -7,7 +7,7 @@ import { isToken } from "../../api/tokens.ts";
 import type { TokenView, WhoamiView } from "../../api/types.ts";
 import { hostTrusting, sleep } from "../../clients/typescript/cli-requests.ts";
 import { problemOf } from "../../clients/typescript/cli-values.ts";
-import { mustSucceed } from "../api-failure.ts";
+import { mustSucceed, type TypedResponse } from "../api-failure.ts";
 import type { Online } from "../declare.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { type ApiResponse, callApi, connect, createHttpClient, type HttpClient } from "../http-client.ts";
@@ -19,6 +19,8 @@ export async function setToken({
   output,
 }: Online<{
   readonly newSecret?: boolean;
+  /** False with `--no-secret`. */
+  readonly secret?: boolean;
   readonly now?: boolean;
   readonly to?: string;
   readonly expires?: number;
@@ -26,7 +28,11 @@ export async function setToken({
   readonly claimsMax?: number;
 }>): Promise<void> {
   const grants = grantArgs.length === 0 ? undefined : grantArgs.map((text = "") => parseGrant(text));
-  const { newSecret, now = false, expires, sessionsMax, claimsMax } = options;
+  const { secret: hasSecret = true, expires, sessionsMax, claimsMax } = options;
+  if (!hasSecret && (options.to !== undefined || options.newSecret === true))
+    throw usageError("--no-secret cannot be combined with --to or --new-secret");
+  // Every token has a secret. `--no-secret` replaces it with one that is never shown.
+  const { newSecret, now = false } = hasSecret ? options : { newSecret: true, now: true };
   const expiresAt = expires === 0 ? "never" : expires && new Date(Date.now() + expires).toISOString();
   const oldSecretMs = now ? 0 : newSecret ? oldSecretMsDefault : undefined;
   const body = { grants, newSecret, oldSecretMs, expiresAt, sessionsMax, claimsMax };
@@ -44,7 +50,8 @@ export async function setToken({
     await sleep(250);
     rawResponse = await put();
   }
-  const response = mustSucceed<TokenView>(rawResponse);
+  const succeeded = mustSucceed<TokenView>(rawResponse);
+  const response = hasSecret ? succeeded : withoutSecret(succeeded);
   const { token, grants: granted, expiresAt: until } = response.body;
   if (options.to !== undefined && token !== undefined) writeSecret(options.to, token);
   output.data(response, options.to === undefined ? (token ?? "") : "");
@@ -55,7 +62,8 @@ export async function setToken({
   const unchanged = now
     ? "Earlier secrets are invalid now, but the current one is unchanged"
     : "The secret is unchanged";
-  const secret = token === undefined ? `${unchanged}; rotate it with --new-secret` : shown;
+  const aboutSecret = token === undefined ? `${unchanged}; rotate it with --new-secret` : shown;
+  const secret = hasSecret ? aboutSecret : "It has no usable secret, and accepts only JWTs";
   const bare = grantArgs.find((word) => word === "read" || word === "acquire" || word === "operate");
   if (bare !== undefined)
     output.note(
@@ -71,6 +79,11 @@ export async function setToken({
     "token",
     `Token ${name} grants: ${permissions}${until === undefined ? "" : `; expires ${until}`}. ${secret}.${old}`,
   );
+}
+
+function withoutSecret(response: TypedResponse<TokenView>): TypedResponse<TokenView> {
+  const { token: _, ...body } = response.body;
+  return { ...response, body, text: JSON.stringify(body) };
 }
 
 const triesMax = 20;

@@ -6,6 +6,7 @@
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { closest } from "./closest.ts";
+import { type IssuerSource, readIssuers } from "./issuers.ts";
 import { ConfigError, type ConfigProblem, type Origin } from "./problems.ts";
 import { checkRelations } from "./relations.ts";
 import {
@@ -18,7 +19,13 @@ import {
   membersMax,
   splitPath,
 } from "./schema.ts";
-import { type ClusterConfig, defaultTiming, type HostPort, type MemberConfig } from "./types.ts";
+import {
+  type ClusterConfig,
+  defaultTiming,
+  type HostPort,
+  type IssuerConfig,
+  type MemberConfig,
+} from "./types.ts";
 import { type FieldValue, readValue, type ValueParseResult } from "./values.ts";
 import { type YamlMap, YamlReader, type YamlValue } from "./yaml-source.ts";
 
@@ -121,6 +128,7 @@ class ConfigBuilder {
   readonly #reader: YamlReader;
   readonly #sources: ConfigSources;
   readonly values = new Map<string, FieldValue>();
+  #issuers: readonly IssuerConfig[] = [];
 
   constructor(reader: YamlReader, sources: ConfigSources) {
     this.#reader = reader;
@@ -137,6 +145,7 @@ class ConfigBuilder {
       const [group, key] = splitPath(field.path);
       this.#readField(field, groups.get(group)?.values.get(key));
     }
+    this.#readIssuers(groups.get("security")?.values.get("issuers"));
     // A custom election timeout turns early suspicion off by default, because an operator who sets one, for
     // example for a WAN, does not expect elections to start sooner.
     const hasOwnTimeout = this.values.get("timing.electionTimeoutMs") !== defaultTiming.electionTimeoutMs;
@@ -179,6 +188,16 @@ class ConfigBuilder {
     this.values.set(path, result.value);
     this.origins.set(path, origin);
     return result.value;
+  }
+
+  #readIssuers(value: YamlValue | undefined): void {
+    if (value === undefined) return;
+    const source: IssuerSource = {
+      reader: this.#reader,
+      scalar: (path, type, scalar) => this.#assignScalar(path, type, scalar),
+      resolve: (path) => resolve(dirname(this.#sources.file), path),
+    };
+    this.#issuers = readIssuers(source, value);
   }
 
   readMembers(): readonly MemberConfig[] {
@@ -257,8 +276,14 @@ class ConfigBuilder {
       const isPath = type.kind === "path" && value !== undefined;
       (groups[group] ??= {})[key] = isPath ? resolve(dirname(this.#sources.file), String(value)) : value;
     }
-    const { "": top, settings, ...others } = groups;
+    const { "": top, settings, security, ...others } = groups;
     const derived = { [derivedSetting]: 2 * (this.values.get("timing.electionTimeoutMs") as number) };
-    return { ...top, members, ...others, settings: { ...settings, ...derived } } as unknown as ClusterConfig;
+    return {
+      ...top,
+      members,
+      ...others,
+      security: { ...security, issuers: this.#issuers },
+      settings: { ...settings, ...derived },
+    } as unknown as ClusterConfig;
   }
 }

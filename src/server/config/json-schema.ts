@@ -4,7 +4,8 @@
  * performs cross-field validation.
  */
 import { unreachable } from "../../base/assert.ts";
-import { type FieldType, fieldsOf, groupNames, membersMax, splitPath } from "./schema.ts";
+import { issuerFields, issuersMax, requiredIssuerKeys } from "./issuers.ts";
+import { type Field, type FieldType, fieldsOf, groupNames, membersMax, splitPath } from "./schema.ts";
 import { namePattern, nameRule } from "./values.ts";
 
 export interface JsonSchema {
@@ -31,7 +32,7 @@ export function clusterFileSchema(): JsonSchema {
     additionalProperties: false,
     required: ["clusterName", "members"],
     properties: {
-      ...propertiesOf(""),
+      ...propertiesOf(fieldsOf("")),
       members: membersSchema,
       ...Object.fromEntries(groupNames.map((group) => [group, groupSchema(group)])),
     },
@@ -62,12 +63,36 @@ const membersSchema: JsonSchema = {
 };
 
 function groupSchema(group: string): JsonSchema {
+  const properties = {
+    ...propertiesOf(fieldsOf(group)),
+    ...(group === "security" && { issuers: issuersSchema() }),
+  };
   // YAML parses an empty group as null, which is equivalent to omitting the group.
-  return { type: ["object", "null"], additionalProperties: false, properties: propertiesOf(group) };
+  return { type: ["object", "null"], additionalProperties: false, properties };
 }
 
-function propertiesOf(group: string): Readonly<Record<string, JsonSchema>> {
-  const properties = fieldsOf(group).map(({ path, type, doc }) => {
+function issuersSchema(): JsonSchema {
+  const under = (group: string): Readonly<Record<string, JsonSchema>> =>
+    propertiesOf(issuerFields.filter(({ path }) => splitPath(path)[0] === group));
+  const properties = {
+    ...under(""),
+    require: {
+      description: "Values that the JWT's claims must have.",
+      type: "object",
+      additionalProperties: { type: ["string", "number", "boolean"] },
+    },
+    keys: { type: "object", additionalProperties: false, properties: under("keys") },
+  };
+  return {
+    description: "Issuers whose JWTs are accepted in place of a token's secret.",
+    type: "array",
+    maxItems: issuersMax,
+    items: { type: "object", additionalProperties: false, required: requiredIssuerKeys, properties },
+  };
+}
+
+function propertiesOf(fields: readonly Field[]): Readonly<Record<string, JsonSchema>> {
+  const properties = fields.map(({ path, type, doc }) => {
     return [splitPath(path)[1], { ...typeSchema(type), description: doc }] as const;
   });
   return Object.fromEntries(properties);

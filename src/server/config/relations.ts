@@ -25,6 +25,7 @@ export function checkRelations(config: ClusterConfig, origins: Origins) {
   checkLimits(config, report);
   checkMembers(config, report);
   checkExposure(config, report);
+  checkIssuers(config, report);
   return { problems, warnings: problems.length > 0 ? [] : warningsOf(config) };
 }
 
@@ -109,6 +110,12 @@ function checkExposure(config: ClusterConfig, report: Report): void {
       "run `holdfast cert` and set `security: { tls: tls }`, use a loopback address, or set `security: { open: true }` if the network is trusted";
     report([path], what, fix);
   }
+}
+
+/** Without access control, every caller is an admin and no JWT would be checked. */
+function checkIssuers({ security: { issuers, tls, anonymous } }: ClusterConfig, report: Report): void {
+  if (issuers.length === 0 || tls !== undefined || anonymous !== undefined) return;
+  report(["security.issuers[0].url"], "has no effect without access control", "set security.tls");
 }
 
 function isSecured({ security }: ClusterConfig): boolean {

@@ -1,5 +1,5 @@
 /**
- * The table of all cluster file keys except `members`. The parser, the environment variable names and the
+ * The table of all cluster file keys except `members` and `security.issuers`. The parser, the environment variable names and the
  * docs are derived from it.
  */
 import { rankedRoles } from "../../api/access.ts";
@@ -187,6 +187,7 @@ export const groupNames: readonly string[] = [
 /** Returns the keys of a group, or the top-level keys for "". */
 export function keysOf(group: string): readonly string[] {
   const below = fieldsOf(group).map(({ path }) => splitPath(path)[1]);
+  if (group === "security") return [...below, "issuers"];
   return group === "" ? [...below, "members", ...groupNames] : below;
 }
 

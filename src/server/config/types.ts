@@ -45,6 +45,25 @@ export interface ClusterConfig {
     readonly plain: boolean;
     /** The role of callers without a token. Defaults to `none` if `tls` is set, otherwise `admin`. */
     readonly anonymous: AccessRole | undefined;
+    readonly issuers: readonly IssuerConfig[];
+  };
+}
+
+/** An issuer whose JWTs are accepted in place of a token's secret. `issuers.ts` describes the keys. */
+export interface IssuerConfig {
+  readonly url: string;
+  readonly audience: string;
+  /** A template for the token's name (`token-template.ts`). */
+  readonly token: string;
+  /** The values that claims must have, by claim name or JSON Pointer. */
+  readonly require: Readonly<Record<string, string>>;
+  readonly expiredGraceMs: number;
+  /** File paths are absolute. */
+  readonly keys: {
+    readonly url?: string;
+    readonly file?: string;
+    readonly ca?: string;
+    readonly tokenFile?: string;
   };
 }
 

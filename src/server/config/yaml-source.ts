@@ -102,14 +102,19 @@ export class YamlReader {
 
   /**
    * Returns `value` as a map, or undefined if it has another type. An empty value is an empty map. Reports
-   * unknown keys.
+   * unknown keys, unless `keys` is omitted.
    */
-  map(value: YamlValue, path: string, keys: readonly string[]): YamlMap | undefined {
+  map(value: YamlValue, path: string, keys?: readonly string[]): YamlMap | undefined {
     const node = this.#resolved(value.node);
     if (isEmpty(node)) return { origin: value.origin, values: new Map() };
     if (!isMap(node)) {
       const what = `${path === "" ? "the file " : ""}must be a map, got ${describe(node)}`;
-      this.report(value.origin, path, what, `nest keys under it (${keys.slice(0, 3).join(", ")}…)`);
+      this.report(
+        value.origin,
+        path,
+        what,
+        `nest keys under it (${keys?.slice(0, 3).join(", ") ?? "name: value"}…)`,
+      );
       return undefined;
     }
     const values = new Map<string, YamlValue>();
@@ -117,7 +122,8 @@ export class YamlReader {
       const keyNode = pair.key as Node | null;
       const key = isScalar(keyNode) ? String(keyNode.value) : undefined;
       const at = this.#value(keyNode, value.origin);
-      if (key === undefined || !keys.includes(key)) this.#unknownKey(at, path, key ?? "?", keys);
+      if (key === undefined || keys?.includes(key) === false)
+        this.#unknownKey(at, path, key ?? "?", keys ?? []);
       else values.set(key, this.#value(pair.value as Node | null, at.origin));
     }
     return { origin: value.origin, values };

@@ -80,7 +80,7 @@ describe("a valid cluster file", () => {
       settings: defaultSettings,
       node: defaultNode,
       listen: { http: undefined, peer: undefined },
-      security: { open: false, hosts: [], tls: undefined, plain: false, anonymous: undefined },
+      security: { open: false, hosts: [], tls: undefined, plain: false, anonymous: undefined, issuers: [] },
     });
     expect(warnings).toEqual([]);
     expect(origins.get("clusterName")).toEqual({ kind: "file", file: "c.yaml", line: 1, column: 14 });

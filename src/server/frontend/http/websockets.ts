@@ -10,7 +10,7 @@ import { frameProtocol, passOnHeader } from "../../../api/frames.ts";
 import { contextFor } from "../handlers/context.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import type { FrameCaller } from "../handlers/frames.ts";
-import { type Identified, identifyCaller, ownerOfSender } from "../listener/authenticate.ts";
+import { type Identified, identifyCaller, isAwaitingKey, ownerOfSender } from "../listener/authenticate.ts";
 import { isConnecting } from "./app.ts";
 import { afterPendingResponses } from "./client-error.ts";
 import type { Forwarding } from "./forwarding.ts";
@@ -93,6 +93,7 @@ export function serveSockets(
 
 /** Returns true if the connection's token has been deleted, or the connection now requires TLS. */
 function hasLostAccess(identified: Identified): boolean {
+  if (isAwaitingKey(identified)) return false;
   return (
     "problem" in identified || (identified.caller.isUnsure === true && identified.caller.name === undefined)
   );

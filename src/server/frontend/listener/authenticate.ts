@@ -17,6 +17,7 @@ import type { ErrorCode } from "../../../api/errors.ts";
 import { isToken, tokenIdOf } from "../../../api/tokens.ts";
 import { realmOf, type Token } from "../../../core/locks/records.ts";
 import type { PortTls } from "../../certs/reloader.ts";
+import type { JwtVerifier } from "../../identity/contract.ts";
 import type { HoldfastNode } from "../../node/contract.ts";
 import { recordRequestOf } from "./connection-slots.ts";
 import { ownerOf } from "./fair-share.ts";
@@ -27,6 +28,8 @@ export interface AccessOptions {
   readonly adminHash: () => string | undefined;
   /** The role of a caller without a token. */
   readonly anonymous: () => AccessRole;
+  /** Undefined if no issuer is configured. */
+  readonly jwts?: JwtVerifier | undefined;
 }
 
 export interface GateOptions {
@@ -40,7 +43,10 @@ export interface GateOptions {
 
 /** The reason why a caller is denied access. */
 export interface AccessDenial {
-  readonly code: Extract<ErrorCode, "bad-request" | "forbidden" | "tls-required" | "unauthenticated">;
+  readonly code: Extract<
+    ErrorCode,
+    "bad-request" | "forbidden" | "no-leader" | "tls-required" | "unauthenticated"
+  >;
   /** A human-readable message that explains what happened and what to do. */
   readonly detail: string;
   readonly fields?: Readonly<Record<string, unknown>>;
@@ -95,8 +101,8 @@ interface CachedIdentity {
   readonly basis: readonly unknown[];
   readonly identified: Identified;
   /**
-   * The time at which the cached result expires. Matters only if the client authenticated with a secret that
-   * has been rotated out.
+   * The time at which the cached result expires. Matters only for a JWT, or a secret that has been rotated
+   * out.
    */
   readonly untilWallMs: number;
 }
@@ -143,6 +149,7 @@ function identifyCached(options: GateOptions, { headers, socket }: Sender): Iden
     headers["holdfast-token"],
     access.adminHash(),
     access.anonymous(),
+    access.jwts?.revision,
     node?.staleView().state.tokens,
     node?.notLeading() === undefined,
     node?.isServing,
@@ -175,11 +182,10 @@ function identify(
   const first = Buffer.from(access.adminHash() ?? "", "hex");
   if (first.length === hash.length && timingSafeEqual(first, hash))
     return { caller: { ...unrestricted, name: firstToken, id } };
+  if (token.startsWith(jwtStart)) return identifyByJwt(access.jwts, node, token);
   const { token: found, untilWallMs = Infinity } = (node && tokenWith(node, hash.toString("hex"))) ?? {};
-  // A new leader may not have applied a token's deletion yet.
-  const isUnsure = node?.notLeading() === undefined && node?.isServing !== true;
   if (node !== undefined && found !== undefined && untilWallMs > Date.now())
-    return { caller: { ...callerWith(node, found, id), ...(isUnsure && { isUnsure }) }, untilWallMs };
+    return { caller: callerWith(node, found, id), untilWallMs };
   // Verify the checksum last, because the check is unnecessary for a known token.
   if (!isToken(token))
     return unauthenticated(
@@ -189,11 +195,68 @@ function identify(
   return { caller: { grants: [], id, isUnsure: true } };
 }
 
+/** `{"` in base64url, as a JWT's header begins. */
+const jwtStart = "ey";
+/** Shown in place of a token's public part. No part of a JWT is logged. */
+const jwtId = "jwt";
+/** How long a connection's rejected JWT is not verified again. Time alone can make it valid. */
+const jwtRejectionMs = 1_000;
+
+/** A valid JWT acts as a secret of the token that its claims name. */
+function identifyByJwt(
+  jwts: JwtVerifier | undefined,
+  node: HoldfastNode | undefined,
+  jwt: string,
+): Identified & { readonly untilWallMs?: number } {
+  if (jwts === undefined)
+    return unauthenticated(
+      "jwt-issuer",
+      "This node trusts no JWT issuer. Add the issuer to security.issuers.",
+    );
+  const nowMs = Date.now();
+  const verdict = jwts.verify(jwt, nowMs);
+  if (verdict.kind === "rejected")
+    return {
+      ...unauthenticated(`jwt-${verdict.check}`, verdict.detail),
+      untilWallMs: nowMs + jwtRejectionMs,
+    };
+  if (verdict.kind === "unknown-key") {
+    // Clients of every release retry this code on another node. After a 401, a holder would give up.
+    const detail = `This node has not found the JWT's signing key at ${verdict.issuer}. Retry; if this persists, look for issuer-failed in the node's log.`;
+    return {
+      problem: { code: "no-leader", detail, fields: { reason: "jwt-key" } },
+      untilWallMs: nowMs + jwtRejectionMs,
+    };
+  }
+  const { tokenName, subject, untilWallMs } = verdict;
+  const workload = { subject, tokenName };
+  const token = node?.staleView().state.tokens.get(tokenName);
+  if (node === undefined || token === undefined)
+    return { caller: { grants: [], id: jwtId, workload, isUnsure: true }, untilWallMs };
+  const expiresWallMs = Math.min(verdict.expiresWallMs, token.expiresWallMs ?? Infinity);
+  return { caller: { ...callerWith(node, token, jwtId), workload, expiresWallMs }, untilWallMs };
+}
+
+/** Returns true if the caller may be accepted once this node has fetched its issuer's keys. */
+export function isAwaitingKey(identified: Identified | undefined): boolean {
+  return identified !== undefined && "problem" in identified && identified.problem.code === "no-leader";
+}
+
 function callerWith(node: HoldfastNode, token: Token, id: string): Caller {
   const { name, expiresWallMs } = token;
   const realm = realmOf(token);
   const hasSession = (): boolean => (node.staleView().state.shares.get(realm)?.sessions ?? 0) > 0;
-  return { name, id, grants: grantsOf(token), realm, expiresWallMs, hasSession };
+  // A new leader may not have applied a token's deletion yet.
+  const isUnsure = node.notLeading() === undefined && !node.isServing;
+  return {
+    name,
+    id,
+    grants: grantsOf(token),
+    realm,
+    expiresWallMs,
+    hasSession,
+    ...(isUnsure && { isUnsure }),
+  };
 }
 
 /**
@@ -238,7 +301,12 @@ function unauthenticated(reason: string, detail: string): { readonly problem: Ac
   return { problem: { code: "unauthenticated", detail, fields: { reason } } };
 }
 
-export const unknownToken: AccessDenial = unauthenticated("unknown", "The token is not recognized.").problem;
+export function unknownTokenOf({ workload }: Caller): AccessDenial {
+  if (workload === undefined) return unauthenticated("unknown", "The token is not recognized.").problem;
+  const { tokenName } = workload;
+  const detail = `The JWT is valid, but its token "${tokenName}" does not exist. An admin can create it: holdfast token set ${tokenName} ROLE:NAMES --no-secret`;
+  return unauthenticated("unknown", detail).problem;
+}
 
 export const expiredToken: AccessDenial = unauthenticated(
   "expired",

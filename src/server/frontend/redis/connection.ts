@@ -3,7 +3,7 @@
  * replies in request order. Key commands are executed by `keys.ts`.
  */
 import { type Caller, hasRole } from "../../../api/access.ts";
-import type { Identified } from "../listener/authenticate.ts";
+import { type Identified, isAwaitingKey } from "../listener/authenticate.ts";
 import { ownerOf } from "../listener/fair-share.ts";
 import { commandOf, execute } from "./commands.ts";
 import { type Keys, NeedsCommit } from "./keys.ts";
@@ -68,8 +68,8 @@ const handshakeCommands: ReadonlySet<string> = new Set(
     " ",
   ),
 );
-/** Limits on the request size and the number of pending replies for a client without permissions. */
-const handshakeLimits: RequestLimits = { words: 16, wordBytes: 1_024, requestBytes: 4_096 };
+/** Limits on the request size and the number of pending replies for a client without permissions. A JWT must fit. */
+const handshakeLimits: RequestLimits = { words: 16, wordBytes: 4_096, requestBytes: 5_120 };
 const handshakePendingMax = 16;
 
 /**
@@ -332,6 +332,8 @@ export class RedisConnection {
     if (!this.#host.hasTokens()) return new ErrorReply("ERR Client sent AUTH, but no password is set");
     this.#become({ token });
     const rejection = new ErrorReply("WRONGPASS the password is not a valid token");
+    if (isAwaitingKey(this.#identified))
+      return new ErrorReply("TRYAGAIN this node does not have the JWT's signing key yet: retry the command");
     // The password is not a well-formed token, so no node would recognize it.
     if (this.#identified !== undefined && "problem" in this.#identified) return rejection;
     return () => (this.#callerWith(token).name === undefined ? rejection : welcome);

@@ -6,6 +6,8 @@ import { capitalize, code, page, plain, table } from "./markdown.ts";
 /** Environment variables that are not tied to a CLI option. */
 const otherVariables = {
   HOLDFAST_TOKEN: "The access token itself. Takes precedence over `HOLDFAST_TOKEN_FILE`.",
+  HOLDFAST_OIDC_AUDIENCE:
+    "In GitHub Actions: authenticate with the job's JWT for this audience, unless a token is set.",
   HOLDFAST_NODE_OPTIONS:
     "Internal: the archive's launcher passes `NODE_OPTIONS` to the command of a run in it.",
 };

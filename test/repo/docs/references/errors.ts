@@ -49,6 +49,14 @@ export const reasons: Readonly<Record<string, Described<string>>> = {
     malformed: "The token is truncated or is not a token.",
     unknown: "The cluster does not know the token.",
     expired: "The token has expired.",
+    "jwt-malformed": "The JWT cannot be decoded, is too large, or lacks `kid`, `sub` or `exp`.",
+    "jwt-algorithm": "The algorithm is not RS256 or ES256.",
+    "jwt-issuer": "The issuer is not in `security.issuers`.",
+    "jwt-signature": "The signature is invalid.",
+    "jwt-audience": "The JWT is for another audience.",
+    "jwt-not-yet-valid": "`nbf` is more than a minute ahead.",
+    "jwt-expired": "The JWT is past `expiredGraceMs`.",
+    "jwt-claims": "A claim does not fit `require` or `token`.",
   },
   "409 config-conflict": {
     version: "A member runs an older release, or has not reported its version.",
@@ -81,7 +89,10 @@ export const reasons: Readonly<Record<string, Described<string>>> = {
     watchers: "There are too many long polls for changes, or for a new leader.",
     snapshot: "The snapshot for this request failed.",
   } satisfies Described<NodeOverload> & Described<string>,
-  "503 no-leader": { "not-started": "The node has not joined a cluster yet." },
+  "503 no-leader": {
+    "not-started": "The node has not joined a cluster yet.",
+    "jwt-key": "The node does not have the JWT's signing key.",
+  },
 };
 
 export function errorsPage(): string {

@@ -202,7 +202,7 @@ it("an unauthenticated client can only perform the handshake and discover the le
 });
 
 it("a client that sends a large request is disconnected only if it is unauthenticated", () => {
-  const large = `SET k ${"v".repeat(4_000)}`;
+  const large = `CLIENT SETNAME ${"v".repeat(5_000)}`;
 
   expect(connect(["secret"])(large)).toMatch(/^-NOAUTH .*\r\nclosed$/);
   expect(connect(["secret"])("AUTH secret", large)).toBe("+OK\r\n+OK\r\n");

@@ -11,7 +11,7 @@ import {
   expiredToken,
   hasExpired,
   type Identified,
-  unknownToken,
+  unknownTokenOf,
 } from "../../listener/authenticate.ts";
 import type { Exchange } from "../exchange.ts";
 import { type Problem, ProblemError } from "../render/problems.ts";
@@ -61,7 +61,7 @@ export function routeRejectionOf(
   const { isUnsure = false, realm } = caller;
   const lacking = missingPermission(caller, match);
   if (lacking === undefined && !(isUnsure && needsCluster)) return undefined;
-  const problem = isUnsure && realm === undefined ? unknownToken : (lacking ?? tokensJustSynced);
+  const problem = isUnsure && realm === undefined ? unknownTokenOf(caller) : (lacking ?? tokensJustSynced);
   return { problem, needsConfirmedRead: needsCluster && (isUnsure || realm !== undefined) };
 }
 

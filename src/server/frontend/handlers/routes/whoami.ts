@@ -3,7 +3,8 @@ import type { Exchange } from "../exchange.ts";
 import { expiryOf } from "./tokens.ts";
 
 export function whoami(exchange: Exchange): void {
-  const { name, id, grants, expiresWallMs } = exchange.request.caller;
-  const identity = name === undefined ? undefined : { name, id };
+  const { name, id, grants, expiresWallMs, workload } = exchange.request.caller;
+  const identity =
+    name === undefined ? undefined : { name, id, ...(workload && { subject: workload.subject }) };
   exchange.respond(200, { ...identity, grants, ...expiryOf(expiresWallMs) });
 }

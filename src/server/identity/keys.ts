@@ -1,0 +1,84 @@
+/** An issuer's signing keys: parses a JWKS (RFC 7517), and remembers keys that the issuer has withdrawn. */
+import { createPublicKey, type JsonWebKey } from "node:crypto";
+import { createVerifier } from "fast-jwt";
+
+export type JsonObject = Readonly<Record<string, unknown>>;
+
+export interface SigningKey {
+  /** The public parameters, with `kid`. */
+  readonly jwk: JsonWebKey;
+  /** Follows from the type of the key, never from a JWT. */
+  readonly algorithm: "RS256" | "ES256";
+  /** When this node first saw a JWKS without the key. */
+  readonly withdrawnWallMs?: number | undefined;
+  hasSigned(jwt: string): boolean;
+}
+
+/** The limit for an issuer's published keys, and again for its withdrawn ones. */
+export const keysMax = 100;
+
+export function isJsonObject(value: unknown): value is JsonObject {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** Skips keys of other types and uses, as RFC 7517 §5 recommends. Throws if `jwks` is not a JWKS. */
+export function parseJwks(jwks: unknown): readonly SigningKey[] {
+  const keys = isJsonObject(jwks) ? jwks["keys"] : undefined;
+  if (!Array.isArray(keys)) throw new Error('the JWKS has no "keys" array');
+  if (keys.length > keysMax) throw new Error(`the JWKS has more than ${keysMax} keys`);
+  return keys.flatMap((jwk) => parseKey(jwk) ?? []);
+}
+
+export function parseKey(jwk: unknown): SigningKey | undefined {
+  if (!isJsonObject(jwk)) return undefined;
+  const { kid, kty, crv, use = "sig", key_ops: operations = ["verify"] } = jwk;
+  const algorithm = kty === "RSA" ? "RS256" : kty === "EC" && crv === "P-256" ? "ES256" : undefined;
+  if (typeof kid !== "string" || algorithm === undefined || (jwk["alg"] ?? algorithm) !== algorithm)
+    return undefined;
+  // A key whose private part `d` is published proves nothing.
+  if (use !== "sig" || !Array.isArray(operations) || !operations.includes("verify") || "d" in jwk)
+    return undefined;
+  try {
+    const key = createPublicKey({ key: jwk as JsonWebKey, format: "jwk" });
+    const bits = key.asymmetricKeyDetails?.modulusLength;
+    if (bits !== undefined && (bits < 2_048 || bits > 8_192)) return undefined;
+    const hasSigned = signatureCheckOf(key.export({ type: "spki", format: "pem" }).toString(), algorithm);
+    return { jwk: { ...key.export({ format: "jwk" }), kid }, algorithm, hasSigned };
+  } catch {
+    return undefined;
+  }
+}
+
+function signatureCheckOf(pem: string, algorithm: SigningKey["algorithm"]): SigningKey["hasSigned"] {
+  // `verify.ts` checks the times, because an expired JWT keeps some of its rights.
+  const verify = createVerifier({
+    key: pem,
+    algorithms: [algorithm],
+    ignoreExpiration: true,
+    ignoreNotBefore: true,
+  });
+  return (jwt) => {
+    try {
+      verify(jwt);
+      return true;
+    } catch {
+      return false;
+    }
+  };
+}
+
+/**
+ * Returns the published keys, followed by the known ones that are no longer published. Those are kept beyond
+ * their grace period, so that their JWTs are rejected as expired instead of waiting for an unknown key.
+ */
+export function mergeKeys(
+  known: readonly SigningKey[],
+  published: readonly SigningKey[],
+  nowMs: number,
+): readonly SigningKey[] {
+  const current = new Set(published.map(({ jwk }) => JSON.stringify(jwk)));
+  const withdrawn = known
+    .filter(({ jwk }) => !current.has(JSON.stringify(jwk)))
+    .map((key) => ({ ...key, withdrawnWallMs: key.withdrawnWallMs ?? nowMs }));
+  return [...published, ...withdrawn.slice(0, keysMax)];
+}
