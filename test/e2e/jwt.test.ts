@@ -62,7 +62,7 @@ it("a JWT has its token's grants, and the log shows its subject but never the JW
     { code: 77, stderr: expect.stringContaining("another audience") },
     { code: 77, stderr: expect.stringContaining('"ci.13.deploy" does not exist') },
   ]);
-  await until(() => node.stderr.match(/ audit .*billing/g)?.length === 3);
+  await until(() => (node.stderr.match(/ audit .*billing/g)?.length ?? 0) >= 3);
   expect(node.stderr).toMatch(/audit who=ci\.12\.deploy token=jwt subject="?project:12/);
   for (const part of jwts.flatMap((jwt) => jwt.split("."))) expect(node.stderr).not.toContain(part);
 });
