@@ -123,6 +123,7 @@ const layers: Readonly<Record<string, Layer>> = {
       "core/locks/records.ts",
       "server/node/rate-limit.ts",
       "server/node/snapshot-maker.ts",
+      "server/storage/files.ts",
     ],
     packages: ["node:"],
   },

@@ -12,6 +12,7 @@ import {
   truncate,
 } from "node:fs/promises";
 import { join } from "node:path";
+import { syncDirectoryAsync } from "../storage/files.ts";
 import type { JournalFiles, JournalWrite, StoredJournal } from "./contract.ts";
 
 const manifestName = "manifest";
@@ -51,7 +52,7 @@ async function commit(folder: string, { remove, append, manifest }: JournalWrite
   const temporary = join(folder, `${manifestName}.new`);
   await writeAt(temporary, 0, Buffer.from(manifest));
   await rename(temporary, join(folder, manifestName));
-  await withFile(folder, constants.O_RDONLY, (directory) => directory.sync());
+  await syncDirectoryAsync(folder);
 }
 
 function writeAt(path: string, offset: number, bytes: Buffer): Promise<void> {
