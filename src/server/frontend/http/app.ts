@@ -114,6 +114,8 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
     const isUrgent = isHealthCheck(match) || (match.kind === "route" && match.id === "keep-alive");
     context.requestQueue.submit(isUrgent, {
       owner: () => ownerOfSender(context.options, request.raw),
+      // Fastify reads the body asynchronously, so the handler runs after `handle` has returned.
+      deferredMs: isUrgent || request.method === "GET" ? 0 : 0.25,
       handle() {
         const problem = problemBeforeBody(context, request) ?? reserveBody(context, request, reply);
         if (problem === undefined) done();

@@ -162,6 +162,17 @@ describe("while connections arrive in every event loop iteration, the request qu
       queue.recordAccepted();
     }
 
-    expect(done).toEqual(["renewal at 0", "lock at 10"]);
+    expect(done).toEqual(["renewal at 0", "lock at 50"]);
   });
+});
+
+it("the request queue counts a request's deferred work against the time slice", () => {
+  const clock = vi.spyOn(performance, "now").mockReturnValue(0);
+  const queue = new RequestQueue();
+  let handled = 0;
+
+  for (let i = 0; i < 100; i++) queue.submit(false, { ...arrival(() => handled++), deferredMs: 0.25 });
+  clock.mockRestore();
+
+  expect(handled).toBe(40);
 });

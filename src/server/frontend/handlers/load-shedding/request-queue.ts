@@ -8,6 +8,8 @@
 import { LinkedList } from "../../../../base/linked-list.ts";
 
 const sliceMs = 10;
+/** Accepting a connection and serving its first request takes up to a millisecond. */
+const acceptSliceMs = 50;
 /** Clients time out and retry after a few seconds, so a later response would be wasted work. */
 const waitMsMax = 1_000;
 
@@ -15,6 +17,8 @@ const waitMsMax = 1_000;
 export interface IncomingRequest {
   /** Returns the caller's fairness key (`ownerOf`). Called only if the request has to wait. */
   owner(): string;
+  /** The estimated time for work that `handle` only starts, such as reading a body. */
+  readonly deferredMs?: number;
   handle(): void;
   /** Called if the node is overloaded. */
   reject(): void;
@@ -45,7 +49,7 @@ export class RequestQueue {
     const mayOthersRun = this.#rotation.size === 0 && this.#acceptingSinceMs === undefined;
     const isFirst = this.#renewals.size === 0 && (isRenewal || mayOthersRun);
     const nowMs = performance.now();
-    if (isFirst && this.#hasTime(nowMs)) return request.handle();
+    if (isFirst && this.#hasTime(nowMs)) return this.#handle(request);
     if (isRenewal) return void this.#renewals.add(request);
     const { requests } = this.#backlogOf(request.owner());
     if (nowMs - (requests.oldest?.sinceMs ?? nowMs) > waitMsMax) return request.reject();
@@ -93,7 +97,7 @@ export class RequestQueue {
 
   #next(): void {
     const nowMs = performance.now();
-    const isAccepting = this.#hasAccepted && nowMs - (this.#acceptingSinceMs ?? nowMs) < sliceMs;
+    const isAccepting = this.#hasAccepted && nowMs - (this.#acceptingSinceMs ?? nowMs) < acceptSliceMs;
     if (!isAccepting) this.#acceptingSinceMs = undefined;
     this.#hasAccepted = false;
     this.#isScheduled = false;
@@ -110,7 +114,7 @@ export class RequestQueue {
   #handleRenewal(): void {
     const { oldest } = this.#renewals;
     this.#renewals.removeOldest();
-    oldest?.handle();
+    if (oldest !== undefined) this.#handle(oldest);
   }
 
   #handleNextCaller(): void {
@@ -121,7 +125,12 @@ export class RequestQueue {
     backlog.requests.removeOldest();
     if (backlog.requests.size > 0) this.#rotation.add(backlog);
     else this.#backlogs.delete(backlog.owner);
-    oldest?.request.handle();
+    if (oldest !== undefined) this.#handle(oldest.request);
+  }
+
+  #handle(request: IncomingRequest): void {
+    this.#sliceSinceMs -= request.deferredMs ?? 0;
+    request.handle();
   }
 }
 
