@@ -46,6 +46,8 @@ it("the commands in docs/operations/security.md create a secured cluster and acq
   const [setup = "", usage = ""] = [...page.matchAll(/```sh\n([\s\S]*?)```/g)].map(([, block]) => block);
   const script = [
     'PATH="$PWD/bin:$PATH"',
+    // Simulate `pip install`.
+    `export PYTHONPATH='${join(root, "src/clients/python")}'`,
     "umask 022",
     "trap 'kill $(jobs -p); wait' EXIT",
     setup,
