@@ -95,6 +95,8 @@ export class MemberJournal {
   readonly #gapReasons = new Set<GapReason>(["rotated", "rotated-short"]);
   #journal: Journal;
   #revision = 0;
+  /** The highest revision that any process of this member has applied. */
+  #revisionMax = 0;
 
   constructor(member: string, random: Prng, onApplied: (applied: AppliedChanges) => void) {
     this.#member = member;
@@ -117,6 +119,7 @@ export class MemberJournal {
     this.#onApplied(applied);
     this.#journal.recordApplied(applied);
     this.#revision = applied.revision;
+    this.#revisionMax = Math.max(this.#revisionMax, applied.revision);
     if (this.#random.chance(0.02)) this.#journal.maybeFlush();
     if (this.#random.chance(this.#errorChance)) this.#folder.failWrite();
     else if (this.#random.chance(0.3)) this.#folder.step();
@@ -156,7 +159,8 @@ export class MemberJournal {
       revision: this.#revision,
       claims,
       gaps,
-      omitted: mayOmitMore ? Infinity : omitted,
+      // Until a restarted member has replayed its log, its journal also counts omissions from later entries.
+      omitted: mayOmitMore || this.#revision < this.#revisionMax ? Infinity : omitted,
     };
   }
 }
