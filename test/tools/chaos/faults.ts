@@ -39,9 +39,10 @@ export async function injectFault(fault: PlannedFault, context: FaultContext): P
   const missing = missingFor(fault.kind, context.abilities);
   if (missing !== undefined) return { kind: "skipped", reason: missing };
   if (fault.kind === "client-pause") return context.pauseClient();
-  const victims = await victimsOf(fault, context);
-  if (victims.length === 0) return { kind: "indeterminate", reason: "no member was available as a victim" };
   const leader = await context.members.currentLeader();
+  // Choose and reserve the victims without an await in between, or a concurrent fault could choose them too.
+  const victims = victimsOf(fault, leader, context);
+  if (victims.length === 0) return { kind: "indeterminate", reason: "no member was available as a victim" };
   // A member that is only slowed or briefly disconnected still counts toward the quorum.
   const unavailable = isLight(fault.kind) ? [] : victims;
   for (const { id } of unavailable) context.taken.add(id);
@@ -67,12 +68,15 @@ const wantsAlwaysLeader: ReadonlySet<FaultKind> = new Set([
   "slow-disk",
 ]);
 
-async function victimsOf(fault: PlannedFault, { members, taken }: FaultContext): Promise<readonly Member[]> {
+function victimsOf(
+  fault: PlannedFault,
+  leader: Member | undefined,
+  { members, taken }: FaultContext,
+): readonly Member[] {
   const needsDisk = fault.kind === "disk-full" || fault.kind === "power-cut";
   const free = members.remaining.filter(
     ({ id, isUp, disk }) => isUp && !taken.has(id) && (!needsDisk || disk !== undefined),
   );
-  const leader = await members.currentLeader();
   const isWanted = fault.wantsLeader || wantsAlwaysLeader.has(fault.kind);
   const preferred = fault.victims.map((at) => members.all[at]);
   const first = isWanted ? [leader] : [];
