@@ -204,7 +204,7 @@ const headers: OpenApiDocument["components"]["headers"] = {
     schema: { type: "integer" },
   },
   Staleness: {
-    description: "For a stale read: time since the node's last contact with a leader.",
+    description: "For a stale read: time since the node's state was last known to be current.",
     schema: { type: "integer" },
   },
 };

@@ -95,7 +95,7 @@ function isReachable(node: URL): Promise<boolean> {
 function maybeWarnStale({ headers }: IncomingMessage, output: Output): void {
   const { "holdfast-node": node, "holdfast-staleness-ms": staleness } = headers;
   if (staleness === undefined) return;
-  const text = `the leader is unreachable from this host, so follower ${node} serves the backup: it may lack the latest writes (last leader contact ${staleness} ms ago)`;
+  const text = `the leader is unreachable from this host, so follower ${node} serves the backup: it may lack the latest writes (it was last known to be current ${staleness} ms ago)`;
   output.note("stale", text, { node, stalenessMs: Number(staleness) });
 }
 

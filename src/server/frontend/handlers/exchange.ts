@@ -284,10 +284,14 @@ export class Exchange {
    */
   latestView(): View {
     const { node, request } = this;
-    const isStale = (request.query as ReadQuery).consistency === "stale";
-    const stalenessMs = isStale ? node.status().stalenessMs : undefined;
-    if (stalenessMs !== undefined) this.setHeader("holdfast-staleness-ms", String(Math.round(stalenessMs)));
+    if ((request.query as ReadQuery).consistency === "stale") this.reportStaleness();
     return node.leaderView() ?? node.staleView();
+  }
+
+  /** Sets the header for a response from local state, unless this node has never caught up with a leader. */
+  reportStaleness(): void {
+    const { stalenessMs } = this.node.status();
+    if (stalenessMs !== undefined) this.setHeader("holdfast-staleness-ms", String(Math.round(stalenessMs)));
   }
 
   /**

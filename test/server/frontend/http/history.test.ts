@@ -1,5 +1,5 @@
 /** Tests `GET /v1/history`, the exit code of a release, and the token in the views of live claims. */
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import type { HistoryView } from "../../../../src/api/types.ts";
 import type { HistoryReader } from "../../../../src/server/history/contract.ts";
 import type { Proposal } from "../../../../src/server/node/contract.ts";
@@ -56,6 +56,15 @@ describe("GET /v1/history", () => {
       omitted: 0,
       gaps: [],
     });
+  });
+
+  it("reports the staleness of a node that hears from the leader but applies nothing", async () => {
+    const status = { ...server.node.status(), quietMs: 20, stalenessMs: 60_000 };
+    const spy = vi.spyOn(server.node, "status").mockReturnValue(status);
+
+    const { headers } = await send(teamA, "GET", "/v1/history").finally(() => spy.mockRestore());
+
+    expect(headers["holdfast-staleness-ms"]).toBe("60000");
   });
 
   it("reveals neither the claims nor the omissions of names that the token may not read", async () => {

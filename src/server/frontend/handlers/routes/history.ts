@@ -28,8 +28,7 @@ export function getHistory(exchange: Exchange): void {
       "not-found",
       "This node keeps no history: node.historyBytes is 0, or its log reports a history-error.",
     );
-  const { quietMs } = node.status();
-  if (quietMs !== undefined) exchange.setHeader("holdfast-staleness-ms", String(Math.round(quietMs)));
+  exchange.reportStaleness();
   const asOf = { node: context.options.name, revision: node.staleView().revision, at: wallTime(Date.now()) };
   const mayRead = createRoleFilter(request.caller, "read");
   runHistorySearch(exchange, history.search(query), (page) =>
