@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { errorMessageOf } from "../../base/error-message.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { IssuerConfig } from "../config/types.ts";
-import { replaceFile } from "../storage/files.ts";
+import { replaceFileAsync } from "../storage/files.ts";
 import type { JwtVerdict, JwtVerifier } from "./contract.ts";
 import { fetchKeys } from "./fetch-keys.ts";
 import { Issuer } from "./issuer.ts";
@@ -22,6 +22,8 @@ export class Issuers implements JwtVerifier {
   readonly #log: Logger;
   #byUrl: ReadonlyMap<string, Issuer> = new Map();
   #revision = 0;
+  /** Resolves when all writes of the cache file so far have ended. */
+  #written = Promise.resolve();
 
   constructor(dataPath: string, log: Logger) {
     this.#file = join(dataPath, "issuer-keys.json");
@@ -73,6 +75,10 @@ export class Issuers implements JwtVerifier {
 
   #handleKeysChanged(): void {
     this.#revision++;
+    this.#written = this.#written.then(() => this.#writeCache());
+  }
+
+  async #writeCache(): Promise<void> {
     const cache: KeyCache = Object.fromEntries(
       Array.from(this.#byUrl, ([url, { keys }]) => [
         url,
@@ -80,7 +86,7 @@ export class Issuers implements JwtVerifier {
       ]),
     );
     try {
-      replaceFile(this.#file, Buffer.from(JSON.stringify(cache)));
+      await replaceFileAsync(this.#file, Buffer.from(JSON.stringify(cache)));
     } catch (error) {
       const text = `cannot write ${this.#file}: ${errorMessageOf(error)}. After a restart, the keys must be fetched again`;
       this.#log("warn", "issuer-failed", { text });

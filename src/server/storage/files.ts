@@ -15,7 +15,7 @@ import {
   statSync,
   writeSync,
 } from "node:fs";
-import { open } from "node:fs/promises";
+import { open, rename, writeFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 
 /** Windows syncs only a file that is open for writing, and so never a directory. */
@@ -76,6 +76,14 @@ export function replaceFile(path: string, bytes: Uint8Array, mode = 0o600): void
   writeWhole(temporary, bytes, mode);
   renameSync(temporary, path);
   syncDirectory(dirname(path));
+}
+
+/** Like `replaceFile`, without blocking the event loop. Calls for the same path must not overlap. */
+export async function replaceFileAsync(path: string, bytes: Uint8Array): Promise<void> {
+  const temporary = `${path}.tmp`;
+  await writeFile(temporary, bytes, { mode: 0o600, flush: true });
+  await rename(temporary, path);
+  await syncDirectoryAsync(dirname(path));
 }
 
 /**
