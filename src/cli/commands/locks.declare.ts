@@ -233,7 +233,7 @@ export const lockCommands: CommandTable = {
     summary: "stream changes to locks and semaphores, one per line",
     details: [
       "Each change is delivered exactly once and in order, even across node failures. With -o json or ndjson, each line is a JSON",
-      "object whose `revision` can be passed to --since. A node retains its latest 50,000 changes; if requested changes are no",
+      "object whose `revision` can be passed to --since. A node retains its latest 25,000 changes; if requested changes are no",
       "longer available, a warning is printed to stderr.",
     ],
     operands: { prefix: "watch only locks and semaphores whose names start with this prefix" },

@@ -49,7 +49,7 @@ export interface ChangesBounds {
   readonly bytes: number;
 }
 
-const defaultBounds: ChangesBounds = { count: 50_000, bytes: 18_000_000 };
+const defaultBounds: ChangesBounds = { count: 25_000, bytes: 9_000_000 };
 /** Memory used by one change, excluding its strings. */
 const recordBytes = 160;
 /**
@@ -61,7 +61,7 @@ const evictionShare = 1 / 50;
  * If one entry's changes exceed this fraction of the feed's capacity, the feed is cleared instead, because
  * all changes from an entry must fit in one response.
  */
-const entryShare = 1 / 4;
+const entryShare = 1 / 2;
 
 export class Changes {
   readonly #bounds: ChangesBounds;

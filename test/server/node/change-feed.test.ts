@@ -151,7 +151,7 @@ describe("the change history", () => {
 
   it("drops an entry that has more changes than fit in one response", () => {
     const machine = new RecordingMachine({ count: 40, bytes: 1_000_000 });
-    for (let i = 0; i < 12; i++) machine.acquireAndRecord(`c${i}`, { lock: `${i}` });
+    for (let i = 0; i < 21; i++) machine.acquireAndRecord(`c${i}`, { lock: `${i}` });
     machine.run(() => machine.close("s"));
 
     expect(machine.feed.list).toEqual([]);
