@@ -24,12 +24,12 @@ export interface Sequencer {
 export const sequencerMax = 1_024;
 
 const encoder = new TextEncoder();
+const scratch = new Uint8Array(sequencerMax);
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 export function encodeSequencer({ clusterId, mode, fence, claimId, name }: Sequencer): string {
   // The newline separator is safe: only the name is free-form, and names cannot contain control characters.
-  const fields = encoder.encode([clusterId, mode, fence, claimId, name].join("\n"));
-  return withCrc(base64url(fields));
+  return withCrc(base64url(utf8([clusterId, mode, fence, claimId, name].join("\n"))));
 }
 
 function withCrc(fields: string): string {
@@ -66,14 +66,19 @@ function parseUnsigned(text: string): Sequencer | undefined {
   return encodeSequencer(sequencer) === text ? sequencer : undefined;
 }
 
+/** Every grant has a sequencer, so this avoids an off-heap allocation. The result is valid until the next call. */
+function utf8(text: string): Uint8Array {
+  const { read, written } = encoder.encodeInto(text, scratch);
+  return read === text.length ? scratch.subarray(0, written) : encoder.encode(text);
+}
+
 function crcOf(text: string): string {
-  const bytes = encoder.encode(text);
+  const bytes = utf8(text);
   return crc32(bytes, 0, bytes.length).toString(16).padStart(8, "0");
 }
 
 function base64url(bytes: Uint8Array): string {
-  let binary = "";
-  for (const byte of bytes) binary += String.fromCharCode(byte);
+  const binary: string = Reflect.apply(String.fromCharCode, undefined, bytes);
   return btoa(binary).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 }
 

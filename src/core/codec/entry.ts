@@ -1,5 +1,5 @@
 /**
- * Log entry encoding, identical on disk and on the wire. The leader encodes each entry once.
+ * Log entry encoding, identical on disk and on the wire.
  *
  *   offset  0  u8   format, 1            8   f64  index          32  f64  chain
  *           1  u8   kind (`kinds`)       16  f64  term           40  data …

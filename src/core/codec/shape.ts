@@ -139,16 +139,15 @@ export function record<T extends object>(
 ): Shape<T> {
   const keys = Object.keys(shapes);
   const all = Object.values<Shape<unknown>>(shapes as Record<string, Shape<unknown>>);
-  // Objects copied from this template have all their fields from the start, which lets V8 allocate and access
-  // them faster.
-  const blank = { ...constants, ...Object.fromEntries(keys.map((key) => [key, undefined])) };
   return {
     write(value, row) {
       for (let i = 0; i < keys.length; i++)
         (all[i] as Shape<unknown>).write((value as Record<string, unknown>)[keys[i] as string], row);
     },
     read(fields) {
-      const value: Record<string, unknown> = { ...blank };
+      // An object spread would take V8's slow path, because every kind of record passes through here.
+      const value: Record<string, unknown> = {};
+      for (const key in constants) value[key] = constants[key];
       for (let i = 0; i < keys.length; i++) {
         const key = keys[i] as string;
         value[key] = (all[i] as Shape<unknown>).read(fields, key);

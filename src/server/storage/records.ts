@@ -7,9 +7,11 @@
  *    key 0x00 0x03              the log start and the latest snapshot; absent until the first snapshot
  *    key 0x01 index (u64, BE)   an entry; big-endian, so that key order is log order
  */
+
 import { crc32 } from "../../base/hash.ts";
 import type { Roster } from "../../base/identity.ts";
 import { DecodeError, NewerFormatError, safeInteger } from "../../core/codec/entry.ts";
+import { Slab } from "../../core/codec/slab.ts";
 import type { HardState, LogBoundary, LogIndex, MemberId, Term } from "../../core/raft/types.ts";
 
 import { sortedRoster } from "./identity.ts";
@@ -52,9 +54,11 @@ export const headKey: Uint8Array = Uint8Array.of(0, 1);
 export const bootstrapKey: Uint8Array = Uint8Array.of(0, 2);
 export const startKey: Uint8Array = Uint8Array.of(0, 3);
 
+const keySlab = new Slab();
+
 export function entryKey(index: LogIndex): Uint8Array {
-  const key = new Uint8Array(entryKeyBytes);
-  const view = new DataView(key.buffer);
+  const key = keySlab.take(entryKeyBytes);
+  const view = new DataView(key.buffer, key.byteOffset);
   key[0] = 1;
   view.setUint32(1, Math.floor(index / 0x100000000));
   view.setUint32(5, index % 0x100000000);
