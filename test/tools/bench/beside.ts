@@ -156,7 +156,8 @@ export function readBesideRow(
     const isComplete = [p50, p99, max].every((value) => typeof value === "number");
     return isComplete ? [[key, { p50, p99, max }]] : [];
   });
-  return { clients, round, pairsPerSecond, ...Object.fromEntries([...latencies, ...optional]) };
+  const memory = Array.isArray(response["memory"]) ? [["memory", response["memory"]]] : [];
+  return { clients, round, pairsPerSecond, ...Object.fromEntries([...latencies, ...optional, ...memory]) };
 }
 
 function stringField(response: Readonly<Record<string, unknown>>, key: string): string {

@@ -2,7 +2,7 @@
  * Pure functions that put all systems of one run side by side: latency, resource usage and failover. Each
  * figure is the median over windows or rounds. Each function returns undefined if the run lacks its workload.
  */
-import type { BenchResult, BesideRow, FailoverRepetition, FailoverRow } from "./result.ts";
+import type { BenchResult, BesideRow, FailoverRepetition, FailoverRow, SustainedRow } from "./result.ts";
 import { median } from "./stats.ts";
 import { faultLabels, figure, markdownTable } from "./tables.ts";
 
@@ -49,6 +49,21 @@ export function resourceTable(result: BenchResult): string | undefined {
         ...systems.map(({ idleCores }) => figure(idleCores && 100 * idleCores, 1)),
       ],
     ],
+  );
+}
+
+/** Median memory in each minute of W10 and the overall peak, in MiB, with one row per system. */
+export function sustainedTable(rows: readonly SustainedRow[]): string {
+  const minutes = rows[0]?.memory.map((_, i) => i) ?? [];
+  const mib = (bytes: number | undefined): string => figure(bytes && bytes / 2 ** 20);
+  return markdownTable(
+    ["system", "cycles per second", ...minutes.map((i) => `minute ${i + 1}`), "peak"],
+    rows.map(({ system, pairsPerSecond, memory }) => [
+      system,
+      figure(pairsPerSecond),
+      ...minutes.map((i) => mib(memory[i]?.medianBytes)),
+      mib(memory.length === 0 ? undefined : Math.max(...memory.map(({ peakBytes }) => peakBytes))),
+    ]),
   );
 }
 

@@ -8,7 +8,8 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { ClusterNode } from "../../support/cluster.ts";
 import type { BenchCluster } from "./cluster.ts";
-import { type CleanUps, cpuTimeOf, machineBusyMicros, residentBytesOf } from "./processes.ts";
+import { type CleanUps, cpuTimeOf, machineBusyMicros, processTreeOf, residentBytesOf } from "./processes.ts";
+import type { MinuteMemory } from "./result.ts";
 import {
   type ContendedResult,
   type CrowdOutcome,
@@ -17,6 +18,7 @@ import {
   type PairsResult,
   type TimedSpec,
 } from "./spec.ts";
+import { memoryByMinute } from "./stats.ts";
 
 /** A field is undefined if the operating system does not report it. */
 export interface Usage {
@@ -27,8 +29,9 @@ export interface Usage {
   readonly leaderCpuMicros: number | undefined;
   readonly leaderMainThreadMicros: number | undefined;
   readonly loadCpuMicros: number | undefined;
-  /** The peak total resident memory of the three nodes, sampled four times per second. */
+  /** The peak total resident memory of the nodes and their child processes, sampled four times per second. */
   readonly peakRssBytes: number | undefined;
+  readonly memory: readonly MinuteMemory[] | undefined;
   /** Background noise: the average number of cores used by unrelated processes. */
   readonly otherCores: number | undefined;
 }
@@ -141,7 +144,7 @@ export class Meter {
   readonly #loadPid: number;
   #before: Sample | undefined;
   #after: Sample | undefined;
-  #peakRssBytes: number | undefined;
+  readonly #memory: { readonly atMs: number; readonly bytes: number }[] = [];
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: MeteredServers, loadPid: number) {
@@ -174,13 +177,16 @@ export class Meter {
       machine === undefined || server === undefined
         ? undefined
         : machine - server - (load ?? 0) - (self ?? 0);
+    const minutes = memoryByMinute(this.#memory);
     return {
       elapsedMs,
       serverCpuMicros: server,
       leaderCpuMicros: between("leader"),
       leaderMainThreadMicros: between("leaderMain"),
       loadCpuMicros: load,
-      peakRssBytes: this.#peakRssBytes,
+      peakRssBytes:
+        this.#memory.length === 0 ? undefined : Math.max(...this.#memory.map(({ bytes }) => bytes)),
+      memory: minutes.length === 0 ? undefined : minutes,
       otherCores: others === undefined ? undefined : Math.max(0, others / 1_000 / elapsedMs),
     };
   }
@@ -201,8 +207,9 @@ export class Meter {
   }
 
   #sampleMemory(): void {
-    const bytes = sumOf(this.#options.cluster.pids.map(residentBytesOf));
-    if (bytes !== undefined) this.#peakRssBytes = Math.max(this.#peakRssBytes ?? 0, bytes);
+    const pids = this.#options.cluster.pids.flatMap(processTreeOf);
+    const bytes = sumOf(pids.map(residentBytesOf));
+    if (bytes !== undefined) this.#memory.push({ atMs: hostClockMs(), bytes });
   }
 }
 

@@ -7,7 +7,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { type BesideSystem, besideResults, startBeside } from "./beside.ts";
-import { failoverTable, latencyTable, resourceTable } from "./comparison.ts";
+import { failoverTable, latencyTable, resourceTable, sustainedTable } from "./comparison.ts";
 import { contendedSteps, runContendedWindows } from "./contended-runs.ts";
 import { crowdSteps, runCrowds, runCrowdsBeside } from "./crowd-runs.ts";
 import { benchmarkFiles } from "./docs.ts";
@@ -24,6 +24,7 @@ import { checkInstalled, systems } from "./peers/systems.ts";
 import { CleanUps } from "./processes.ts";
 import { Progress } from "./progress.ts";
 import { type BenchResult, type BesideRow, type ContendedRow, resultFormat } from "./result.ts";
+import { runSustained, sustainedSteps } from "./sustained-runs.ts";
 import { sectionsOf } from "./tables.ts";
 import { runWatchWindows, watchSteps } from "./watch-runs.ts";
 import { runYears, yearsSteps } from "./years-runs.ts";
@@ -99,10 +100,12 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
   const hasIdle = options.workloads.includes("W7");
   const hasWatchers = options.workloads.includes("W9");
   const hasCrowd = options.workloads.includes("W8");
+  const hasSustained = options.workloads.includes("W10");
   const contendedWorkloads = (["W2", "W3"] as const).filter((each) => options.workloads.includes(each));
   const million = { locks: options.locks, rounds: options.rounds, library: libraryUrl };
   const diskMs = options.isQuick ? 1_000 : 3_000;
-  const beside = hasPairs || hasCrowd || contendedWorkloads.length > 0 ? options.beside : [];
+  const beside = hasPairs || hasCrowd || hasSustained || contendedWorkloads.length > 0 ? options.beside : [];
+  const besideNames = beside.map(({ name }) => name);
   const failoverPlan = hasFailover ? planFailovers(options, builtIn) : undefined;
   const skippedFaults = options.faults.filter((fault) => failoverPlan?.faults.includes(fault) === false);
   if (skippedFaults.length > 0)
@@ -119,14 +122,8 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
         { title: `starting ${name}`, seconds: 12 },
         ...(hasCrowd && command !== undefined ? crowdSteps(options, true) : []),
       ]),
-      ...(hasPairs
-        ? [
-            ...pairsSteps(
-              options,
-              beside.map(({ name }) => name),
-            ),
-          ]
-        : []),
+      ...(hasSustained ? sustainedSteps(options, besideNames) : []),
+      ...(hasPairs ? pairsSteps(options, besideNames) : []),
       ...contendedWorkloads.flatMap((each) => contendedSteps(each, options, beside.length)),
       ...(hasPairs ? [breakdownStep] : []),
       ...(failoverPlan === undefined ? [] : failoverSteps(failoverPlan)),
@@ -156,6 +153,9 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
       crowds.push(...(await runCrowdsBeside(options, system, progress)));
     else if (hasCrowd) progress.note(`${system.name} does not support W8`);
   }
+  const sustained = hasSustained
+    ? await runSustained(options, clusterOptions, { others: theirs.keys(), progress })
+    : undefined;
   const pairs = hasPairs ? await runPairsWindows(options, clusterOptions, { theirs, progress }) : undefined;
   const idleCores = pairs?.idleCores.get("Holdfast");
   const contended: ContendedRow[] = [];
@@ -184,6 +184,7 @@ async function measure(options: BenchOptions, { args, root, cleanUps }: Context)
     ...(contended.length === 0 ? {} : { contended }),
     ...(held === undefined ? {} : { million: held }),
     ...(years === undefined ? {} : { years }),
+    ...(sustained === undefined ? {} : { sustained }),
     ...(idle === undefined ? {} : { idle }),
     ...(watched === undefined ? {} : { watched }),
     ...(crowds === undefined ? {} : { crowds }),
@@ -226,7 +227,9 @@ function formatResult(result: BenchResult): string {
   }).flatMap(([title, table]) =>
     table === undefined || result.beside.length === 0 ? [] : `${title}\n\n${table}`,
   );
-  return `${[...sections, ...comparisons].join("\n\n")}\n`;
+  const sustained =
+    result.sustained === undefined ? [] : [`W10, memory in MiB\n\n${sustainedTable(result.sustained)}`];
+  return `${[...sections, ...comparisons, ...sustained].join("\n\n")}\n`;
 }
 
 function writePages(root: string): number {

@@ -2,7 +2,7 @@
 import { parseArgs } from "node:util";
 import { type Fault, faults } from "./result.ts";
 
-const workloads = ["W1a", "W2", "W3", "W4", "W5", "W6", "W7", "W8", "W9"] as const;
+const workloads = ["W1a", "W2", "W3", "W4", "W5", "W6", "W7", "W8", "W9", "W10"] as const;
 export type Workload = (typeof workloads)[number];
 
 const builtInNames = ["etcd", "ZooKeeper", "Redis", "Redis-shared", "Java"] as const;
@@ -27,6 +27,7 @@ export interface BenchOptions {
   readonly locks: number;
   readonly operations: number;
   readonly sessions: number;
+  readonly minutes: number;
   readonly speaksTls: boolean;
   readonly warmupMs: number;
   readonly windowMs: number;
@@ -61,6 +62,7 @@ Benchmarks a real cluster: three nodes of the current build on 127.0.0.1, with e
                           W6   millions of acquires and releases on one node
                           W8   failover with many connected clients
                           W9   1,000 watchers at 500 changes per second
+                          W10  memory under minutes of load from 64 clients
   --clients 1,16,64,256 client counts for W1a
   --rounds N            windows of each kind in W1a, W2 and W3, alternating with those of --beside; also the
                         rounds of W5, which runs 2N-1 of them on a single node
@@ -71,6 +73,7 @@ Benchmarks a real cluster: three nodes of the current build on 127.0.0.1, with e
   --locks N             locks held in W5 (default 1100000; with --quick 100000)
   --operations N        operations in W6 (default 10000000; with --quick 1000000)
   --sessions N          sessions in W7 and W8, one file descriptor each (default 6000; with --quick 1000)
+  --minutes N           length of W10 for each system (default 5; with --quick 1)
   --tls                 use TLS for the clients in W8
   --out FILE            result file (default test/.artifacts/bench-result.json); the tables in the manual are generated from
                         the files in test/tools/bench/results
@@ -94,7 +97,8 @@ A --beside COMMAND is started once, in a shell, and exchanges JSON lines. Output
      acquiring and releasing its own lock. In W2 they contend for one lock, and in W3 for a semaphore with the given permits.
      When the window closes, it prints {"pairsPerSecond":2418,"serverCpuMicrosPerPair":470,"pairMs":{"p50":20.1,"p99":61,"max":120}}.
      A pair is one acquire-release cycle. Only pairsPerSecond is required. acquireMs, handOffMs, clientCpuMicrosPerPair,
-     peakRssBytes and otherCores are also shown if present.
+     peakRssBytes and otherCores are also shown if present. W10 is one long window of W1a, and shows
+     "memory":[{"medianBytes":1000,"peakBytes":2000},…], with one item per minute.
      For the workload "idle" it reads {"workload":"idle","windowMs":16000}, runs no clients, and prints {"idleCores":0.02}.
      For W8 it reads {"workload":"W8","clients":19000,"ttlMs":15000,"busy":2}. It spreads that many clients, each holding one lock,
      across all nodes, starts the number of CPU-bound processes given in busy, and kills the leader. Then it prints
@@ -143,6 +147,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
           ? 1_000
           : 6_000
         : parsePositive("--sessions", values.sessions, sessionsMax),
+    minutes: parsePositive("--minutes", values.minutes ?? (isQuick ? "1" : "5"), 60),
     speaksTls: values.tls,
     warmupMs: isQuick ? 1_000 : 2_000,
     windowMs,
@@ -171,6 +176,7 @@ function parse(args: readonly string[]) {
         locks: { type: "string" },
         operations: { type: "string" },
         sessions: { type: "string" },
+        minutes: { type: "string" },
         tls: { type: "boolean", default: false },
         out: { type: "string", default: "test/.artifacts/bench-result.json" },
         data: { type: "string" },

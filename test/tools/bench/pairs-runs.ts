@@ -194,6 +194,7 @@ export function figuresOf(
     leaderCpuMicrosPerPair: each(usage.leaderCpuMicros),
     leaderMainThreadMicrosPerPair: each(usage.leaderMainThreadMicros),
     peakRssBytes: usage.peakRssBytes,
+    memory: usage.memory,
     otherCores: usage.otherCores,
   });
 }

@@ -54,6 +54,12 @@ export function residentBytesOf(pid: number): number | undefined {
   return kib === undefined ? undefined : Number(kib) * 1024;
 }
 
+/** Returns the process and its descendants, such as a node's snapshot process. */
+export function processTreeOf(pid: number): readonly number[] {
+  const children = tryRead(`/proc/${pid}/task/${pid}/children`)?.match(/\d+/g) ?? [];
+  return [pid, ...children.flatMap((child) => processTreeOf(Number(child)))];
+}
+
 /** Returns the busy time of all CPUs on the machine: user, nice, system and interrupts. */
 export function machineBusyMicros(): number | undefined {
   const line = tryRead("/proc/stat")?.split("\n")[0]?.trim().split(/\s+/).slice(1).map(Number);

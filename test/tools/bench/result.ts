@@ -35,6 +35,21 @@ export interface BenchResult {
   readonly crowds?: readonly CrowdResult[];
   readonly million?: MillionResult;
   readonly years?: YearsResult;
+  readonly sustained?: readonly SustainedRow[];
+}
+
+/** Resident memory during one minute, summed over the nodes and their child processes. */
+export interface MinuteMemory {
+  readonly medianBytes: number;
+  readonly peakBytes: number;
+}
+
+/** One system in W10. */
+export interface SustainedRow {
+  readonly system: string;
+  readonly clients: number;
+  readonly pairsPerSecond: number;
+  readonly memory: readonly MinuteMemory[];
 }
 
 export interface Machine {
@@ -72,6 +87,8 @@ export interface WindowRow {
   readonly leaderCpuMicrosPerPair?: number;
   readonly leaderMainThreadMicrosPerPair?: number;
   readonly peakRssBytes?: number;
+  /** Present if the window lasted a minute or more. */
+  readonly memory?: readonly MinuteMemory[];
   readonly otherCores?: number;
 }
 
@@ -108,6 +125,8 @@ export interface BesideRow {
   readonly serverCpuMicrosPerPair?: number;
   readonly clientCpuMicrosPerPair?: number;
   readonly peakRssBytes?: number;
+  /** Present if the window lasted a minute or more. */
+  readonly memory?: readonly MinuteMemory[];
   readonly otherCores?: number;
 }
 

@@ -1,6 +1,19 @@
 /** Tests the benchmark's statistics. */
 import { describe, expect, it } from "vitest";
-import { distribution, longestGap, median, pairRows, percentile, ratios } from "./stats.ts";
+import { distribution, longestGap, median, memoryByMinute, pairRows, percentile, ratios } from "./stats.ts";
+
+describe("memory by minute", () => {
+  const samples = (seconds: number) =>
+    Array.from({ length: seconds }, (_, i) => ({ atMs: 5_000 + 1_000 * i, bytes: i }));
+
+  it("has each minute's median and peak, and omits an incomplete minute", () => {
+    expect(memoryByMinute(samples(150))).toEqual([
+      { medianBytes: 29.5, peakBytes: 59 },
+      { medianBytes: 89.5, peakBytes: 119 },
+    ]);
+    expect([0, 8, 120].map((seconds) => memoryByMinute(samples(seconds)).length)).toEqual([0, 0, 2]);
+  });
+});
 
 describe("percentiles", () => {
   it("use the nearest-rank method, so each one is a measured sample", () => {

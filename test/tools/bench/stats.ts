@@ -35,6 +35,20 @@ export function distribution(samples: readonly number[]): Distribution {
 }
 
 /** For an even count, returns the mean of the two middle values. Throws RangeError if there are no values. */
+/** Summarizes memory samples by the minute since the first, omitting an incomplete last minute. */
+export function memoryByMinute(
+  samples: readonly { readonly atMs: number; readonly bytes: number }[],
+): readonly { readonly medianBytes: number; readonly peakBytes: number }[] {
+  const startMs = samples[0]?.atMs ?? 0;
+  // The load process times the window, so it may close slightly early by this process's clock.
+  const minutes = Math.floor(((samples.at(-1)?.atMs ?? 0) - startMs + 1_000) / 60_000);
+  return Array.from({ length: minutes }, (_, minute) => {
+    const within = samples.filter(({ atMs }) => Math.floor((atMs - startMs) / 60_000) === minute);
+    const bytes = within.map((sample) => sample.bytes);
+    return { medianBytes: median(bytes), peakBytes: Math.max(...bytes) };
+  });
+}
+
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   const upper = sorted[sorted.length >> 1];

@@ -238,7 +238,7 @@ describe("benchmark arguments", () => {
 
   it("cause a usage error if they are invalid", () => {
     for (const invalid of [
-      ["--only", "W10"],
+      ["--only", "W11"],
       ["--clients", "0"],
       ["--beside", "A="],
       ["--nope"],
