@@ -78,6 +78,8 @@ export interface ServerOptions {
   readonly log: Logger;
   /** Called at most once, on a fatal error. Must print the message and exit with the given code. */
   readonly fail: (failure: ServerFailure) => void;
+  /** Called once the snapshot is loaded, which may be long after `startServer` has resolved. */
+  readonly loaded?: () => void;
 }
 
 export interface Server {
@@ -95,6 +97,8 @@ const certificateReloadMs = 10_000;
 const reachabilityCheckMs = 1_000;
 /** The maximum number of proposals waiting for the next batch. Additional proposals are rejected. */
 const queuedProposals = 20_000;
+/** About two seconds of entries under full load, which covers a follower's usual lag. */
+const logCacheBytesMax = 1 << 20;
 /** The fraction of the heap that labels, owners and metadata may use. */
 const stringsShare = 1 / 8;
 /**
@@ -384,6 +388,7 @@ class RunningServer implements Server {
       if (this.#isStopped) return;
       this.#history = history;
       this.#drive(opened);
+      this.#options.loaded?.();
       if (directory.kind === "new") this.#transport?.enterCluster(founded.identity);
     } catch (error) {
       if (error instanceof BackupError && error.kind === "newer")
@@ -463,6 +468,7 @@ class RunningServer implements Server {
       settings: config.settings,
       limits: {
         logBytes: config.node.logBytes,
+        logCacheBytes: Math.min(logCacheBytesMax, config.node.snapshotEveryBytes / 32),
         snapshotEveryBytes: config.node.snapshotEveryBytes,
         snapshotPartBytes: snapshotPartBytesMax,
         queuedProposals,
@@ -507,6 +513,7 @@ class RunningServer implements Server {
       },
     });
     this.#driver = driver;
+    storage.releaseRestored();
     const reachabilityLog = new ReachabilityLog({ log, monotonicMs });
     const ticksPerCheck = Math.max(1, Math.round(reachabilityCheckMs / tickMs));
     let ticks = 0;

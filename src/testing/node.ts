@@ -22,6 +22,7 @@ export interface TestNodeOptions
 
 const boundless: NodeLimits = {
   logBytes: Number.MAX_SAFE_INTEGER,
+  logCacheBytes: Infinity,
   snapshotEveryBytes: Number.MAX_SAFE_INTEGER,
   snapshotPartBytes: 1_000,
   queuedProposals: 100_000,

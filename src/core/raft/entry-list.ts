@@ -1,37 +1,44 @@
 /**
  * In-memory list of log entries, with the older ones packed into blocks. An unpacked entry consists of three
- * objects that every full garbage collection must visit. Packing older entries costs little, because they are
- * read again only for a lagging follower or a snapshot. Positions are 0-based, and the list does not
- * interpret its entries.
+ * objects that every full garbage collection must visit. The oldest entries can be evicted, which frees their
+ * data and keeps the 24 bytes per entry that Raft's consistency checks need. Positions are 0-based, and the
+ * list does not interpret its entries.
  */
+import { assert, present } from "../../base/assert.ts";
 import { numberAt } from "../../base/numbers.ts";
 import { entryKinds } from "./chain.ts";
-import type { Entry, EntryKind } from "./types.ts";
+import type { Entry, EntryKind, LogBoundary, LogIndex } from "./types.ts";
 
 /** A block holds 2^blockBits entries. */
 const blockBits = 8;
 const blockSize = 1 << blockBits;
 
 interface Block {
+  readonly firstIndex: LogIndex;
   /** The numeric fields of all entries, `columns` values per entry. */
-  readonly numbers: Float64Array;
+  readonly headers: Float64Array;
+  /** Undefined once the whole block has been evicted. */
+  payload: Payload | undefined;
+}
+
+interface Payload {
+  readonly kinds: Uint8Array;
+  /** For each entry, the offset in `data` at which its data ends. */
+  readonly ends: Uint32Array;
   /** The concatenated data of all entries. */
   readonly data: Uint8Array;
 }
 
-const columns = 6;
-const indexAt = 0;
-const termAt = 1;
-const timeAt = 2;
-const chainAt = 3;
-const kindAt = 4;
-/** Column that stores the offset in `data` at which the entry's data ends. */
-const endAt = 5;
+const columns = 3;
+const termAt = 0;
+const timeAt = 1;
+const chainAt = 2;
 
 export class EntryList {
   readonly #blocks: Block[] = [];
   /** Number of entries dropped from the front of the first block. */
   #dropped = 0;
+  #evicted = 0;
   /** The unpacked entries that follow the blocks. */
   #recent: Entry[] = [];
 
@@ -39,24 +46,38 @@ export class EntryList {
     return this.#packed + this.#recent.length;
   }
 
+  /** Number of entries at the front of the list whose data is no longer available. */
+  get evicted(): number {
+    return this.#evicted;
+  }
+
   /** Number of entries in blocks. */
   get #packed(): number {
     return blockSize * this.#blocks.length - this.#dropped;
   }
 
-  get last(): Entry | undefined {
+  get last(): LogBoundary | undefined {
     // The newest entry is never packed.
     return this.#recent[this.#recent.length - 1];
   }
 
-  /**
-   * Returns the entry at `position`, or undefined if it is out of range. A packed entry is returned as a new
-   * object on every call.
-   */
-  at(position: number): Entry | undefined {
+  /** Returns the header of the entry at `position`, even if it is evicted, or undefined if out of range. */
+  at(position: number): LogBoundary | undefined {
     const packed = this.#packed;
     if (position >= packed) return this.#recent[position - packed];
     if (position < 0) return undefined;
+    const from = position + this.#dropped;
+    return unpackHeader(this.#blocks[from >>> blockBits] as Block, from & (blockSize - 1));
+  }
+
+  /**
+   * Returns the entry at `position`, or undefined if it is evicted or out of range. A packed entry is returned
+   * as a new object on every call.
+   */
+  entryAt(position: number): Entry | undefined {
+    if (position < this.#evicted) return undefined;
+    const packed = this.#packed;
+    if (position >= packed) return this.#recent[position - packed];
     const from = position + this.#dropped;
     return unpackEntry(this.#blocks[from >>> blockBits] as Block, from & (blockSize - 1));
   }
@@ -70,6 +91,7 @@ export class EntryList {
 
   /** Keeps only the first `length` entries. */
   truncate(length: number): void {
+    assert(length >= this.#evicted, "an evicted entry must not be truncated", { length });
     while (this.#blocks.length > 0 && length <= this.#packed) this.#unpackLast();
     this.#recent.length = Math.min(this.#recent.length, length - this.#packed);
   }
@@ -83,8 +105,18 @@ export class EntryList {
     if (this.#blocks.length === 0) this.#dropped = 0;
   }
 
+  /** Evicts the first `count` entries, some of which may be evicted already. */
+  evictFirst(count: number): void {
+    if (count <= this.#evicted) return;
+    this.#evicted = count;
+    // The block with the last evicted entry keeps its payload, because a truncation may have to unpack it.
+    const end = (count - 1 + this.#dropped) >>> blockBits;
+    for (const block of this.#blocks.slice(0, end)) block.payload = undefined;
+  }
+
   /** Drops the first `count` entries. */
   dropFirst(count: number): void {
+    this.#evicted = Math.max(0, this.#evicted - count);
     const packed = this.#packed;
     if (count >= packed) {
       this.#blocks.length = 0;
@@ -99,34 +131,35 @@ export class EntryList {
 }
 
 function packBlock(entries: readonly Entry[]): Block {
-  const numbers = new Float64Array(columns * entries.length);
+  const headers = new Float64Array(columns * entries.length);
+  const kinds = new Uint8Array(entries.length);
+  const ends = new Uint32Array(entries.length);
+  const all = new Uint8Array(entries.reduce((bytes, { data }) => bytes + data.length, 0));
   let end = 0;
-  for (const { data } of entries) end += data.length;
-  const all = new Uint8Array(end);
-  end = 0;
-  for (const [i, { index, term, time, chain, kind, data }] of entries.entries()) {
+  for (const [i, { term, time, chain, kind, data }] of entries.entries()) {
     all.set(data, end);
     end += data.length;
-    const at = columns * i;
-    numbers[at + indexAt] = index;
-    numbers[at + termAt] = term;
-    numbers[at + timeAt] = time;
-    numbers[at + chainAt] = chain;
-    numbers[at + kindAt] = entryKinds.indexOf(kind);
-    numbers[at + endAt] = end;
+    ends[i] = end;
+    kinds[i] = entryKinds.indexOf(kind);
+    headers[columns * i + termAt] = term;
+    headers[columns * i + timeAt] = time;
+    headers[columns * i + chainAt] = chain;
   }
-  return { numbers, data: all };
+  return { firstIndex: (entries[0] as Entry).index, headers, payload: { kinds, ends, data: all } };
 }
 
-function unpackEntry({ numbers, data }: Block, i: number): Entry {
-  const at = columns * i;
-  const start = i === 0 ? 0 : numbers[at - columns + endAt];
+function unpackHeader({ firstIndex, headers }: Block, i: number): LogBoundary {
   return {
-    index: numberAt(numbers, at + indexAt),
-    term: numberAt(numbers, at + termAt),
-    time: numberAt(numbers, at + timeAt),
-    chain: numberAt(numbers, at + chainAt),
-    kind: entryKinds[numbers[at + kindAt] as number] as EntryKind,
-    data: data.subarray(start, numbers[at + endAt]),
+    index: firstIndex + i,
+    term: numberAt(headers, columns * i + termAt),
+    time: numberAt(headers, columns * i + timeAt),
+    chain: numberAt(headers, columns * i + chainAt),
   };
+}
+
+function unpackEntry(block: Block, i: number): Entry {
+  const { kinds, ends, data } = present(block.payload, "the payload of a block");
+  const { index, term, time, chain } = unpackHeader(block, i);
+  const kind = entryKinds[kinds[i] as number] as EntryKind;
+  return { index, term, time, chain, kind, data: data.subarray(i === 0 ? 0 : ends[i - 1], ends[i]) };
 }

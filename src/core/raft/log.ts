@@ -1,6 +1,6 @@
 /**
- * The in-memory log: every entry after the boundary, without gaps. The core reads entries only from this log
- * and never waits for the disk. Callers decide when to append and truncate.
+ * The in-memory log: every entry after the boundary, without gaps. Of an evicted entry, it has only the index,
+ * term, time and chain hash. Callers decide when to append, truncate and evict.
  */
 import { assert, present } from "../../base/assert.ts";
 import { chainOf, retainedAt } from "./chain.ts";
@@ -52,8 +52,19 @@ export function chainAt(log: RaftLog, index: LogIndex): number {
   return present(retainedAt(log, index), `chain at ${index}`).chain;
 }
 
+/** Returns the last index whose data is only in storage, or the boundary if no entry is evicted. */
+export function evictedIndex(log: RaftLog): LogIndex {
+  return log.boundary.index + log.entries.evicted;
+}
+
+/** Frees the data of the entries up to `index`, which must be committed and durable. */
+export function evictTo(log: RaftLog, index: LogIndex): void {
+  log.entries.evictFirst(index - log.boundary.index);
+}
+
+/** Throws if the entry is evicted or not in the log. */
 export function entryAt(log: RaftLog, index: LogIndex): Entry {
-  return present(log.entries.at(index - log.boundary.index - 1), `entry ${index}`);
+  return present(log.entries.entryAt(index - log.boundary.index - 1), `entry ${index}`);
 }
 
 /** Creates the next entry and appends it. */

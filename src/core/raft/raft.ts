@@ -12,6 +12,8 @@
  *       change ─┤      └─────────────────────────────────┘     └─ trace      events for logs and tests
  *   leaderLost ─┘
  *
+ * To bound its memory, the host can `evict` applied entries. A `load` output then requests them for a follower.
+ *
  * Pure and synchronous: no clock, I/O, logging or promises, and no randomness except the injected generator.
  * `Raft §3.4` refers to a section of Ongaro's dissertation (2014). Codes such as E1 or L7 refer to bugs found
  * in other implementations; test/FAULTS.md lists them.
@@ -35,13 +37,14 @@ import {
 import { captureBaseline, checkDelta, checkState } from "./invariants.ts";
 import { handleLeaderLost, maybeCampaignOnHint, maybeSuspectLeader } from "./leader-lost.ts";
 import { proposalCapacity, propose } from "./leadership.ts";
-import { boundaryAt, lastIndex, lastTime, slice } from "./log.ts";
+import { boundaryAt, evictedIndex, evictTo, lastIndex, lastTime, slice } from "./log.ts";
 import { configurationAt, isRemoved } from "./membership.ts";
 import { idleHeartbeatTicks } from "./options.ts";
 import { excludeUnreachable, quorumSentTick, reasonToStepDown } from "./progress.ts";
 import { registerRead, sendReadRound, takeConfirmedReads } from "./reads.ts";
 import {
   handleAppendResponse,
+  handleEntriesLoaded,
   handleHeartbeatResponse,
   handleSnapshotRequested,
   sendAppends,
@@ -290,11 +293,25 @@ export class Raft {
 
   /**
    * Returns the entries from `from` to `to`, limited to `bytesMax` bytes but always including at least one
-   * entry. Returns undefined unless the log contains the whole range.
+   * entry. Returns undefined unless the whole range is in memory.
    */
   entries(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] | undefined {
     const { log } = this.#state;
-    return from > log.boundary.index && to <= lastIndex(log) ? slice(log, from, to, bytesMax) : undefined;
+    return from > evictedIndex(log) && to <= lastIndex(log) ? slice(log, from, to, bytesMax) : undefined;
+  }
+
+  /** Frees the data of the entries up to `index`, except for those that are not yet applied or durable. */
+  evict(index: LogIndex): void {
+    const { log, lastApplied, durableIndex } = this.#state;
+    evictTo(log, Math.min(index, lastApplied, durableIndex));
+  }
+
+  /** Supplies the entries that a `load` output requested. */
+  entriesLoaded(follower: MemberId, entries: readonly Entry[]): void {
+    this.#guarded(() => {
+      const state = this.#state;
+      if (isLeading(state)) handleEntriesLoaded(state, follower, entries);
+    });
   }
 
   /**
@@ -335,6 +352,7 @@ export class Raft {
         send: state.outSend,
         write,
         fetch: state.outFetch,
+        load: state.outLoad,
         install: state.outInstall,
         committed,
         reads: isLeading(state) ? takeConfirmedReads(state) : [],
@@ -346,6 +364,7 @@ export class Raft {
       state.outReadsDropped = [];
       state.outProbe = undefined;
       state.outFetch = undefined;
+      state.outLoad = [];
       state.outInstall = undefined;
       state.outTrace = [];
       return output;
@@ -368,6 +387,16 @@ export class Raft {
 
   get termStartIndex(): LogIndex {
     return this.#state.termStartIndex;
+  }
+
+  /** The last compacted index. */
+  get boundaryIndex(): LogIndex {
+    return this.#state.log.boundary.index;
+  }
+
+  /** The last index that is evicted or compacted. */
+  get evictedIndex(): LogIndex {
+    return evictedIndex(this.#state.log);
   }
 
   /** True once a committed configuration has removed this member. */

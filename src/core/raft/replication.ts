@@ -6,7 +6,7 @@ import { assert, present } from "../../base/assert.ts";
 import { maybeCommit } from "./commit.ts";
 import { isVoter } from "./configuration.ts";
 import { recipientsOf } from "./leadership.ts";
-import { chainAt, lastIndex, lastIndexWithin, slice, termAt } from "./log.ts";
+import { chainAt, evictedIndex, lastIndex, lastIndexWithin, slice, termAt } from "./log.ts";
 import { isQuorumFetching, progressOf, recordEcho } from "./progress.ts";
 import { isLeading, type LeaderState, type Progress, type RaftState, send, trace } from "./state.ts";
 import type {
@@ -39,10 +39,31 @@ function maybeSendEntries(state: LeaderState, follower: MemberId): boolean {
     startOffering(state, follower);
     return false;
   }
-  if (progress.nextIndex > last || isWindowFull(state, progress)) return false;
-  if (progress.mode === "probe" && progress.probeSent) return false;
-  sendAppend(state, follower, slice(state.log, progress.nextIndex, last, state.config.appendBytesMax));
+  if (progress.nextIndex > last || isPaused(state, progress)) return false;
+  const from = progress.nextIndex;
+  const bytesMax = state.config.appendBytesMax;
+  if (from <= evictedIndex(state.log)) {
+    state.outLoad.push({ follower, from, to: evictedIndex(state.log), bytesMax });
+    return false;
+  }
+  sendAppend(state, follower, slice(state.log, from, last, bytesMax));
   return progress.mode === "replicate";
+}
+
+/**
+ * Sends entries that the host has read from storage, if the follower still needs them. Only committed entries
+ * are evicted, so they are valid even if the term changed during the read.
+ */
+export function handleEntriesLoaded(state: LeaderState, follower: MemberId, entries: readonly Entry[]): void {
+  const progress = state.leading.progress.get(follower);
+  if (progress === undefined || progress.mode === "snapshot" || needsSnapshot(state, progress)) return;
+  if (progress.nextIndex === entries[0]?.index && !isPaused(state, progress))
+    sendAppend(state, follower, entries);
+}
+
+/** Returns true if the leader must wait for a response before it sends more entries. */
+function isPaused(state: RaftState, progress: Progress): boolean {
+  return isWindowFull(state, progress) || (progress.mode === "probe" && progress.probeSent);
 }
 
 /** Returns true if the entry at nextIndex has been compacted. */

@@ -11,6 +11,7 @@ import type {
   Configuration,
   ConfigurationAt,
   Entry,
+  EntryLoad,
   Envelope,
   HardState,
   LeaderLossCause,
@@ -265,6 +266,7 @@ interface NextOutput {
   outReadsDropped: number[];
   outProbe: MemberId | undefined;
   outFetch: { readonly from: MemberId; readonly last: LogBoundary } | undefined;
+  outLoad: EntryLoad[];
   outInstall: LogBoundary | undefined;
   outTrace: TraceEvent[];
 }
@@ -362,6 +364,7 @@ export function createState(start: RaftStart): RaftState {
     outReadsDropped: [],
     outProbe: undefined,
     outFetch: undefined,
+    outLoad: [],
     outInstall: undefined,
     outTrace: [],
   };

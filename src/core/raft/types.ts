@@ -291,6 +291,11 @@ export interface RaftOutput {
    */
   readonly fetch: { readonly from: MemberId; readonly last: LogBoundary } | undefined;
   /**
+   * Evicted entries that followers need. The host must read them from storage and call `entriesLoaded`. Each is
+   * repeated in every output until then.
+   */
+  readonly load: readonly EntryLoad[];
+  /**
    * Replace the state machine's state with this fetched snapshot. Drop any committed entries that are not yet
    * applied, because the snapshot includes them.
    */
@@ -307,6 +312,14 @@ export interface RaftOutput {
    */
   readonly probe: MemberId | undefined;
   readonly trace: readonly TraceEvent[];
+}
+
+/** A request for the entries from `from` to `to`, or as many as fit in `bytesMax` bytes, but at least one. */
+export interface EntryLoad {
+  readonly follower: MemberId;
+  readonly from: LogIndex;
+  readonly to: LogIndex;
+  readonly bytesMax: number;
 }
 
 export interface ReadReady {

@@ -108,7 +108,7 @@ export const fields: readonly Field[] = [
         1_000_000,
         "Maximum number of clients that a follower redirects to the leader every 10 seconds. The follower proxies the rest.",
       ],
-      logBytes: [65_536, 68_719_476_736, "Log size at which writes are rejected. The log is kept in memory."],
+      logBytes: [65_536, 68_719_476_736, "Log size on disk at which writes are rejected."],
       snapshotEveryBytes: [
         4_096,
         17_179_869_184,

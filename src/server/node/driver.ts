@@ -57,6 +57,7 @@ import { Health } from "./health.ts";
 import type { NodeDriver, NodeHost, NodeOptions } from "./host.ts";
 import { Lag } from "./lag.ts";
 import { LeaderTerm, type LeaderTermDeps, type LogFullness } from "./leader-term.ts";
+import { LogCache } from "./log-cache.ts";
 import { phaseOf, planMembers, quorumSummaryOf } from "./membership-plan.ts";
 import type { LoadedSnapshot } from "./snapshot-reader.ts";
 import { Snapshots } from "./snapshots.ts";
@@ -91,6 +92,7 @@ class Driver implements NodeDriver {
   /** Set while this node is the leader. */
   #leaderTerm: LeaderTerm | undefined;
   readonly #attachments = new Attachments();
+  readonly #logCache: LogCache;
   readonly #snapshots: Snapshots;
   readonly #divergenceCheck: DivergenceCheck;
   readonly #knownVersion: number;
@@ -130,6 +132,16 @@ class Driver implements NodeDriver {
       snapshot,
       entries,
     });
+    this.#logCache = new LogCache({
+      raft: this.#raft,
+      storage: options.storage,
+      cacheBytes: options.limits.logCacheBytes,
+      complete: (handler) => {
+        if (!this.#isStopped) this.#host.guard(handler);
+      },
+      requestTurn: () => this.#requestTurn(),
+      storageFailed: (error) => this.#storageFailed(error),
+    });
     this.#snapshots = this.#createSnapshots(snapshot);
     this.#recordConfiguration();
   }
@@ -151,7 +163,7 @@ class Driver implements NodeDriver {
           trace: (event) => host.trace(event),
           configurationAt: (index) => this.#raft.configurationAt(index),
           boundaryAt: (index) => this.#raft.boundaryAt(index),
-          entries: (from, to, bytesMax) => this.#raft.entries(from, to, bytesMax),
+          entries: (from, to, bytesMax, take) => this.#logCache.entries(from, to, bytesMax, take),
           taken: (last) => {
             // Prevent a slow follower from filling the log. Once the log is half full, stop retaining entries
             // for a follower that is fetching an older snapshot. That follower restarts with the latest
@@ -439,6 +451,7 @@ class Driver implements NodeDriver {
       this.#host.send(to, message);
     }
     if (output.write !== undefined) this.#write(output.write);
+    for (const load of output.load) this.#logCache.load(load);
     if (output.probe !== undefined) this.#host.probe(output.probe);
     for (const readId of output.readsDropped) this.#leaderTerm?.dropRead(readId);
     if (output.fetch !== undefined) this.#snapshots.offer(output.fetch.from, output.fetch.last);
@@ -607,6 +620,7 @@ class Driver implements NodeDriver {
     // Do not report this result to any client. The node stopped because a quorum computed a different one.
     if (this.#isStopped) return;
     this.#snapshots.recordApplied(entry);
+    this.#logCache.recordApplied(entry);
     if (entry.kind === "configuration") this.#recordConfiguration();
     this.#host.applied?.(entry, outcome, changes, this.#state);
     this.changes.note(index, this.#state.wallMs, changes);

@@ -129,6 +129,8 @@ export interface NodeLimits {
    * may exceed it by 10%.
    */
   readonly logBytes: number;
+  /** How many bytes of applied entries stay in memory, at least. At most twice as many do. */
+  readonly logCacheBytes: number;
   /** The log growth in bytes that triggers a snapshot. Capped at a quarter of `logBytes`. */
   readonly snapshotEveryBytes: number;
   /**

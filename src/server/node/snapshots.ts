@@ -16,6 +16,7 @@ import { NewerVersionError } from "../../core/locks/machine.ts";
 import type { ConfigurationAt, Entry, LogBoundary, LogIndex, MemberId } from "../../core/raft/types.ts";
 import type { SnapshotFiles, UnfinishedFile } from "../storage/contract.ts";
 import type { FetchStatus } from "./contract.ts";
+import type { TakeEntries } from "./log-cache.ts";
 import { PartWindow } from "./part-window.ts";
 import type { EntrySource, SnapshotJobResult, SnapshotMaker } from "./snapshot-maker.ts";
 import {
@@ -61,11 +62,8 @@ interface SnapshotsHost {
   monotonicMs(): number;
   send(to: MemberId, message: SnapshotRequest | SnapshotPart): void;
   trace(event: SnapshotEvent): void;
-  /**
-   * Returns entries from `from` to `to`, limited to about `bytesMax` bytes but always at least one entry.
-   * Returns undefined if the entries have been compacted.
-   */
-  entries(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] | undefined;
+  /** Supplies entries from `from` to `to`, limited to about `bytesMax` bytes. */
+  entries(from: LogIndex, to: LogIndex, bytesMax: number, take: TakeEntries): void;
   /** Returns the configuration as of this index. */
   configurationAt(index: LogIndex): ConfigurationAt;
   /** Returns the boundary at an index that is still in the log. */
@@ -228,7 +226,9 @@ export class Snapshots {
     const beganMs = host.monotonicMs();
     host.trace({ kind: "snapshot-begun", index: last.index, entries: last.index - base });
     const entries: EntrySource = (from, take) =>
-      take(making.isCancelled || this.#isStopped ? undefined : host.entries(from, last.index, feedBytes));
+      making.isCancelled || this.#isStopped
+        ? take(undefined)
+        : host.entries(from, last.index, feedBytes, take);
     const { clusterId } = scope;
     const header = { clusterId, last, configuration: host.configurationAt(last.index) };
     const isLate = this.#fullPriorityLeft > 0;

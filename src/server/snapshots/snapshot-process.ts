@@ -71,15 +71,18 @@ export function createProcessMaker(
     make(job, entries, done) {
       const starter = job.isLate === true ? normal : background;
       let result: SnapshotJobResult | undefined;
+      let hasEnded = false;
       const onMessage = (message: FromMaker): void => {
         if (message.kind === "begun") starter.send({ path, order: job } satisfies SnapshotTask);
         else if (message.kind === "ended") result = message.made;
         else
-          entries(message.from, (batch) =>
-            starter.send({ entries: batch?.map(encodeEntry) } satisfies ToMaker),
-          );
+          entries(message.from, (batch) => {
+            // A read from storage can outlast the child that requested it.
+            if (!hasEnded) starter.send({ entries: batch?.map(encodeEntry) } satisfies ToMaker);
+          });
       };
       const ended = ({ isClean, why, stderrTail }: ProcessExit): void => {
+        hasEnded = true;
         // Messages to this child may still be in flight, and must not be delivered to the next child.
         if (!isClean || result === undefined) void starter.stop();
         // A failed snapshot does not harm the node. However, if snapshots keep failing, writes are rejected

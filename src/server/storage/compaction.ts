@@ -7,6 +7,7 @@
  * Compactions are infrequent and large, because each one also flushes LevelDB's memtable and compacts its top
  * two levels.
  */
+import { asError } from "../../base/error-message.ts";
 import type { LogIndex } from "../../core/raft/types.ts";
 import { entryKey } from "./records.ts";
 
@@ -59,7 +60,7 @@ export class Compactor {
       () => {
         this.#work = undefined;
       },
-      (error: unknown) => failed(error instanceof Error ? error : new Error(String(error))),
+      (error: unknown) => failed(asError(error)),
     );
   }
 

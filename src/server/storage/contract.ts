@@ -14,6 +14,8 @@
  *    agree with the hard state.
  * 6. Once a step is acknowledged, the entries that it dropped are neither loaded nor counted. Later steps
  *    reclaim their disk space.
+ * 7. `read` may overlap writes and other reads. It omits only entries that a write has dropped in the meantime,
+ *    or that the disk has lost.
  */
 import type { Entry, HardState, LogBoundary, LogIndex, SnapshotStep } from "../../core/raft/types.ts";
 
@@ -57,9 +59,18 @@ export interface RaftStorage {
   /** The size of the retained entries (keys, headers and data), as counted against the `logBytes` limit. */
   readonly logBytes: number;
   write(step: DurableStep, done: (error: Error | undefined) => void): void;
+  /**
+   * Reads the durable entries from `from` to `to`, or as many as fit in `bytesMax` bytes, but at least one.
+   * `done` is called asynchronously.
+   */
+  read(from: LogIndex, to: LogIndex, bytesMax: number, done: EntriesDone): void;
+  /** Empties `restored.entries`, which would otherwise stay in memory until the process exits. */
+  releaseRestored(): void;
   /** Waits for the write in flight, then releases the files. Idempotent. */
   close(): Promise<void>;
 }
+
+export type EntriesDone = (error: Error | undefined, entries: readonly Entry[]) => void;
 
 /** Returns a wrapper around `storage` that uses a different `write` function. */
 export function withWrites(storage: RaftStorage, write: RaftStorage["write"]): RaftStorage {
@@ -72,6 +83,8 @@ export function withWrites(storage: RaftStorage, write: RaftStorage["write"]): R
       return storage.logBytes;
     },
     write,
+    read: (from, to, bytesMax, done) => storage.read(from, to, bytesMax, done),
+    releaseRestored: () => storage.releaseRestored(),
     close: () => storage.close(),
   };
 }

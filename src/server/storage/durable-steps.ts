@@ -14,7 +14,7 @@
  */
 
 import { assert, assertInteger } from "../../base/assert.ts";
-import { errorMessageOf } from "../../base/error-message.ts";
+import { asError, errorMessageOf } from "../../base/error-message.ts";
 import { decodeEntry, encodeEntry, entryBytes } from "../../core/codec/entry.ts";
 import { chainOf, emptyBoundary, isSamePrefix } from "../../core/raft/chain.ts";
 import type {
@@ -26,7 +26,7 @@ import type {
   SnapshotStep,
 } from "../../core/raft/types.ts";
 import type { AnchorFile } from "./anchor-slots.ts";
-import type { DurableStep, RaftStorage, StoredState } from "./contract.ts";
+import type { DurableStep, EntriesDone, RaftStorage, StoredState } from "./contract.ts";
 import { DamageError } from "./failure.ts";
 import {
   encodeHead,
@@ -63,6 +63,8 @@ export interface StepStore {
   commit(fill: (batch: StepBatch) => void, done: Done): void;
   /** Reads one value. Throws if the store reports corruption. */
   get(key: Uint8Array): Uint8Array | undefined;
+  /** Reads the values of the entries that exist in `range`, in index order. */
+  values(range: IndexRange, done: (error: Error | undefined, values: readonly Uint8Array[]) => void): void;
   /**
    * Reports that all entries up to `index` are deleted, so the store may reclaim their disk space in the
    * background. If the store calls `failed`, the error is fatal, like a failed commit.
@@ -236,6 +238,29 @@ class StepStorage implements RaftStorage {
     this.#bytes -= sum(this.#sizes.splice(count));
   }
 
+  read(from: LogIndex, to: LogIndex, bytesMax: number, done: EntriesDone): void {
+    const first = this.#boundary.index + 1;
+    assert(first <= from && from <= to && to <= this.#end.index, "only stored entries are read", {
+      from,
+      to,
+    });
+    let last = from;
+    for (let bytes = this.#sizes[from - first] as number; last < to; last++) {
+      bytes += this.#sizes[last + 1 - first] as number;
+      if (bytes > bytesMax) break;
+    }
+    this.#parts.store.values({ from, to: last }, (error, values) => {
+      const entries = error ?? tryDecode(values);
+      if (entries instanceof Error) done(this.#fail(entries), []);
+      else done(undefined, entries);
+    });
+  }
+
+  releaseRestored(): void {
+    // Emptied in place, because the code that opened the directory still refers to this array.
+    (this.restored.entries as Entry[]).length = 0;
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#shutDown();
     return this.#closing;
@@ -307,7 +332,7 @@ class StepStorage implements RaftStorage {
     try {
       return this.#readEntry(index);
     } catch (error) {
-      return error instanceof Error ? error : new Error(String(error));
+      return asError(error);
     }
   }
 
@@ -380,6 +405,14 @@ class StepStorage implements RaftStorage {
     this.#parts.anchor.close();
     await this.#parts.store.close();
     if (failure !== undefined) throw failure;
+  }
+}
+
+function tryDecode(values: readonly Uint8Array[]): readonly Entry[] | Error {
+  try {
+    return values.map(decodeEntry);
+  } catch (error) {
+    return asError(error);
   }
 }
 

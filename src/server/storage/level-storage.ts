@@ -1,8 +1,10 @@
 /** Runs the durable steps (`durable-steps.ts`) on LevelDB and an anchor file. */
 
+import { asError } from "../../base/error-message.ts";
 import { Compactor, compactionBound } from "./compaction.ts";
 import type { RaftStorage } from "./contract.ts";
 import { createStepStorage, type StepParts, type StepStore } from "./durable-steps.ts";
+import { entryKey } from "./records.ts";
 import type { StoreDatabase } from "./store-check.ts";
 
 export interface LevelStorageParts extends Omit<StepParts, "store" | "timers"> {
@@ -25,10 +27,22 @@ function levelStore(db: StoreDatabase, steps: number): StepStore {
       batch.del(compactionBound(++step));
       batch.write({ sync: true }).then(
         () => done(undefined),
-        (error: unknown) => done(error instanceof Error ? error : new Error(String(error))),
+        (error: unknown) => done(asError(error)),
       );
     },
     get: (key) => db.getSync(key),
+    values({ from, to }, done) {
+      // Read in one round trip to the thread pool, because each takes a turn of a busy event loop.
+      const range = { gte: entryKey(from), lte: entryKey(to), highWaterMarkBytes: 1 << 30 };
+      const iterator = db.values(range);
+      iterator
+        .nextv(to - from + 1)
+        .finally(() => iterator.close())
+        .then(
+          (values) => done(undefined, values),
+          (error: unknown) => done(asError(error), []),
+        );
+    },
     free: (index, failed) => compactor.free(index, failed),
     close: async () => {
       await compactor.end();

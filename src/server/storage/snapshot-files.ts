@@ -11,6 +11,7 @@
 import { type FileHandle, open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { assert } from "../../base/assert.ts";
+import { asError } from "../../base/error-message.ts";
 import type { LogIndex } from "../../core/raft/types.ts";
 import type { FileChunk, FileDone, ReadDone, SnapshotFiles, UnfinishedFile } from "./contract.ts";
 import { ensureDirectory, syncDirectoryAsync } from "./files.ts";
@@ -238,7 +239,6 @@ async function fill(bytes: Uint8Array, file: FileHandle, offset: number): Promis
 function settle<T>(work: Promise<T>, done: (error: Error | undefined, value: T | undefined) => void): void {
   work.then(
     (value) => setImmediate(() => done(undefined, value)),
-    (error: unknown) =>
-      setImmediate(() => done(error instanceof Error ? error : new Error(String(error)), undefined)),
+    (error: unknown) => setImmediate(() => done(asError(error), undefined)),
   );
 }

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import { isSamePrefix } from "../../../src/core/raft/chain.ts";
 import { EntryList } from "../../../src/core/raft/entry-list.ts";
 import type { Entry, EntryKind } from "../../../src/core/raft/types.ts";
 import { check } from "../../support/prop.ts";
@@ -19,15 +20,16 @@ function entry(index: number): Entry {
   };
 }
 
-it("EntryList behaves like an array when appending, truncating and dropping a prefix", () => {
+it("EntryList behaves like an array when appending, truncating, evicting and dropping a prefix", () => {
   let longest = 0;
   const size = fc.integer({ min: 0, max: 1_500 });
-  const step = fc.record({ kind: fc.constantFrom("push", "push", "truncate", "drop"), size });
+  const step = fc.record({ kind: fc.constantFrom("push", "push", "truncate", "evict", "drop"), size });
   check(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
       const list = new EntryList();
       const model: Entry[] = [];
       let next = 1;
+      let evicted = 0;
       for (const { kind, size } of steps) {
         const count = Math.min(size, model.length);
         if (kind === "push") {
@@ -38,17 +40,37 @@ it("EntryList behaves like an array when appending, truncating and dropping a pr
         } else if (kind === "drop") {
           model.splice(0, count);
           list.dropFirst(count);
+          evicted = Math.max(0, evicted - count);
+        } else if (kind === "evict") {
+          list.evictFirst(count);
+          evicted = Math.max(evicted, count);
         } else {
-          model.length -= count;
+          const removed = Math.min(count, model.length - evicted);
+          model.length -= removed;
+          next -= removed;
           list.truncate(model.length);
         }
         longest = Math.max(longest, model.length);
         expect(list.length).toBe(model.length);
         expect(list.last).toStrictEqual(model.at(-1));
-        expect(model.findIndex((one, index) => !isDeepStrictEqual(one, list.at(index)))).toBe(-1);
+        expect(model.findIndex((one, i) => !isSamePrefix(list.at(i), one))).toBe(-1);
+        const isExpected = (one: Entry, i: number) =>
+          isDeepStrictEqual(i < evicted ? undefined : one, list.entryAt(i));
+        expect(model.findIndex((one, i) => !isExpected(one, i))).toBe(-1);
         expect([list.at(-1), list.at(model.length)]).toStrictEqual([undefined, undefined]);
       }
     }),
   );
   expect(longest).toBeGreaterThan(1_024);
+});
+
+it.each([255, 256, 257, 512])("EntryList can be truncated to its %i evicted entries", (count) => {
+  const list = new EntryList();
+  for (let index = 1; index <= 1_500; index++) list.push(entry(index));
+  list.evictFirst(count);
+
+  list.truncate(count);
+
+  expect(list.last?.index).toBe(count);
+  expect(() => list.truncate(count - 1)).toThrow("an evicted entry must not be truncated");
 });

@@ -9,7 +9,7 @@ import type { Entry } from "../../../src/core/raft/types.ts";
 import type { Reply } from "../../../src/server/node/contract.ts";
 import type { NodeDriver, NodeEvent, NodeLimits } from "../../../src/server/node/host.ts";
 import type { StartState } from "../../../src/server/node/snapshot-loader.ts";
-import type { SnapshotFiles } from "../../../src/server/storage/contract.ts";
+import type { EntriesDone, SnapshotFiles } from "../../../src/server/storage/contract.ts";
 import type { PeerStatus } from "../../../src/server/transport/contract.ts";
 import { createTestNode } from "../../../src/testing/node.ts";
 import { noSnapshots } from "./no-snapshots.ts";
@@ -41,6 +41,10 @@ export class DriverFixture {
   readonly applied: { readonly entry: Entry; readonly kind: string }[] = [];
   readonly sent: { readonly to: string; readonly message: PeerMessage }[] = [];
   readonly traced: NodeEvent[] = [];
+  /** The entries written since startup, by index. */
+  readonly stored = new Map<number, Entry>();
+  /** Reads from storage that are in flight. */
+  readonly reads: { readonly from: number; readonly to: number; readonly done: EntriesDone }[] = [];
   monotonicMs = 1_000_000;
   failure: Error | undefined;
   /** The log index at which the node's state diverged from that of the quorum. */
@@ -84,9 +88,12 @@ export class DriverFixture {
         get logBytes() {
           return bytes();
         },
-        write: (_step, done) => {
+        write: (step, done) => {
+          for (const entry of step.entries) this.stored.set(entry.index, entry);
           this.#write = done;
         },
+        read: (from, to, _bytesMax, done) => this.reads.push({ from, to, done }),
+        releaseRestored: () => undefined,
         close: async () => undefined,
       },
       ...noSnapshots(snapshotFiles),
@@ -144,6 +151,15 @@ export class DriverFixture {
     const done = this.#write;
     this.#write = undefined;
     done?.(error);
+  }
+
+  /** Completes the oldest read with what is in `stored` now. */
+  finishRead(error?: Error): void {
+    const read = this.reads.shift();
+    if (read === undefined) throw new Error("no read is in flight");
+    const entries = [...this.stored.values()].filter(({ index }) => index >= read.from && index <= read.to);
+    read.done(error, entries);
+    this.settle();
   }
 
   /** Makes the disk fast again and completes all pending disk operations. */

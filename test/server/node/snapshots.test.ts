@@ -401,11 +401,11 @@ class Member {
           boundaryAt,
           send: (_to, message) => this.sent.push(message),
           trace: (event) => this.events.push(event),
-          entries: (from, to, bytesMax) => {
+          entries: (from, to, bytesMax, take) => {
             const some: Entry[] = [];
             for (let bytes = 0; from + some.length <= to && bytes < bytesMax; bytes += 100)
               some.push(entries[from - 1 + some.length] as Entry);
-            return some;
+            take(some);
           },
           taken: (last) => this.taken.push(last),
           fetched: (loaded) => this.fetched.push(loaded),

@@ -2,6 +2,7 @@
  * Tests the guarantees of `src/server/storage/contract.ts` against each implementation: LevelDB and the
  * simulated disk. A harness represents one disk, initially empty.
  */
+import { promisify } from "node:util";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { RaftStorage } from "../../../src/server/storage/contract.ts";
 import { boundaryOf, entriesAfter, hardState, mustWrite, plain, stepOf, writeStep } from "./log-builder.ts";
@@ -49,6 +50,38 @@ export function storageContract(name: string, createHarness: () => StorageHarnes
       expect(plain(second.restored.entries)).toEqual(plain(entries));
       expect(second.restored.step).toBe(before + 1);
       expect(second.logBytes).toBe(logBytes);
+      await second.close();
+    });
+
+    test("a read returns the entries that fit in its limit, and at least one", async () => {
+      const storage = await harness.open();
+      const entries = entriesAfter(undefined, { count: 3_000, term: 1 });
+      await mustWrite(storage, { hardState: hardState(1), entries });
+      const read = promisify(storage.read.bind(storage));
+
+      const [range, one, half] = await Promise.all([
+        read(2, 2_999, Infinity),
+        read(7, 3_000, 1),
+        read(1, 3_000, storage.logBytes / 2),
+      ]);
+
+      expect(plain(range)).toEqual(plain(entries.slice(1, -1)));
+      expect(plain(one)).toEqual(plain(entries.slice(6, 7)));
+      expect(Math.abs(half.length - 1_500)).toBeLessThan(100);
+      await storage.close();
+    });
+
+    test("the entries loaded at startup can be read after they are released", async () => {
+      const first = await harness.open();
+      const entries = entriesAfter(undefined, { count: 5, term: 1 });
+      await mustWrite(first, { hardState: hardState(1), entries });
+      await first.close();
+      const second = await harness.open();
+
+      second.releaseRestored();
+
+      expect(second.restored.entries).toEqual([]);
+      expect(plain(await promisify(second.read.bind(second))(1, 5, Infinity))).toEqual(plain(entries));
       await second.close();
     });
 

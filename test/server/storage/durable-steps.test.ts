@@ -15,6 +15,7 @@ test("after a late snapshot, disk space is reclaimed incrementally as compacted 
       setImmediate(done, undefined);
     },
     get: (key) => values.get(hexOf(key)),
+    values: () => expect.unreachable(),
     free: (index) => freed.push(index),
     close: async () => undefined,
   };

@@ -95,7 +95,7 @@ function copyOf(value: unknown, names: Names | undefined, copies: Map<unknown, u
 }
 
 export function entriesIn(list: EntryList): readonly Entry[] {
-  return Array.from({ length: list.length }, (_, i) => list.at(i) as Entry);
+  return Array.from({ length: list.length }, (_, i) => list.entryAt(i) as Entry);
 }
 
 /** Serializes all mutable state of a member. New fields of the core are included automatically. */

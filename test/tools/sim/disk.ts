@@ -28,6 +28,7 @@ import {
   decodeStart,
   encodeBootstrapRecord,
   encodeHead,
+  entryKey,
   headKey,
   startKey,
 } from "../../../src/server/storage/records.ts";
@@ -458,6 +459,16 @@ export class SimDisk {
         this.#later(boot, run, () => this.#sync(run, changes, done));
       },
       get: (key) => this.#live.get(nameOf(key)),
+      // The range is read at completion, so that it lacks whatever was deleted in the meantime.
+      values: ({ from, to }, done) => {
+        const keys = Array.from({ length: to - from + 1 }, (_, i) => nameOf(entryKey(from + i)));
+        const read = (): void =>
+          done(
+            undefined,
+            keys.flatMap((key) => this.#live.get(key) ?? []),
+          );
+        this.#later(boot, run, () => run(read), this.#o.snapshotRandom);
+      },
       free: () => undefined,
       close: () => Promise.resolve(),
     };

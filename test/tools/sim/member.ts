@@ -88,6 +88,7 @@ export interface MemberOptions {
   /** The offset of the member's wall clock from true time. The offset must not affect any decision. */
   readonly wallOffsetMs: number;
   readonly logBytes: number;
+  readonly logCacheBytes: number;
   readonly snapshotEveryBytes: number;
   readonly snapshotPartBytes: number;
   /** Returns the newest lock machine version supported by a process that starts now. */
@@ -243,6 +244,7 @@ export class SimMember {
       settings: this.#o.settings,
       limits: {
         logBytes: this.#o.logBytes,
+        logCacheBytes: this.#o.logCacheBytes,
         snapshotEveryBytes: this.#o.snapshotEveryBytes,
         snapshotPartBytes: this.#o.snapshotPartBytes,
       },
@@ -298,13 +300,18 @@ export class SimMember {
     return 1_700_000_000_000 + this.#o.wallOffsetMs + this.#o.scheduler.now;
   }
 
-  /** Wraps the storage with a crash point before and after each write is submitted. */
+  /** Wraps the storage with a crash point before and after each write is submitted, and counts reads. */
   #withCrashPoints(storage: RaftStorage): RaftStorage {
-    return withWrites(storage, (step, done) => {
+    const wrapped = withWrites(storage, (step, done) => {
       this.#burnFuse();
       storage.write(step, done);
       this.#burnFuse();
     });
+    wrapped.read = (from, to, bytesMax, done) => {
+      this.#o.recorder.count("evicted entries read");
+      storage.read(from, to, bytesMax, done);
+    };
+    return wrapped;
   }
 
   /**

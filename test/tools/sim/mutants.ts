@@ -699,6 +699,15 @@ export const mutants: readonly Mutant[] = [
     plan: { faults: ["crash", "isolate-leader"], snapshotEveryBytes: 2_000 },
   },
   {
+    name: "evicts entries that are not yet durable",
+    file: "src/core/raft/raft.ts",
+    changes: [
+      ["Math.min(index, lastApplied, durableIndex)", "Math.min(index, lastApplied, durableIndex + 1e9)"],
+    ],
+    killedBy: ["no-crash"],
+    plan: { faults: ["disk-stall", "crash"], logCacheBytes: 1, members: 3, diskMaxMs: 10 },
+  },
+  {
     name: "a snapshot omits the lock-delay barriers",
     file: "src/core/locks/snapshot/image.ts",
     changes: [

@@ -90,6 +90,8 @@ export interface Plan {
    * does not wait for snapshot transfers.
    */
   readonly logBytes: number;
+  /** Applied entries beyond this many bytes are evicted from memory. */
+  readonly logCacheBytes: number;
   /** The whole state is hashed and checked once per this many entries. */
   readonly wholeEvery: number;
   /**
@@ -193,7 +195,8 @@ export function planOf(seed: number): Plan {
   const several = createPrng(seed, "several").pick([0, 0.1, 0.4]);
   const fixed = { impatience: 0.03, isFenced: true, without: [], redis: 0, several, ...snapshots, logBytes };
   const suspectsEarly = createPrng(seed, "suspicion").chance(0.7);
-  const common = { ...clock, suspectsEarly, ...basis, ttlMs: ttlOf(random, clock), ...fixed };
+  const logCacheBytes = createPrng(seed, "log cache").pick([1, 1_000, 1 << 30, 1 << 30, 1 << 30]);
+  const common = { ...clock, suspectsEarly, logCacheBytes, ...basis, ttlMs: ttlOf(random, clock), ...fixed };
   if (random.chance(0.06)) return { ...common, ...calmPlan(random) };
   if (createPrng(seed, "sick").chance(0.08)) return { ...common, ...calmPlan(random), ...sickPlan };
   const some = <T>(chance: number, value: T, otherwise: T): T => (random.chance(chance) ? value : otherwise);
@@ -334,6 +337,7 @@ function calmPlan(
   | "snapshotEveryBytes"
   | "snapshotPartBytes"
   | "logBytes"
+  | "logCacheBytes"
   | "without"
   | "impatience"
   | "redis"

@@ -53,6 +53,7 @@ const idlePlan: Plan = {
   snapshotEveryBytes: 1 << 28,
   snapshotPartBytes: 1_000,
   logBytes: 1 << 30,
+  logCacheBytes: 1 << 30,
   wholeEvery: 1,
   isFenced: true,
   staysBroken: false,

@@ -149,6 +149,7 @@ export const commonEvents: readonly string[] = [
   "hold ended session-expired",
   "hold ended session-killed",
   "hung up on a hold",
+  "evicted entries read",
   "fetch done",
   "install over entries",
   "job-newer recorded",

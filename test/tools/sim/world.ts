@@ -240,6 +240,7 @@ export class World implements FaultWorld {
           clockRate: 1 + (random.next() * 2 - 1) * this.#drift,
           wallOffsetMs: random.between(-86_400_000, 86_400_000),
           logBytes: this.plan.logBytes,
+          logCacheBytes: this.plan.logCacheBytes,
           snapshotEveryBytes: this.plan.snapshotEveryBytes,
           snapshotPartBytes: this.plan.snapshotPartBytes,
           // Nodes that join later run the new build.

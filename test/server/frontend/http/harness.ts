@@ -57,6 +57,10 @@ function createMemoryStorage(): RaftStorage {
         done(undefined);
       });
     },
+    read() {
+      throw new Error("this node evicts no entries");
+    },
+    releaseRestored() {},
     async close() {},
   };
 }

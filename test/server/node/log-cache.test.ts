@@ -1,0 +1,77 @@
+/** Tests a leader that has evicted the entries that a follower needs. n2 keeps up, and n3 has an empty log. */
+import { describe, expect, it } from "vitest";
+import type { Entry } from "../../../src/core/raft/types.ts";
+import { DriverFixture } from "./harness.ts";
+
+function leaderWithLaggingFollower(): DriverFixture {
+  const fixture = new DriverFixture({
+    initialMembers: ["n1@1", "n2@1", "n3@1"],
+    logCacheBytes: 1,
+  }).winElection();
+  for (let i = 0; i < 10; i++) {
+    fixture.open(`s${i}`);
+    fixture.commit();
+  }
+  respondAsN3(fixture);
+  return fixture;
+}
+
+function respondAsN3({ node }: DriverFixture): void {
+  node.message("n3@1", { kind: "heartbeat-response", term: node.term, echo: { round: 0, sentTick: 0 } });
+}
+
+function sentToN3(fixture: DriverFixture): readonly Entry[] {
+  return fixture.sent.flatMap(({ to, message }) =>
+    to === "n3@1" && message.kind === "append" ? message.entries : [],
+  );
+}
+
+describe("a leader with evicted entries", () => {
+  it("reads them once, keeps committing meanwhile, and then sends them", () => {
+    const fixture = leaderWithLaggingFollower();
+    const opened = fixture.open("late");
+    fixture.commit();
+    expect(opened.reply?.kind).toBe("applied");
+    expect(fixture.reads).toMatchObject([{ from: 1 }]);
+    const to = fixture.reads[0]?.to;
+
+    fixture.finishRead();
+
+    expect(to).toBeGreaterThan(9);
+    expect(sentToN3(fixture)).toEqual([...fixture.stored.values()].slice(0, to));
+  });
+
+  it("does not send them after it was deposed during the read", () => {
+    const fixture = leaderWithLaggingFollower();
+    fixture.settle();
+    fixture.depose();
+
+    fixture.finishRead();
+
+    expect([sentToN3(fixture), fixture.failure]).toEqual([[], undefined]);
+  });
+
+  it.each<[string, (stored: Map<number, Entry>) => void, string]>([
+    ["all are missing", (stored) => stored.clear(), "stored entry 1 is missing"],
+    ["one is missing", (stored) => stored.delete(4), "stored entry 4 is missing"],
+    ["one is stale", (stored) => stored.set(5, { ...(stored.get(5) as Entry), chain: 1 }), "stored entry 5"],
+  ])("stops without sending any if %s", (_, damage, message) => {
+    const fixture = leaderWithLaggingFollower();
+    fixture.settle();
+    damage(fixture.stored);
+
+    fixture.finishRead();
+
+    expect(fixture.failure?.message).toContain(message);
+    expect(sentToN3(fixture)).toEqual([]);
+  });
+
+  it("stops if the read fails", () => {
+    const fixture = leaderWithLaggingFollower();
+    fixture.settle();
+
+    fixture.finishRead(new Error("EIO"));
+
+    expect(fixture.failure?.message).toBe("EIO");
+  });
+});
