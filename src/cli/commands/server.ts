@@ -10,6 +10,7 @@ import type { Logger } from "../../base/logger.ts";
 import { sleep } from "../../clients/typescript/cli-requests.ts";
 import { loadClusterFile } from "../../server/config/cluster-file.ts";
 import type { ClusterConfig } from "../../server/config/types.ts";
+import { limitOldGeneration, limitYoungGeneration } from "../../server/heap.ts";
 import type { ServerFailure } from "../../server/server.ts";
 import { identityFileName } from "../../server/storage/identity.ts";
 import type { Invocation } from "../declare.ts";
@@ -108,6 +109,7 @@ type StopCause =
   | { readonly kind: "failed"; readonly failure: ServerFailure };
 
 export async function server({ options, output }: Invocation<NodeCommandOptions>): Promise<void> {
+  limitYoungGeneration();
   const log = createServerLog(output.format, options.id);
   const warnings: Pick<Output, "note"> =
     output.format === "text" ? output : { note: (_, text) => log("warn", "warning", { text }) };
@@ -133,6 +135,7 @@ export async function server({ options, output }: Invocation<NodeCommandOptions>
     version: version(),
     log,
     fail: (failure) => end({ kind: "failed", failure }),
+    loaded: limitOldGeneration,
   });
   // The node may fail during startup, in which case `starting` may never settle.
   const early = await Promise.race([starting.then(() => undefined), ended]);
