@@ -259,6 +259,7 @@ const layers: Readonly<Record<string, Layer>> = {
       "server/certs",
       ...clientInterface,
       "server/config",
+      "server/heap.ts",
       "cli/mcp",
       "bridges/common/monitor.ts",
       "bridges/opentofu/bridge.ts",
@@ -384,6 +385,7 @@ const layers: Readonly<Record<string, Layer>> = {
     ],
     packages: ["node:"],
   },
+  "server/heap.ts": { pure: false, imports: [], packages: ["node:"] },
   "server/snapshots/process-starter.ts": {
     pure: false,
     imports: [],
@@ -407,6 +409,7 @@ const layers: Readonly<Record<string, Layer>> = {
       "core/codec",
       "server/node/snapshot-maker.ts",
       "core/raft/types.ts",
+      "server/heap.ts",
       "server/snapshots/snapshot-process.ts",
       "server/storage/snapshot-files.ts",
     ],
