@@ -52,8 +52,8 @@ export function limitYoungGeneration(): void {
 }
 
 /**
- * Collects the old generation whenever it has grown by half, unless the operator has configured it. Call this once
- * the state is loaded, because loading leaves little garbage to collect.
+ * Collects the old generation whenever it has grown by half, unless the operator has configured it. A node calls
+ * this only once its state is loaded, because more collections would delay its startup.
  */
 export function limitOldGeneration(): void {
   if (maySet(/heap.growing.percent/)) setFlagsFromString("--heap-growing-percent=50");

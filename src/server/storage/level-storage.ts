@@ -6,6 +6,7 @@ import type { RaftStorage } from "./contract.ts";
 import { createStepStorage, type StepParts, type StepStore } from "./durable-steps.ts";
 import { entryKey } from "./records.ts";
 import type { StoreDatabase } from "./store-check.ts";
+import type { IndexRange } from "./store-reader.ts";
 
 export interface LevelStorageParts extends Omit<StepParts, "store" | "timers"> {
   readonly db: StoreDatabase;
@@ -31,17 +32,11 @@ function levelStore(db: StoreDatabase, steps: number): StepStore {
       );
     },
     get: (key) => db.getSync(key),
-    values({ from, to }, done) {
-      // Read in one round trip to the thread pool, because each takes a turn of a busy event loop.
-      const range = { gte: entryKey(from), lte: entryKey(to), highWaterMarkBytes: 1 << 30 };
-      const iterator = db.values(range);
-      iterator
-        .nextv(to - from + 1)
-        .finally(() => iterator.close())
-        .then(
-          (values) => done(undefined, values),
-          (error: unknown) => done(asError(error), []),
-        );
+    values(range, done) {
+      readValues(db, range).then(
+        (values) => done(undefined, values),
+        (error: unknown) => done(asError(error), []),
+      );
     },
     free: (index, failed) => compactor.free(index, failed),
     close: async () => {
@@ -49,6 +44,20 @@ function levelStore(db: StoreDatabase, steps: number): StepStore {
       await db.close();
     },
   };
+}
+
+async function readValues(db: StoreDatabase, { from, to }: IndexRange): Promise<readonly Uint8Array[]> {
+  // Read everything at once, because each round trip to the thread pool takes a turn of a busy event loop.
+  const range = { gte: entryKey(from), lte: entryKey(to), highWaterMarkBytes: 1 << 30 };
+  const iterator = db.values(range);
+  try {
+    const values = await iterator.nextv(to - from + 1);
+    // Even when closed, the native iterator keeps a copy of its last batch until a full garbage collection.
+    await iterator.nextv(1);
+    return values;
+  } finally {
+    await iterator.close();
+  }
 }
 
 const realTimers: StepParts["timers"] = {
