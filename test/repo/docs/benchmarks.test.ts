@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { benchmarkFiles } from "../../tools/bench/docs.ts";
 import type { BenchResult } from "../../tools/bench/result.ts";
-import { headlinesOf } from "../../tools/bench/summary.ts";
+import { headlinesOf, memoryHeadlineOf } from "../../tools/bench/summary.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
@@ -17,11 +17,14 @@ it("the benchmark tables and chart match what `npm run bench -- --docs` generate
     expect(readFileSync(join(root, file), "utf8"), file).toBe(text);
 });
 
-it("the README quotes the headline figures from test/tools/bench/results/latest.json", () => {
-  const result = JSON.parse(
-    readFileSync(join(root, "test/tools/bench/results/latest.json"), "utf8"),
-  ) as BenchResult;
-  const headlines = headlinesOf(result);
+it("the README quotes the headline figures from test/tools/bench/results", () => {
+  const resultOf = (name: string): BenchResult =>
+    JSON.parse(readFileSync(join(root, "test/tools/bench/results", name), "utf8"));
+  const readme = readFileSync(join(root, "README.md"), "utf8");
+
+  const headlines = headlinesOf(resultOf("latest.json"));
+
   expect(headlines).toBeDefined();
-  expect(readFileSync(join(root, "README.md"), "utf8")).toContain(headlines);
+  expect(readme).toContain(headlines);
+  expect(readme).toContain(memoryHeadlineOf(resultOf("sustained.json")));
 });

@@ -1,6 +1,6 @@
 /** Tests the pure logic of the comparison with other systems: failover gaps, arguments, plans and tables. */
 import { describe, expect, it } from "vitest";
-import { failoverTable, latencyTable, resourceTable } from "./comparison.ts";
+import { failoverTable, latencyTable, resourceTable, sustainedTable } from "./comparison.ts";
 import { failoverRounds } from "./failover-runs.ts";
 import { gapsOf, hasRecovered } from "./gaps.ts";
 import { parseOptions, UsageError } from "./options.ts";
@@ -147,10 +147,24 @@ describe("comparison tables", () => {
   });
 
   it("show memory and idle CPU usage, with a dash where it was not measured", () => {
-    expect(rowsOf(resourceTable(result))).toEqual([
-      "| memory with 1 client (MiB) | – | – |",
-      "| memory with 64 clients (MiB) | 256 | 256 |",
+    const windows = result.windows.map((row) => ({ ...row, clients: 1 }));
+
+    expect(rowsOf(resourceTable({ ...result, windows }))).toEqual([
+      "| memory with 1 client (MiB) | 256 | – |",
       "| CPU without clients (% of a core) | 3.4 | – |",
+    ]);
+  });
+
+  it("show each minute's memory under sustained load, and the highest peak", () => {
+    const memory = [
+      { medianBytes: 2 ** 28, peakBytes: 2 ** 30 },
+      { medianBytes: 2 ** 29, peakBytes: 2 ** 29 },
+    ];
+    const row = { system: "Holdfast", clients: 64, pairsPerSecond: 100, memory };
+
+    expect(rowsOf(sustainedTable([row, { ...row, system: "Other", memory: [] }]))).toEqual([
+      "| Holdfast | 100 | 256 | 512 | 1,024 |",
+      "| Other | 100 | – | – | – |",
     ]);
   });
 

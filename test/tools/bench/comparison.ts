@@ -37,13 +37,12 @@ export function latencyTable(result: BenchResult): string | undefined {
 export function resourceTable(result: BenchResult): string | undefined {
   const systems = systemsOf(result).filter(({ windows }) => windows.length > 0);
   if (systems.length < 2) return undefined;
-  const memory = (system: SystemFigures, count: number): string =>
-    figure(medianAt(system, count, ({ peakRssBytes }) => peakRssBytes && peakRssBytes / 2 ** 20));
+  const memory = (system: SystemFigures): string =>
+    figure(medianAt(system, 1, ({ peakRssBytes }) => peakRssBytes && peakRssBytes / 2 ** 20));
   return markdownTable(
     ["all nodes", ...systems.map(({ name }) => name)],
     [
-      ["memory with 1 client (MiB)", ...systems.map((system) => memory(system, 1))],
-      ["memory with 64 clients (MiB)", ...systems.map((system) => memory(system, 64))],
+      ["memory with 1 client (MiB)", ...systems.map(memory)],
       [
         "CPU without clients (% of a core)",
         ...systems.map(({ idleCores }) => figure(idleCores && 100 * idleCores, 1)),

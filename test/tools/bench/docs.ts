@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { present } from "../../../src/base/assert.ts";
 import { chartOf } from "./chart.ts";
-import { failoverTable, latencyTable, resourceTable } from "./comparison.ts";
+import { failoverTable, latencyTable, resourceTable, sustainedTable } from "./comparison.ts";
 import { type BenchResult, type CrowdResult, type NodeLoad, resultFormat } from "./result.ts";
 import { median } from "./stats.ts";
 import { summaryOf } from "./summary.ts";
@@ -20,10 +20,13 @@ export function benchmarkFiles(root: string): ReadonlyMap<string, string> {
   const latest = present(results.get("latest.json"), `${resultsFolder}/latest.json`);
   const crowd = present(results.get("crowd.json"), `${resultsFolder}/crowd.json`);
   const crowds = present(crowd.crowds, "the results of W8");
+  const sustained = present(results.get("sustained.json"), `${resultsFolder}/sustained.json`);
   const parts: Readonly<Record<string, string | undefined>> = {
     throughput: summaryOf(latest),
     "latest-run": formatRun(latest),
     latency: latencyTable(latest),
+    memory: sustainedTable(present(sustained.sustained, "the results of W10")),
+    "memory-run": formatRun({ ...sustained, beside: [] }),
     resources: resourceTable(latest),
     failover: failoverTable(latest),
     crowd: `${crowdTable(crowds.filter(({ busy }) => busy === 0))}${formatBusySlowdown(crowds)}`,
@@ -90,8 +93,8 @@ function formatBusySlowdown(crowds: readonly CrowdResult[]): string {
  * Returns the sizing table for operators. Each row comes from the first result that includes its workload.
  */
 function sizeTable(results: readonly BenchResult[]): string {
-  const rows = [pairsSize, idleSize, crowdSize, watchSize, millionSize, yearsSize].flatMap((row) =>
-    results.flatMap(row).slice(0, 1),
+  const rows = [pairsSize, sustainedSize, idleSize, crowdSize, watchSize, millionSize, yearsSize].flatMap(
+    (row) => results.flatMap(row).slice(0, 1),
   );
   return ["| Load | Resource usage | Reproduce with `npm run bench --` |", "|---|---|---|", ...rows].join(
     "\n",
@@ -109,8 +112,16 @@ function pairsSize({ windows }: BenchResult): readonly string[] {
   return [
     `| ${clients} clients, ${figure(of((row) => row.pairsPerSecond))} acquire-release cycles per second | ` +
       `${figure(of((row) => row.serverCpuMicrosPerPair) / 1_000, 2)} ms of CPU time per cycle, including ` +
-      `${figure(of((row) => row.leaderMainThreadMicrosPerPair) / 1_000, 2)} ms on the leader's main thread; ` +
-      `${mib(of((row) => row.peakRssBytes))} of memory | \`--only W1a\` |`,
+      `${figure(of((row) => row.leaderMainThreadMicrosPerPair) / 1_000, 2)} ms on the leader's main thread | \`--only W1a\` |`,
+  ];
+}
+
+function sustainedSize({ sustained = [] }: BenchResult): readonly string[] {
+  const ours = sustained.find(({ system }) => system === "Holdfast");
+  const last = ours?.memory.at(-1);
+  if (ours === undefined || last === undefined) return [];
+  return [
+    `| ${ours.clients} clients for ${ours.memory.length} minutes | ${mib(last.medianBytes)} of memory in the last minute | \`--only W10\` |`,
   ];
 }
 
@@ -157,9 +168,11 @@ function millionSize({ million }: BenchResult): readonly string[] {
   const both = [...rounds, ...alone];
   const snapshot = Math.max(...both.map((round) => round.snapshot.bytes));
   const pause = Math.max(...both.flatMap(({ without, during }) => [without.worstTurnMs, during.worstTurnMs]));
+  const memory = (window: "without" | "during"): string =>
+    figure(median(alone.map((round) => round[window].peakRssBytes ?? 0)) / 2 ** 20 || undefined);
   return [
     `| ${figure(locks)} held locks | a ${mib(snapshot)} snapshot; a node is ready ${figure(median(start.readyMs) / 1_000, 1)} s after ` +
-      `startup; the longest event loop pause is ${figure(pause)} ms | \`--only W5 --locks ${locks}\` |`,
+      `startup; the longest event loop pause is ${figure(pause)} ms; one node takes ${memory("without")} MiB, and ${memory("during")} MiB during a snapshot | \`--only W5 --locks ${locks}\` |`,
   ];
 }
 

@@ -91,8 +91,8 @@ async function runRounds(
   const leader = await cluster.leader();
   const window = async (onStart: () => void): Promise<MillionWindow> => {
     await resetEventLoopDelay(() => worstTurnMs(leader));
-    const { pairs } = await runLoad(specFor(leader, plan), { cluster, leader, cleanUps, onStart });
-    return { ...figuresOf(pairs), worstTurnMs: await worstTurnMs(leader) };
+    const { pairs, usage } = await runLoad(specFor(leader, plan), { cluster, leader, cleanUps, onStart });
+    return { ...figuresOf(pairs), peakRssBytes: usage.peakRssBytes, worstTurnMs: await worstTurnMs(leader) };
   };
   const done: MillionRound[] = [];
   while (done.length < rounds) {

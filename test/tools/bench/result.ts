@@ -256,6 +256,8 @@ export interface MillionRound {
 }
 
 export interface MillionWindow {
+  /** Summed over the running nodes and their snapshot processes. */
+  readonly peakRssBytes?: number | undefined;
   readonly operationsPerSecond: number;
   readonly pairMs: Distribution;
   /** The leader's maximum event loop delay. */

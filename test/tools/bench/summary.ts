@@ -126,6 +126,15 @@ export function headlinesOf(result: BenchResult): string | undefined {
   ].join("\n");
 }
 
+/** Returns the README's line on memory, from the last minute of W10. */
+export function memoryHeadlineOf({ sustained = [] }: BenchResult): string {
+  const [ours, ...others] = sustained
+    .filter(({ system }) => !isUnreplicated(system))
+    .map(({ system, memory }) => ({ system, mib: figure((memory.at(-1)?.medianBytes ?? 0) / 2 ** 20) }));
+  const theirs = others.map(({ system, mib }) => `${system}: ${mib}`).join(", ");
+  return `- **Memory:** ${ours?.mib} MiB for all three nodes after ${sustained[0]?.memory.length} minutes with 64 clients (${theirs}).`;
+}
+
 /**
  * Returns the ratio of Holdfast's throughput to the other system's in the paired windows. Also returns the
  * other system's own throughput.
