@@ -169,6 +169,7 @@ it("an expired JWT keeps its lock and queue position through a restart without t
   // Withdrawing the key expires its JWTs.
   const second = new Signer("second");
   await reloadKeys(second);
+  await until(() => readFileSync(join(node.dataPath, "issuer-keys.json"), "utf8").includes('"second"'));
   rmSync(path("jwks.json"));
   await node.kill();
   await secured.start();
