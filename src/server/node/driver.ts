@@ -54,11 +54,12 @@ import type {
 } from "./contract.ts";
 import { DivergenceCheck } from "./divergence-check.ts";
 import { Health } from "./health.ts";
-import type { NodeDriver, NodeHost, NodeOptions } from "./host.ts";
+import type { NodeDriver, NodeHost, NodeOptions, RetainedOptions } from "./host.ts";
 import { Lag } from "./lag.ts";
 import { LeaderTerm, type LeaderTermDeps, type LogFullness } from "./leader-term.ts";
 import { LogCache } from "./log-cache.ts";
 import { phaseOf, planMembers, quorumSummaryOf } from "./membership-plan.ts";
+import type { StartState } from "./snapshot-loader.ts";
 import type { LoadedSnapshot } from "./snapshot-reader.ts";
 import { Snapshots } from "./snapshots.ts";
 import { memberStatuses } from "./status.ts";
@@ -84,7 +85,7 @@ export function createNode(options: NodeOptions): NodeDriver {
 const appliesPerTurnMax = 500;
 
 class Driver implements NodeDriver {
-  readonly #options: NodeOptions;
+  readonly #options: RetainedOptions;
   readonly #host: NodeHost;
   readonly #raft: Raft;
   /** Replaced when a snapshot is installed. */
@@ -113,14 +114,14 @@ class Driver implements NodeDriver {
   /** The member that clients are redirected to after this node has been removed. */
   #successor: MemberId | undefined;
 
-  constructor(options: NodeOptions) {
+  constructor({ start, ...options }: NodeOptions) {
     this.#options = options;
     this.#host = options.host;
     this.#divergenceCheck = new DivergenceCheck(options.raft.self);
     this.#health = new Health(options.raft.electionTicks);
     this.#knownVersion = options.knownVersion ?? newestVersion;
     const { hardState, boundary, entries } = options.storage.restored;
-    const { state, snapshot, configuration = configurationOf(options.initialMembers) } = options.start;
+    const { state, snapshot, configuration = configurationOf(options.initialMembers) } = start;
     this.#state = state;
     this.changes = new Changes(state.revision);
     this.#raft = new Raft({
@@ -142,15 +143,15 @@ class Driver implements NodeDriver {
       requestTurn: () => this.#requestTurn(),
       storageFailed: (error) => this.#storageFailed(error),
     });
-    this.#snapshots = this.#createSnapshots(snapshot);
+    this.#snapshots = this.#createSnapshots(start);
     this.#recordConfiguration();
   }
 
-  #createSnapshots(newest: LogBoundary | undefined): Snapshots {
+  #createSnapshots({ snapshot: newest, table }: StartState): Snapshots {
     const { clusterId, snapshotFiles, snapshotMaker, limits, raft, host } = this.#options;
     return new Snapshots(
       {
-        scope: { clusterId, knownVersion: this.#knownVersion, table: this.#options.start.table },
+        scope: { clusterId, knownVersion: this.#knownVersion, table },
         files: snapshotFiles,
         maker: snapshotMaker,
         self: raft.self,

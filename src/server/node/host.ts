@@ -123,6 +123,9 @@ export interface NodeOptions {
   readonly knownVersion?: number;
 }
 
+/** The options that a running node keeps. The initial state must be freed once a snapshot replaces it. */
+export type RetainedOptions = Omit<NodeOptions, "start">;
+
 export interface NodeLimits {
   /**
    * The log size at which writes are rejected. Releases, renewals and entries that only advance cluster time

@@ -18,7 +18,7 @@ import type { LogIndex, ReadReady } from "../../core/raft/types.ts";
 import { type Attachments, type CancelRequest, UndeliveredGrants } from "./attachments.ts";
 import { type ClusterClock, createClusterClock } from "./clock.ts";
 import type { NotLeading, Proposal, ReadReply, Reply, View } from "./contract.ts";
-import type { NodeHost, NodeOptions } from "./host.ts";
+import type { NodeHost, RetainedOptions } from "./host.ts";
 import {
   PendingProposals,
   type ProposalCallback,
@@ -31,7 +31,7 @@ import { RoundTrips } from "./round-trips.ts";
 
 /** The parts of the node that outlive a term. */
 export interface LeaderTermDeps {
-  readonly options: NodeOptions;
+  readonly options: RetainedOptions;
   readonly raft: Raft;
   /** Returns the applied state. */
   state(): LockState;
@@ -80,7 +80,7 @@ export class LeaderTerm {
   readonly term: number;
   readonly roundTrips = new RoundTrips();
   readonly #deps: LeaderTermDeps;
-  readonly #options: NodeOptions;
+  readonly #options: RetainedOptions;
   readonly #host: NodeHost;
   readonly #raft: Raft;
   readonly #attachments: Attachments;

@@ -2,6 +2,7 @@
  * Tests the node driver: batching, time, responses and limits. Raft and the lock machine have their own
  * tests.
  */
+import { setImmediate } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
 import { NewerVersionError } from "../../../src/core/locks/machine.ts";
 import type { LockState } from "../../../src/core/locks/records.ts";
@@ -11,6 +12,7 @@ import type { Entry } from "../../../src/core/raft/types.ts";
 import { unreachableAfterMs } from "../../../src/server/node/reachability-log.ts";
 import { makeSnapshot } from "../../../src/server/node/snapshot-maker.ts";
 import type { PeerStatus } from "../../../src/server/transport/contract.ts";
+import { collect } from "../../support/garbage.ts";
 import { MemoryFolder } from "../../tools/sim/memory-snapshots.ts";
 import { DriverFixture, tickMs } from "./harness.ts";
 
@@ -702,7 +704,7 @@ describe("a long log", () => {
     expect(Math.max(...steps)).toBeLessThanOrEqual(1_500);
   });
 
-  it("stops being applied once a snapshot beyond its last entry is installed", () => {
+  it("stops being applied once a snapshot beyond its last entry is installed, which frees the old state", async () => {
     const log = logOf(4_100);
     const { term, time, chain } = log[4_099] as Entry;
     const last = { index: 4_100, term, time, chain };
@@ -718,6 +720,7 @@ describe("a long log", () => {
       () => undefined,
     );
     const follower = new DriverFixture({ ...three, snapshotFiles: new MemoryFolder().open({ later: now }) });
+    const oldState = new WeakRef(follower.node.staleView().state);
     const common = { term, echo: { round: 0, sentTick: 0 } };
     const previous = { prevLogIndex: 0, prevLogTerm: 0, prevLogChain: 0, leaderCommit: 4_000 };
     const entries = log.slice(0, 4_000);
@@ -735,6 +738,9 @@ describe("a long log", () => {
 
     expect(follower.applied.length).toBeGreaterThan(0);
     expect(follower.applied.length).toBeLessThan(4_000);
+    await setImmediate();
+    collect();
+    expect(oldState.deref() === undefined).toBe(true);
     expect(follower.node.staleView().revision).toBe(4_100);
     expect(follower.failure).toBeUndefined();
   });
