@@ -61,7 +61,7 @@ Benchmarks a real cluster: three nodes of the current build on 127.0.0.1, with e
                           W5   snapshots and follower restarts while many locks are held
                           W6   millions of acquires and releases on one node
                           W8   failover with many connected clients
-                          W9   1,000 watchers at 500 changes per second
+                          W9   800 watchers at 500 changes per second
                           W10  memory under minutes of load from 64 clients
   --clients 1,16,64,256 client counts for W1a
   --rounds N            windows of each kind in W1a, W2 and W3, alternating with those of --beside; also the

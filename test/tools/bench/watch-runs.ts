@@ -2,6 +2,7 @@
  * W9: measures the leader's overhead from watchers that follow all changes. The baseline is the same load
  * without watchers.
  */
+import { watchersMax } from "../../../src/server/frontend/handlers/watch/watchers.ts";
 import { BenchCluster, type ClusterOptions } from "./cluster.ts";
 import { runLoad } from "./load-run.ts";
 import { libraryUrl, withoutAbsent } from "./pairs-runs.ts";
@@ -12,7 +13,8 @@ export interface WatchPlan {
   readonly isQuick: boolean;
 }
 
-const watchers = 1_000;
+/** They all count as one caller, which gets only a share of a node's watch slots. */
+const watchers = 0.8 * watchersMax;
 /** Each cycle produces two changes: an acquire and a release. */
 const pairsPerSecond = 250;
 const clients = 64;
