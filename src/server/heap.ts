@@ -4,9 +4,14 @@
  * heap limit, which Node.js derives from the machine's or the container's memory, stays as it is.
  *
  * `--max-semi-space-size` does not fit: V8 reads it only at startup, and a size that suits 64 clients is too small
- * for 640.
+ * for 640, or for the clients that reconnect after a failover.
  */
-import { PerformanceObserver } from "node:perf_hooks";
+import {
+  constants,
+  type NodeGCPerformanceDetail,
+  type PerformanceEntry,
+  PerformanceObserver,
+} from "node:perf_hooks";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 
 /** A semi-space of this size needs a reason to grow. It is V8's maximum on Node.js 20 and 22. */
@@ -14,10 +19,12 @@ const semiSpaceBytes = 16 << 20;
 /** A semi-space counts as crowded if this fraction of it is in use just after a collection. */
 const crowdedShare = 1 / 8;
 /**
- * It grows after this many more crowded than uncrowded collections. A short burst must not be enough, because
- * V8 shrinks it only when the process is idle.
+ * It grows after this many more crowded than uncrowded collections. One must not be enough, because V8 shrinks it
+ * only when the process is idle. Many would delay the clients that reconnect after a failover.
  */
-const crowdedCountMin = 16;
+const crowdedCountMin = 3;
+/** The garbage that a node's old generation may accumulate under heavy load. */
+const heavyLoadGarbageBytes = 128 << 20;
 
 /** Decides whether the young generation, which consists of two semi-spaces, may grow. */
 export class YoungGenerationPolicy {
@@ -36,27 +43,68 @@ export class YoungGenerationPolicy {
   }
 }
 
-/** Applies the policy after every collection, unless the operator has configured the young generation. */
+/**
+ * Returns by how many percent the old generation may outgrow its live data. Under heavy load, requests outlive two
+ * minor collections and are promoted, so a small old generation would be collected continuously.
+ */
+export function oldGrowthPercent(survivorBytes: number, liveBytes: number): number {
+  if (survivorBytes <= crowdedShare * semiSpaceBytes) return 50;
+  return Math.min(300, Math.max(50, Math.round((100 * heavyLoadGarbageBytes) / liveBytes)));
+}
+
+/** Applies the policy after every minor collection, unless the operator has configured the young generation. */
 export function limitYoungGeneration(): void {
   if (!maySet(/semi.space|max.heap.size/)) return;
   const policy = new YoungGenerationPolicy();
-  let isGrowing = true;
-  const observer = new PerformanceObserver(() => {
-    const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
-    if (space === undefined) return;
-    const mayGrow = policy.mayGrow(space.space_used_size, space.space_used_size + space.space_available_size);
-    if (mayGrow !== isGrowing) setFlagsFromString(`--semi-space-growth-factor=${mayGrow ? 2 : 1}`);
-    isGrowing = mayGrow;
+  const setFactor = flagSetter("semi-space-growth-factor");
+  afterCollection(constants.NODE_PERFORMANCE_GC_MINOR, () => {
+    const { usedBytes, capacityBytes } = spaceOf("new_space");
+    setFactor(policy.mayGrow(usedBytes, capacityBytes) ? 2 : 1);
+  });
+}
+
+/**
+ * Collects the old generation whenever it has grown by half, unless the operator has configured it. Only a process
+ * that serves clients relaxes this under heavy load. A node calls this once its state is loaded, because more
+ * collections would delay its startup.
+ */
+export function limitOldGeneration({ servesClients }: { readonly servesClients: boolean }): void {
+  if (!maySet(/heap.growing.percent/)) return;
+  const setPercent = flagSetter("heap-growing-percent");
+  let liveBytes = spaceOf("old_space").usedBytes;
+  setPercent(oldGrowthPercent(0, liveBytes));
+  if (!servesClients) return;
+  afterCollection(constants.NODE_PERFORMANCE_GC_MAJOR, () => {
+    liveBytes = spaceOf("old_space").usedBytes;
+  });
+  afterCollection(constants.NODE_PERFORMANCE_GC_MINOR, () => {
+    setPercent(oldGrowthPercent(spaceOf("new_space").usedBytes, liveBytes));
+  });
+}
+
+type CollectionEntry = PerformanceEntry & { readonly detail?: NodeGCPerformanceDetail };
+
+function afterCollection(kind: number, callback: () => void): void {
+  const observer = new PerformanceObserver((list) => {
+    const entries: readonly CollectionEntry[] = list.getEntries();
+    if (entries.some(({ detail }) => detail?.kind === kind)) callback();
   });
   observer.observe({ entryTypes: ["gc"] });
 }
 
-/**
- * Collects the old generation whenever it has grown by half, unless the operator has configured it. A node calls
- * this only once its state is loaded, because more collections would delay its startup.
- */
-export function limitOldGeneration(): void {
-  if (maySet(/heap.growing.percent/)) setFlagsFromString("--heap-growing-percent=50");
+function spaceOf(name: string): { readonly usedBytes: number; readonly capacityBytes: number } {
+  const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === name);
+  const usedBytes = space?.space_used_size ?? 0;
+  return { usedBytes, capacityBytes: usedBytes + (space?.space_available_size ?? 0) };
+}
+
+/** Returns a function that sets a V8 flag whenever its value changes. */
+function flagSetter(name: string): (value: number) => void {
+  let current: number | undefined;
+  return (value) => {
+    if (value !== current) setFlagsFromString(`--${name}=${value}`);
+    current = value;
+  };
 }
 
 /** V8's flags are not a stable interface, so they are set only on the versions in Node.js 20 to 26. */

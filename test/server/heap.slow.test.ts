@@ -11,8 +11,8 @@ const program = `
   import { setImmediate } from "node:timers/promises";
   import { getHeapSpaceStatistics } from "node:v8";
   import { limitOldGeneration, limitYoungGeneration } from "${pathToFileURL(join(root, "dist/server/heap.js"))}";
-  const { isLimited, keepEvery } = JSON.parse(process.argv[1]);
-  if (isLimited) limitYoungGeneration(), limitOldGeneration();
+  const { isLimited, keepEvery, servesClients } = JSON.parse(process.argv[1]);
+  if (isLimited) limitYoungGeneration(), limitOldGeneration({ servesClients });
   const live = [];
   const peak = { new_space: 0, old_space: 0 };
   for (let turn = 0; turn < 120000; turn++) {
@@ -24,7 +24,10 @@ const program = `
   console.log(JSON.stringify(peak));
 `;
 
-async function peakMiB(run: { isLimited: boolean; keepEvery: number }, NODE_OPTIONS = "") {
+async function peakMiB(
+  run: { isLimited: boolean; keepEvery: number; servesClients?: boolean },
+  NODE_OPTIONS = "",
+) {
   const args = ["--input-type=module", "-e", program, JSON.stringify(run)];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env: { NODE_OPTIONS } });
   expect(stderr).toBe("");
@@ -46,4 +49,12 @@ it("the old generation keeps less garbage than by default", async () => {
   );
 
   expect(limited.old_space).toBeLessThan(unlimited.old_space);
+});
+
+it("a node's old generation may keep more garbage while many objects survive", async () => {
+  const [node, snapshotProcess] = await Promise.all(
+    [true, false].map((servesClients) => peakMiB({ isLimited: true, keepEvery: 3, servesClients })),
+  );
+
+  expect(node.old_space).toBeGreaterThan(1.2 * snapshotProcess.old_space);
 });

@@ -1,6 +1,6 @@
-/** Tests when the young generation may grow. */
+/** Tests when and how far the two generations may grow. */
 import { describe, expect, it } from "vitest";
-import { YoungGenerationPolicy } from "../../src/server/heap.ts";
+import { oldGrowthPercent, YoungGenerationPolicy } from "../../src/server/heap.ts";
 
 const mib = 2 ** 20;
 
@@ -21,19 +21,33 @@ describe("the young generation", () => {
     ]);
   });
 
-  it("does not grow for bursts", () => {
+  it("does not grow for isolated crowded collections", () => {
     const policy = new YoungGenerationPolicy();
 
-    const decisions = [8, 1, 8, 1, 8].flatMap((used) => collect(policy, 10, used, 16));
+    const decisions = [8, 1, 8, 1, 8].flatMap((used) => collect(policy, 2, used, 16));
 
     expect(decisions).not.toContain(true);
   });
 
-  it("grows one step at a time while it stays crowded", () => {
+  it("grows one step for every three crowded collections", () => {
     const policy = new YoungGenerationPolicy();
 
-    expect(collect(policy, 20, 5, 16).indexOf(true)).toBe(15);
-    expect(collect(policy, 20, 5, 32).indexOf(true)).toBe(15);
+    expect(collect(policy, 20, 5, 16).indexOf(true)).toBe(2);
+    expect(collect(policy, 20, 5, 32).indexOf(true)).toBe(2);
     expect(collect(policy, 100, 5, 64)).not.toContain(true);
+  });
+});
+
+describe("the old generation", () => {
+  it("grows by half under light load", () => {
+    expect(oldGrowthPercent(1 * mib, 25 * mib)).toBe(50);
+  });
+
+  it.each([
+    [25, 300],
+    [128, 100],
+    [500, 50],
+  ])("with %i MiB of live data, grows by %i percent under heavy load", (liveMiB, percent) => {
+    expect(oldGrowthPercent(4 * mib, liveMiB * mib)).toBe(percent);
   });
 });

@@ -135,7 +135,7 @@ export async function server({ options, output }: Invocation<NodeCommandOptions>
     version: version(),
     log,
     fail: (failure) => end({ kind: "failed", failure }),
-    loaded: limitOldGeneration,
+    loaded: () => limitOldGeneration({ servesClients: true }),
   });
   // The node may fail during startup, in which case `starting` may never settle.
   const early = await Promise.race([starting.then(() => undefined), ended]);

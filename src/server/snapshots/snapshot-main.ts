@@ -12,7 +12,7 @@ import { snapshotFilesIn } from "../storage/snapshot-files.ts";
 import type { FromMaker, SnapshotTask, ToMaker } from "./snapshot-process.ts";
 
 limitYoungGeneration();
-limitOldGeneration();
+limitOldGeneration({ servesClients: false });
 process.on("disconnect", () => process.exit());
 // Ignore these signals. A terminal or service manager broadcasts them, but only the node should decide when
 // this process exits.
