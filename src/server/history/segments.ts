@@ -92,12 +92,16 @@ export class Segments {
     if (this.#tails.get(segment.stored.lane) === segment) this.#tails.delete(segment.stored.lane);
   }
 
-  /** Removes and returns the segments that `isDropped` selects. It is called for the newest segment first. */
+  /**
+   * Removes the segments that `isDropped` selects, which is called for the newest segment first. Returns them
+   * oldest first, the order in which to delete their files: after a crash, a file that is missing between two
+   * others counts as damaged.
+   */
   drop(isDropped: (segment: Segment) => boolean): readonly Segment[] {
     const dropped = new Set(this.#all.toReversed().filter(isDropped));
     this.#all = this.#all.filter((segment) => !dropped.has(segment));
     for (const segment of dropped) this.seal(segment);
-    return [...dropped];
+    return [...dropped].reverse();
   }
 
   /** Removes and returns the oldest segments of each lane that exceeds its share. */

@@ -227,6 +227,26 @@ describe("after a crash", () => {
       ]);
     }
   });
+
+  it("at any step of a rotation, the removed files count as rotated and not as damaged", () => {
+    for (let steps = 1; steps < 8; steps++) {
+      const { folder, journal, feeder, write } = start(smallest);
+      const deploy = (count: number): void => {
+        for (let i = 0; i < count; i++) feeder.cycle("deploy", { heldMs: minute });
+      };
+      deploy(300);
+      write();
+      deploy(100);
+      const files = folder.segments.size;
+      journal.maybeFlush();
+      for (let i = 0; i < steps; i++) folder.step();
+      expect(folder.segments.size).toBe(files - steps);
+
+      const { gaps } = readAll(folder.open(smallest));
+
+      expect([gaps.map(({ reason }) => reason), folder.errors]).toEqual([["rotated"], []]);
+    }
+  });
 });
 
 describe("a gap", () => {
