@@ -129,7 +129,7 @@ export interface RecorderOptions {
   /** The whole state is hashed and its invariants are checked once per this many entries. */
   readonly wholeEvery: number;
   /** Called once per entry, after the first member applies it. */
-  readonly onFirstApply: (state: LockState, outcome: Outcome) => void;
+  readonly onFirstApply: (state: LockState, entry: Entry, outcome: Outcome) => void;
 }
 
 /** What the recorder stores about a granted claim. */
@@ -431,7 +431,7 @@ export class Recorder {
       this.#noteClosed(outcome, entry.index);
     if (isWhole) this.#checkWhole(state);
     this.#checkFrontier(state, entry.index);
-    this.#o.onFirstApply(state, outcome);
+    this.#o.onFirstApply(state, entry, outcome);
   }
 
   /** The revision at which each named holder's session was last closed. */

@@ -158,7 +158,7 @@ export class World implements FaultWorld {
       keepLines,
       capacity,
       wholeEvery: plan.wholeEvery,
-      onFirstApply: (state, outcome) => this.#names.applied(state, outcome),
+      onFirstApply: (state, entry, outcome) => this.#names.applied(state, entry, outcome),
     });
     this.history = new HistoryWriter(() => this.scheduler.now);
     this.#resource = new Resource({
