@@ -88,7 +88,7 @@ export class LivenessCheck {
     const { scheduler, recorder } = this.#world;
     const { active } = this.#sickness;
     const startMs = scheduler.now;
-    if (active !== "hung-disk" && active !== "slow-disk") {
+    if ((active !== "hung-disk" && active !== "slow-disk") || !this.#hasQuorumWithoutVictim()) {
       this.#lastFastWriteMs = startMs;
       return;
     }
@@ -104,6 +104,15 @@ export class LivenessCheck {
       this.#lastFastWriteMs = scheduler.now;
       recorder.count("fast write beside a sick disk");
     });
+  }
+
+  /** After an earlier sickness, a member may have to fetch a snapshot before it can accept entries. */
+  #hasQuorumWithoutVictim(): boolean {
+    const { members } = this.#world;
+    const healthy = members.filter(
+      (member) => member !== this.#sickness.victim && member.driver?.status().fetching === undefined,
+    );
+    return healthy.length > members.length / 2;
   }
 
   #checkDeadSession(): void {

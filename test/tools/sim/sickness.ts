@@ -12,7 +12,7 @@ export type SicknessKind = (typeof sicknesses)[number];
 export class Sickness {
   readonly #world: FaultWorld;
   readonly #plan: Plan;
-  #active: { readonly kind: SicknessKind; readonly cure: () => void } | undefined;
+  #active: { readonly kind: SicknessKind; readonly victim: SimMember; readonly cure: () => void } | undefined;
 
   constructor(world: FaultWorld, plan: Plan) {
     this.#world = world;
@@ -23,12 +23,16 @@ export class Sickness {
     return this.#active?.kind;
   }
 
+  get victim(): SimMember | undefined {
+    return this.#active?.victim;
+  }
+
   /** Returns false if another sickness is active, or if this one could have no effect. */
   start(kind: SicknessKind, victim: SimMember, random: Prng): boolean {
     const { members, scheduler } = this.#world;
     if (this.#active !== undefined || members.length < 3 || !victim.isUp) return false;
     const electionMs = this.#plan.tickMs * this.#plan.electionTicks;
-    const active = { kind, cure: this.#infect(kind, victim, random, electionMs) };
+    const active = { kind, victim, cure: this.#infect(kind, victim, random, electionMs) };
     this.#active = active;
     scheduler.after(
       random.between(12, 18) * electionMs + 2_000,
