@@ -650,7 +650,10 @@ export class SimClient implements LeaseHolder {
     let missedAtMs = Infinity;
     let missedFrom = scheduler.now;
     let tries = 0;
-    /** Counts the attempts sent to healthy members. The first attempt may be redirected. */
+    /**
+     * Counts the attempts sent to healthy members. The first attempt may be redirected. An attempt that the
+     * client's own deadline may cut short does not count.
+     */
     let healthyAttempts = 0;
     for (;;) {
       const sentAtMs = this.#now();
@@ -658,9 +661,10 @@ export class SimClient implements LeaseHolder {
       if (sentAtMs > missedAtMs) this.#left(call, missedFrom);
       missedFrom = attemptAt;
       missedAtMs = sentAtMs + (sent.pollMs ?? 0) + 450;
+      const limitMs = Math.min(attemptMs, Math.max(1, giveUpAt - sentAtMs));
       const raw = yield* until(
-        this.#http.attempt(sent, Math.min(attemptMs, Math.max(1, giveUpAt - sentAtMs)), (member) => {
-          if (isHealthy(member)) healthyAttempts++;
+        this.#http.attempt(sent, limitMs, (member) => {
+          if (isHealthy(member) && limitMs === attemptMs) healthyAttempts++;
         }),
       );
       const response = raw === undefined ? undefined : fromBatch(sent, raw);
