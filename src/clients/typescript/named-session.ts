@@ -43,11 +43,13 @@ export async function closeNamed(
 ): Promise<ClosedName> {
   const path = `/v1/sessions/${namedSessionId(name)}`;
   const found = await request({ method: "GET", path });
-  const over = found.status === 410 ? problemOf(found).ended : undefined;
+  const endIn = (one: ApiResponse) => (one.status === 410 ? problemOf(one).ended : undefined);
   const live = viewOf<SessionView>(found);
-  const { createdAt } = over ?? live ?? {};
+  const { createdAt } = endIn(found) ?? live ?? {};
   if (createdAt === undefined) return { response: found, lost: undefined };
   const response = await request({ method: "DELETE", path, body: { createdAt } });
+  // The session may have ended between the two requests.
+  const over = endIn(found) ?? endIn(response);
   if (over !== undefined) {
     if (over.lostHolds !== true) return { response, lost: undefined };
     return { response, lost: { what: `everything held by ${name}`, reason: `session-${over.reason}` } };
