@@ -208,9 +208,10 @@ class Driver implements NodeDriver {
     if (message.kind === "heartbeat-response" && message.term === this.#leaderTerm?.term)
       this.#leaderTerm.roundTrips.recordReply(from, message.echo, this.#host.monotonicMs());
     this.#raft.message(from, message);
-    if (message.kind === "snapshot-offer") this.#lag.require(message.last.index);
-    if (this.#raft.leader === from && message.term === this.#raft.currentTerm)
+    if (this.#raft.leader === from && message.term === this.#raft.currentTerm) {
+      if (message.kind === "snapshot-offer") this.#lag.recordOffer(message.last.index);
       this.#recordContact(commitIndexIn(message));
+    }
     this.#requestTurn();
   }
 

@@ -17,6 +17,8 @@ export class Lag {
   #sampled: LogIndex = 0;
   /** The node is not ready until it has applied this entry. */
   #required: LogIndex = 0;
+  /** True from a snapshot offer until the next report of a commit index. */
+  #isOffered = false;
   #elapsedMs = 0;
   /** The latest time at which the applied state is known to have included every committed entry. */
   #currentAtMs: number | undefined;
@@ -26,6 +28,7 @@ export class Lag {
   /** Records that the current leader reported this commit index at `atMs`. */
   recordCommitted(index: LogIndex, atMs: number, applied: LogIndex): void {
     this.#committed = Math.max(this.#committed, index);
+    this.#isOffered = false;
     this.recordApplied(applied);
     if (applied >= this.#committed) this.#currentAtMs = atMs;
     else this.#pending ??= { index: this.#committed, atMs };
@@ -42,8 +45,17 @@ export class Lag {
     return this.#currentAtMs === undefined ? undefined : nowMs - this.#currentAtMs;
   }
 
+  /**
+   * Records that the current leader offered a snapshot. Offers replace heartbeats and carry no commit index, so
+   * the node cannot tell that it has caught up until they stop, even after it has installed the snapshot.
+   */
+  recordOffer(index: LogIndex): void {
+    this.#isOffered = true;
+    this.#require(index);
+  }
+
   /** Marks the node as not ready until it has applied `index`. */
-  require(index: LogIndex): void {
+  #require(index: LogIndex): void {
     this.#required = Math.max(this.#required, index);
   }
 
@@ -55,7 +67,7 @@ export class Lag {
     this.#elapsedMs += ms;
     if (this.#elapsedMs < periodMs) return;
     this.#elapsedMs = 0;
-    this.require(this.#sampled);
+    this.#require(this.#sampled);
     this.#sampled = Math.max(this.#committed, commitIndex());
   }
 
@@ -71,6 +83,7 @@ export class Lag {
   ): number {
     const required = Math.max(this.#required, ...peers.map(({ revision }) => revision));
     const behind = Math.max(required, commitIndex, this.#committed) - applied;
+    if (this.#isOffered) return Math.max(behind, 1);
     return applied < required || behind > lagEntriesMax ? behind : 0;
   }
 }

@@ -48,6 +48,18 @@ describe("a follower that receives heartbeats but no entries", () => {
   });
 });
 
+it("a follower that is still offered a snapshot that it has is behind until it learns the commit index", () => {
+  const fixture = new DriverFixture(three);
+  const last = { index: 0, term: 0, time: 0, chain: 0 };
+  follow(fixture, 1_000);
+
+  fixture.node.message("n2@1", { kind: "snapshot-offer", term: 1, last, echo: { round: 0, sentTick: 0 } });
+  expect(fixture.node.status().problems).toEqual(["behind"]);
+
+  follow(fixture, 100);
+  expect(fixture.node.status().problems).toEqual([]);
+});
+
 describe("a node's disk", () => {
   it("is stalled while a write is stuck, which makes the node unready", () => {
     const fixture = new DriverFixture().lead();
