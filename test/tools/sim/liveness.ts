@@ -30,6 +30,8 @@ export class LivenessCheck {
   /** What the serving leaders had applied, oldest first. */
   readonly #samples: Sample[] = [];
   readonly #readySince = new Map<SimMember, { readonly atMs: number; readonly key: string }>();
+  /** The sick member, and those that have not caught up since their sickness. */
+  readonly #unhealthy = new Set<SimMember>();
   #lastFastWriteMs = 0;
   #deadSinceMs: number | undefined;
 
@@ -88,7 +90,7 @@ export class LivenessCheck {
     const { scheduler, recorder } = this.#world;
     const { active } = this.#sickness;
     const startMs = scheduler.now;
-    if ((active !== "hung-disk" && active !== "slow-disk") || !this.#hasQuorumWithoutVictim()) {
+    if (!this.#hasHealthyQuorum() || (active !== "hung-disk" && active !== "slow-disk")) {
       this.#lastFastWriteMs = startMs;
       return;
     }
@@ -106,13 +108,18 @@ export class LivenessCheck {
     });
   }
 
-  /** After an earlier sickness, a member may have to fetch a snapshot before it can accept entries. */
-  #hasQuorumWithoutVictim(): boolean {
+  /**
+   * After a sickness, a member is healthy again once it has all committed entries. Until then it depends on a
+   * snapshot or on entries from the leader's disk, which may be the next one to be slow.
+   */
+  #hasHealthyQuorum(): boolean {
     const { members } = this.#world;
-    const healthy = members.filter(
-      (member) => member !== this.#sickness.victim && member.driver?.status().fetching === undefined,
-    );
-    return healthy.length > members.length / 2;
+    const { victim } = this.#sickness;
+    const committed = this.#world.leader()?.driver?.status().commitIndex ?? Infinity;
+    for (const member of this.#unhealthy)
+      if ((member.driver?.status().lastIndex ?? 0) >= committed) this.#unhealthy.delete(member);
+    if (victim !== undefined) this.#unhealthy.add(victim);
+    return this.#unhealthy.size < members.length / 2;
   }
 
   #checkDeadSession(): void {
