@@ -105,10 +105,10 @@ export interface RunOptions {
 class TimeLimitReached extends Error {}
 
 /**
- * The time limit for fetching a snapshot that the quorum depends on. With 100-byte parts, a fetch takes
- * seconds.
+ * The time limit for a member that the quorum depends on to catch up. That takes seconds with 100-byte snapshot
+ * parts, or with one entry per read from the leader's disk.
  */
-const fetchMsMax = 30_000;
+const catchUpMsMax = 30_000;
 
 export function run(seed: number, options: RunOptions = {}): Promise<RunResult> {
   const world = new World(seed, { ...planOf(seed), ...options.plan }, options.keepLines === true);
@@ -723,20 +723,20 @@ export class World implements FaultWorld {
   }
 
   /**
-   * Waits up to ten election timeouts for a serving leader. The deadline is extended while a member fetches a
-   * snapshot that the quorum needs.
+   * Waits up to ten election timeouts for a serving leader. The deadline is extended while a member catches up,
+   * because the quorum may need it.
    */
   async #untilHealthy(): Promise<void> {
     const { scheduler } = this;
     const stalledUntil = Math.max(...this.#core.map(({ disk }) => disk.stalledUntil));
     let by = Math.max(scheduler.now, stalledUntil) + this.#electionMs;
-    const fetchedBy = by + fetchMsMax;
+    const caughtUpBy = by + catchUpMsMax;
     for (;;) {
+      const isCatchingUp = this.#watchCatchUp();
       await this.#pass(250);
       const areDisksHealthy = this.#core.every(({ disk }) => disk.isRejected || !disk.isBroken);
       if (areDisksHealthy && this.#coreLeader() !== undefined) break;
-      const isFetched = this.#core.some(({ driver }) => driver?.status().fetching !== undefined);
-      if (isFetched && scheduler.now < fetchedBy) by = Math.max(by, scheduler.now + this.#electionMs);
+      if (isCatchingUp() && scheduler.now < caughtUpBy) by = Math.max(by, scheduler.now + this.#electionMs);
       if (scheduler.now >= by)
         throw new Violation(
           "liveness-leader",
@@ -755,6 +755,23 @@ export class World implements FaultWorld {
     this.#healthySince = scheduler.now;
     this.#changesBefore = this.#leaderChanges;
     this.recorder.note("run", "well");
+  }
+
+  /**
+   * Returns a function that reports whether a member is fetching a snapshot, or has received entries since this
+   * call and still lacks committed ones.
+   */
+  #watchCatchUp(): () => boolean {
+    const before = this.#core.map(({ driver }) => driver?.status().lastIndex ?? Infinity);
+    return () => {
+      const statuses = this.#core.map(({ driver }) => driver?.status());
+      const committed = Math.max(...statuses.map((status) => status?.commitIndex ?? 0));
+      return statuses.some((status, i) => {
+        if (status === undefined) return false;
+        const { fetching, lastIndex } = status;
+        return fetching !== undefined || (lastIndex > (before[i] ?? Infinity) && lastIndex < committed);
+      });
+    };
   }
 
   /**
