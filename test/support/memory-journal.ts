@@ -12,6 +12,8 @@ export class MemoryFolder implements JournalFiles {
   readonly segments = new Map<string, Buffer>();
   readonly errors: string[] = [];
   manifest: string | undefined;
+  /** True if the write that stored `manifest` then failed, as when the folder cannot be synced. */
+  isManifestOfFailedWrite = false;
   #steps: (() => void)[] = [];
   #done: ((error: Error | undefined) => void) | undefined;
 
@@ -42,6 +44,7 @@ export class MemoryFolder implements JournalFiles {
       ),
       () => {
         this.manifest = manifest;
+        this.isManifestOfFailedWrite = false;
       },
       () => this.#end(undefined),
     ];
@@ -62,6 +65,7 @@ export class MemoryFolder implements JournalFiles {
   }
 
   failWrite(): void {
+    if (this.#steps.length === 1) this.isManifestOfFailedWrite = true;
     this.#end(new Error("no space left on device"));
   }
 

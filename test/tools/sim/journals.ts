@@ -110,6 +110,8 @@ export class MemberJournal {
 
   /** Whatever the previous process had not written is lost. */
   started(state: ReadableState): void {
+    // The journal removes the new files of a failed write to free space, although this manifest lists them.
+    if (this.#folder.isManifestOfFailedWrite) this.#gapReasons.add("damaged");
     this.#journal = this.#folder.open(this.#bytesMax);
     this.#journal.recordSnapshot(state);
     this.#revision = state.revision;
