@@ -29,8 +29,13 @@ const firstSeed = 2;
 const seedMsMax = 600_000;
 /**
  * V8 flags that save about 20% of the run time. The runs are so short that most code is not worth optimizing.
+ * Only V8 11 (Node.js 20) is given `--interrupt-budget`, because Node.js 24 rejects it.
  */
-const forShortRuns = ["--always-sparkplug", "--interrupt-budget=200000", "--max-semi-space-size=64"];
+const forShortRuns = [
+  "--always-sparkplug",
+  "--max-semi-space-size=64",
+  ...(process.versions.v8.startsWith("11.") ? ["--interrupt-budget=200000"] : []),
+];
 /**
  * How long the unmodified code keeps running after the mutant's kill time, in simulated time. A faulty check
  * would also fail the unmodified code, but possibly slightly later.
