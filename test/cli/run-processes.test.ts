@@ -10,7 +10,7 @@ import type { ProcessRow, ProcessTable } from "../../src/cli/run/process-row.ts"
 import { ProcessTree } from "../../src/cli/run/process-tree.ts";
 import { kill, processTable } from "../../src/cli/run/processes.ts";
 import { parsePs, psTable } from "../../src/cli/run/ps.ts";
-import { Watchdog } from "../../src/cli/run/watchdog.ts";
+import { sharesCgroup, Watchdog } from "../../src/cli/run/watchdog.ts";
 import { pause, until } from "../support/wait.ts";
 
 function row(pid: number, ppid: number, session: number, more: Partial<ProcessRow> = {}): ProcessRow {
@@ -184,5 +184,23 @@ it.runIf(process.platform === "linux")(
     process.kill(pid, "SIGTERM");
 
     expect(await watchdog.wasBroadcast([process.pid])).toBe(true);
+  },
+);
+
+// This can fail only with cgroup v1, where an exiting process reports the root cgroup.
+it.runIf(process.platform === "linux")(
+  "a broadcast signal has reached a process that it terminated",
+  async () => {
+    // `cat` never reaps the child that it inherits.
+    const parent = spawn("sh", ["-c", "sleep 100 & echo $!; exec cat"]);
+    onTestFinished(() => void parent.kill());
+    const pid = Number(await once(createInterface(parent.stdout), "line"));
+    await until(() => processTable.programOf(parent.pid as number) === "cat");
+    expect(sharesCgroup(pid)).toBe(true);
+
+    process.kill(pid, "SIGTERM");
+    await until(() => processTable.read(pid)?.isZombie === true);
+
+    expect(sharesCgroup(pid)).toBe(true);
   },
 );

@@ -81,8 +81,11 @@ function mayHaveCycled(forks: number): boolean {
 
 /** How long to wait for a process to complete an exec, which usually takes less than a millisecond. */
 const execMsMax = 500;
-/** PF_EXITING and PF_KTHREAD: the process will never have an environment. */
-const withoutMemory = 0x4 | 0x200000;
+/** PF_EXITING and PF_KTHREAD, in the `flags` field. */
+const exitingFlag = 0x4;
+const kernelThreadFlag = 0x200000;
+/** Such a process will never have an environment. */
+const withoutMemory = exitingFlag | kernelThreadFlag;
 
 function environmentOf(pid: number): string {
   const environment = readText(`${pid}/environ`);
@@ -98,4 +101,20 @@ function environmentOf(pid: number): string {
 
 function programOf(pid: number): string | undefined {
   return readText(`${pid}/comm`)?.trim();
+}
+
+/**
+ * Returns undefined if all of the process's threads are exiting. With cgroup v1, such a thread reports the root
+ * cgroup, so its flags are read after its cgroup. Throws if /proc does not show the process.
+ */
+export function cgroupOf(pid: number): string | undefined {
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    const cgroup = readText(`${pid}/task/${thread}/cgroup`);
+    const stat = readText(`${pid}/task/${thread}/stat`);
+    if (stat === undefined || (Number(fieldsOf(stat)("flags")) & exitingFlag) !== 0) continue;
+    // A kernel without cgroups has no such file.
+    if (cgroup === undefined) throw new Error(`cannot read the cgroup of process ${pid}`);
+    return cgroup;
+  }
+  return undefined;
 }

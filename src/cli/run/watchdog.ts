@@ -11,6 +11,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync, statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { cgroupOf } from "./proc-fs.ts";
 import type { TreeState } from "./process-tree.ts";
 import { kill } from "./processes.ts";
 
@@ -167,12 +168,13 @@ function hasPendingSignal(pid: number | undefined): boolean {
 
 /**
  * Returns true if the given process has the same cgroup and user as the current process. A broadcast signal
- * then reaches both. Also returns true if the given process has exited.
+ * then reaches both. Also returns true if the given process is exiting or has exited.
  */
-function sharesCgroup(pid: number): boolean {
+export function sharesCgroup(pid: number): boolean {
   try {
-    const [own, its] = ["self", pid].map((who) => readFileSync(`/proc/${who}/cgroup`, "utf8"));
-    return own === its && statSync(`/proc/${pid}`).uid === process.getuid?.();
+    const cgroup = cgroupOf(pid);
+    if (cgroup === undefined) return true;
+    return cgroup === cgroupOf(process.pid) && statSync(`/proc/${pid}`).uid === process.getuid?.();
   } catch {
     return !kill(pid, 0);
   }
