@@ -84,10 +84,9 @@ export class TokenModel {
         now.grants === undefined || now.changes !== before.changes
           ? undefined
           : isPermitted(now.grants, sent);
-      const isDecided = response.status !== 307 && response.status !== 503;
       if (isAllowed === true && isRejected)
         throw new Violation("rights-are-kept", `${sent.target}: ${JSON.stringify(response.body)}`);
-      if (isAllowed === false && !isRejected && isDecided)
+      if (isAllowed === false && !isRejected && isDecided(sent, response))
         throw new Violation("no-rights-no-answer", `${sent.target}: ${JSON.stringify(response.body)}`);
       if (!isRejected) return response;
       this.#recorder.count(
@@ -132,4 +131,13 @@ function needOf({ method, target, body }: HttpRequestSent): Need {
   const { needs, path } = routeOf(match.id);
   if (path.includes("{name}")) return { role: needs, name: match.param };
   return { role: needs, name: needs === "operate" || needs === "admin" ? "*" : undefined };
+}
+
+/** A batch has status 200 even if the node had no leader for any of its requests. */
+function isDecided(sent: HttpRequestSent, response: SimHttpResponse): boolean {
+  const isBatch = sent.target === "/v1/batch" && response.status === 200;
+  const results = isBatch
+    ? (response.body as { results: readonly { status: number }[] }).results
+    : [response];
+  return results.some(({ status }) => status !== 307 && status !== 503);
 }
