@@ -3,8 +3,9 @@
  * processes against a real cluster.
  */
 import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { createHoldfast, type Holdfast, type HoldfastOptions, NotAcquiredError } from "../../src/index.ts";
 import { type CliResult, start } from "../cli/process.ts";
 import type { Cluster } from "../support/cluster.ts";
@@ -225,6 +226,33 @@ describe("library clients with the same named holder", () => {
     await expect(second.lock(name())).resolves.toBeDefined();
     await expect(second.lock(lockName)).rejects.toMatchObject({ lock: lockName, reason: "max-hold" });
     await expect(second.lock(lockName)).resolves.toBeDefined();
+  });
+
+  test("do not share a hold again after reporting that its maxHoldMs has elapsed", async () => {
+    // The client counts from when it sent the request, so a delayed request makes it give up before the cluster.
+    let delayMs = 0;
+    const proxy = createServer((socket) => {
+      const node = connect(Number(new URL(cluster.urls[0] ?? "").port), "127.0.0.1");
+      socket.on("data", (data) => setTimeout(() => node.write(data), delayMs));
+      for (const end of [socket, node])
+        end.on("error", () => {}).on("close", () => [socket, node].map((one) => one.destroy()));
+      node.pipe(socket);
+    });
+    await once(proxy.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => void proxy.close());
+    const client = namedClient(name(), {
+      endpoints: [`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`],
+    });
+    const lockName = name();
+    await client.lock(name());
+
+    delayMs = 60;
+    const lost = await client.lock(lockName, { maxHoldMs: 300 });
+    delayMs = 0;
+    await once(lost.signal, "abort");
+    await expect(lost.release()).rejects.toMatchObject({ reason: "max-hold" });
+
+    expect((await client.lock(lockName)).fence).toBeGreaterThan(lost.fence);
   });
 
   test("cannot acquire locks after a session kill ends a hold, until releaseAll acknowledges the loss", async () => {

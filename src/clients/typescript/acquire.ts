@@ -246,6 +246,7 @@ export function holdOfOwner(
   const names = namesIn(wanted).map((name) => grantedName(claim, name));
   const held = claim.resources.map((resource) => ("lock" in resource ? resource.lock : resource.semaphore));
   if (resourcesIn(wanted).every((requested) => hasResource(claim, requested))) {
+    if (session.reportedLossOf(claim.claimId) === "max-hold") return undefined;
     const hold = new Hold({ session, names, claim, sentAtMs });
     if (hold.checkLoss() === undefined) return hold;
     session.remove(hold);

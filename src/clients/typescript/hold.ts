@@ -131,7 +131,7 @@ export class Hold implements Lock, Dependent {
   readonly untilMs: number;
   /** Created lazily, when `signal` is first read. */
   #lost: AbortController | undefined;
-  readonly #cancelTimer: (() => void) | undefined;
+  #cancelTimer: (() => void) | undefined;
   #loss: LockLostError | undefined;
   #releasing: Promise<void> | undefined;
   /** The claim from the latest response. */
@@ -155,10 +155,17 @@ export class Hold implements Lock, Dependent {
     const { maxHoldLeftMs = Infinity } = claim;
     this.untilMs = sentAtMs + maxHoldLeftMs;
     session.add(this);
-    if (maxHoldLeftMs === Infinity) return;
-    const leftMs = this.untilMs - session.clock.now();
-    if (leftMs < 2 ** 31)
-      this.#cancelTimer = session.clock.host.after(Math.max(0, leftMs), () => this.checkLoss());
+    if (maxHoldLeftMs !== Infinity) this.#startMaxHoldTimer();
+  }
+
+  /** Restarts the timer if it fires before the deadline, as timers in Node.js can by up to a millisecond. */
+  #startMaxHoldTimer(): void {
+    const { clock } = this.#options.session;
+    const leftMs = this.untilMs - clock.now();
+    if (leftMs >= 2 ** 31) return;
+    this.#cancelTimer = clock.host.after(Math.max(0, Math.ceil(leftMs)), () => {
+      if (this.checkLoss() === undefined) this.#startMaxHoldTimer();
+    });
   }
 
   /**
@@ -381,7 +388,7 @@ export class Hold implements Lock, Dependent {
     session.remove(this);
     if (!session.isOwn) {
       if (loss !== undefined) {
-        session.report(this);
+        session.report(this, loss.reason);
         throw loss;
       }
       // The hold belongs to a named holder, and other processes may be working under it.

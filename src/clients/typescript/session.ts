@@ -115,10 +115,10 @@ export class ClientSession {
   readonly #ending = new AbortController();
   readonly #dependents = new Set<Dependent>();
   /**
-   * Lost holds that have been reported to a caller. Used only for a named holder's session, whose losses are
+   * The reasons for the losses that have been reported to a caller, by claim. Used only for a named holder's session, whose losses are
    * acknowledged by other processes.
    */
-  readonly #reported = new Set<string>();
+  readonly #reported = new Map<string, string>();
   #leave: (() => void) | undefined;
   /** Callbacks to run when the session ends. */
   readonly #waiting = new Set<() => void>();
@@ -420,8 +420,13 @@ export class ClientSession {
   }
 
   /** Records that a caller has been notified that the named holder lost this hold. */
-  report({ claimId }: Dependent): void {
-    this.#reported.add(claimId);
+  report({ claimId }: Dependent, reason: string): void {
+    this.#reported.set(claimId, reason);
+  }
+
+  /** Returns the reason of a loss that `report` has recorded. */
+  reportedLossOf(claimId: string): string | undefined {
+    return this.#reported.get(claimId);
   }
 
   /**

@@ -40,3 +40,29 @@ it.each([1, 2, 3, 4, 5, 6, 7, 8, 9])(
 it("remainingMs() is correct for a lease that began long after the client was created", () => {
   expect(holdUntil(100, 1_000).hold.remainingMs()).toBeGreaterThan(90);
 });
+
+it("the signal is aborted at maxHoldMs even if the timer fires early, as timers in Node.js do", () => {
+  let nowMs = 0;
+  const timers: (() => void)[] = [];
+  const after = (_: number, run: () => void) => {
+    timers.push(run);
+    return () => {};
+  };
+  const clock = { now: () => nowMs, host: { after } };
+  const statusOf = () => ({ kind: "held", phase: "healthy", untilMs: Infinity });
+  const session = { add: () => {}, clock, statusOf } as unknown as HoldOptions["session"];
+  const { signal } = new Hold({
+    session,
+    names: ["a"],
+    claim: { ...claim, maxHoldLeftMs: 100 },
+    sentAtMs: 0,
+  });
+
+  for (nowMs of [99.5, 100.5]) {
+    expect(signal.aborted).toBe(false);
+    timers.shift()?.();
+  }
+
+  expect(signal.reason).toMatchObject({ reason: "max-hold" });
+  expect(timers).toEqual([]);
+});
