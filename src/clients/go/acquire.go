@@ -127,7 +127,7 @@ func (a *acquisition) attempt(ctx context.Context, s *session) (*Lock, response,
 		a.reportWait(ctx, last.claimView)
 		last, err = l.awaitDecision(ctx, last.Revision)
 	}
-	if a.client.isNamed() && last.Code == "already-held" && a.isCoveredBy(last.Claim) {
+	if a.client.isNamed() && last.Code == "already-held" && a.isCoveredBy(last.Claim) && !s.hasElapsed(last.Claim) {
 		last.claimView, err = last.Claim, nil
 	}
 	if err == nil && last.State == "held" {

@@ -249,7 +249,7 @@ func (l *Lock) startUnlock() {
 	if s.client.isNamed() {
 		s.mutex.Lock()
 		if l.result != nil {
-			s.reported[l.claim] = true
+			s.reported[l.claim] = l.result
 		}
 		s.mutex.Unlock()
 		finish(nil)

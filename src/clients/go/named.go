@@ -107,11 +107,21 @@ func (a *acquisition) isCoveredBy(claim claimView) bool {
 	})
 }
 
+// hasElapsed reports whether Unlock has reported the end of the claim's MaxHold. The cluster ends such a claim shortly afterwards.
+func (s *session) hasElapsed(claim claimView) bool {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	return errors.Is(s.reported[claim.ClaimID], errMaxHold)
+}
+
 // prepareNamedRetry is the part of prepareRetry for rejections that only a named holder receives.
 func (a *acquisition) prepareNamedRetry(ctx context.Context, s *session, last response, err error) error {
 	switch {
 	case last.Code == "claim-lost":
 		return s.takeLosses(ctx)
+	case last.Code == "already-held" && s.hasElapsed(last.Claim):
+		sleep(ctx, retryPause)
+		return nil
 	case last.Code != "already-waiting" && (last.Code != "already-held" || !isScoped(last.Claim)):
 		return err
 	case a.wait == 0:
@@ -136,7 +146,7 @@ func (s *session) takeLosses(ctx context.Context) error {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	for _, end := range renewal.Ended.holds {
-		if !s.reported[end.ClaimID] {
+		if s.reported[end.ClaimID] == nil {
 			err = lossOf(renewal.Ended)
 		}
 		delete(s.reported, end.ClaimID)

@@ -34,7 +34,7 @@ type session struct {
 	claims      int64
 	locks       map[*Lock]struct{} // Requested, or granted and not yet unlocked.
 	pending     map[string]*Lock   // Requested, by claim ID.
-	reported    map[string]bool    // A named holder's lost claims that Unlock has already reported.
+	reported    map[string]error   // A named holder's losses that Unlock has already reported, by claim ID.
 	waiters
 }
 
@@ -81,7 +81,7 @@ func (c *Client) startSession(id string, sent time.Duration, opened response) *s
 		client: c, id: id, ref: opened.SessionRef,
 		wake: make(chan struct{}, 1), renew: make(chan struct{}, 1),
 		until: sent + milliseconds(opened.LeaseMs), failure: errPaused,
-		locks: map[*Lock]struct{}{}, pending: map[string]*Lock{}, reported: map[string]bool{},
+		locks: map[*Lock]struct{}{}, pending: map[string]*Lock{}, reported: map[string]error{},
 		waiters: waiters{waiting: map[*Lock]struct{}{}},
 	}
 	s.ctx, s.cancel = context.WithCancelCause(c.ctx)

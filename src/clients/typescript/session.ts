@@ -115,8 +115,8 @@ export class ClientSession {
   readonly #ending = new AbortController();
   readonly #dependents = new Set<Dependent>();
   /**
-   * The reasons for the losses that have been reported to a caller, by claim. Used only for a named holder's session, whose losses are
-   * acknowledged by other processes.
+   * The reason for each loss that has been reported to a caller, by claim ID. Used only for a named holder's
+   * session, whose losses are acknowledged by other processes.
    */
   readonly #reported = new Map<string, string>();
   #leave: (() => void) | undefined;

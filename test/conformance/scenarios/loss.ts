@@ -85,6 +85,28 @@ export const loss: readonly Scenario[] = [
     },
   },
   {
+    title: "does not give a named holder a hold again after reporting that its maximum hold time has elapsed",
+    // Only a client that outlives its holds can remember the loss, and such a client has callbacks.
+    needs: ["named", "max-hold", "callbacks"],
+    async run(scene) {
+      const { client, proxy } = await scene.client({ as: scene.name("job") });
+      const name = scene.name("a");
+      await client.lock(scene.name("opens the session"));
+      // The client counts from when it sent the request, so a delay makes it give up before the cluster does.
+      proxy.partition();
+      setTimeout(() => proxy.heal(), 60);
+      const lost = await client.lock(name, { maxHoldMs: shortTtlMs / 2 });
+      await scene.untilEvent(client, lost, "lost");
+      await client.send("release", { hold: lost.id }).reply;
+
+      // A client may report the loss once more, because it acknowledges it for all of the holder's processes.
+      const second = await client.request(name).reply;
+      const hold = second.error === "lost" ? await client.lock(name) : second;
+
+      expect(hold["fence"]).toBeGreaterThan(lost["fence"] as number);
+    },
+  },
+  {
     title: "knows right after a pause that its lease has expired",
     needs: ["check"],
     async run(scene) {

@@ -23,6 +23,7 @@ from ._transport import Abandoned
 
 _WAIT_SECONDS_MAX = 86_400.0  # The API's limit for one claim. A cluster's settings may be lower.
 _BUSY_SECONDS = 0.5
+_ELAPSED_SECONDS = 0.1
 _UNSUPPORTED_SECONDS = 5.0
 _GIVE_UP_SECONDS = 2.0
 # The claim of a nested `holdfast run`, which covers only the processes inside that command.
@@ -226,6 +227,8 @@ class Acquisition:
         if session.name is None or problem.get("code") != "already-held" or _is_scoped(problem):
             return False
         view = problem["claim"]
+        if view["claimId"] in session.elapsed:
+            return False
         held = {name_of(each) for each in view["resources"]}
         if not all(name in held or trim(name) in held for name in self._target.names):
             raise rejection_error(problem)
@@ -247,6 +250,8 @@ class Acquisition:
                 settings = session.nodes.request("GET", "/v1/cluster")[1].get("settings", {})
                 self._wait_max = min(settings.get("waitMsMax", 60_000) / 1000, _WAIT_SECONDS_MAX - 1)
                 return 0
+        elif code == "already-held" and body["claim"]["claimId"] in session.elapsed:
+            return _ELAPSED_SECONDS
         elif code in ("already-held", "already-waiting"):
             if session.name is None and self.owner is not None:
                 self.owner = str(uuid.uuid4())  # Without the enclosing holds, the claim simply queues.

@@ -46,6 +46,8 @@ class Session:
         self._is_retrying = self._is_closed = False
         self._ended: dict[str, str] = {}  # Like `revokes`, from the last renewal, by claim ID.
         self.revokes: dict[str, tuple[float, str]] = {}
+        # A named holder's claims that this process gave up at their deadline. The cluster ends them shortly.
+        self.elapsed: set[str] = set()
         self._seen = 0
         self._failure = "no node responded"
         self._numbers = itertools.count(1)
@@ -122,6 +124,8 @@ class Session:
         is_own = claim.is_own and os.getpid() == self._pid
         if is_own:
             self._unreleased[claim.id] = None
+        if self.name is not None and now() >= claim.until:
+            self.elapsed.add(claim.id)
         self.remove(claim)
         # A private session that is over expires with its claims. Other processes may renew a named one.
         return is_own and (self.name is not None or not self.is_over)
@@ -248,6 +252,7 @@ class Session:
         if status != 200:  # The session has ended since.
             return []
         self.nodes.request("POST", self._keepalive_path, {"seen": view["revision"]})
+        self.elapsed.difference_update(each["claimId"] for each in view.get("ended", []))
         return [name for each in view.get("ended", []) for name in each.get("names", [])]
 
     def end(self, reason: str) -> None:

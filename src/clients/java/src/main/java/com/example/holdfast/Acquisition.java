@@ -174,7 +174,8 @@ final class Acquisition implements Recovery.Participant {
     if (response.isOk() && response.body.string("state").equals("held")) {
       accept(response.body);
     } else if (named != null && response.hasCode("already-held")
-        && NamedHolder.covers(response.body.get("claim"), request)) {
+        && NamedHolder.covers(response.body.get("claim"), request)
+        && !NamedHolder.hasElapsed(claim.session, response.body.get("claim"))) {
       accept(response.body.get("claim"));
     } else {
       handleFailure(response, mayExist && !response.isOk());
@@ -291,6 +292,9 @@ final class Acquisition implements Recovery.Participant {
         || response.hasCode("already-held") && NamedHolder.isScoped(response.body.get("claim"));
     if (response.hasCode("claim-lost")) {
       NamedHolder.acknowledgeLosses(session, scope, this::next, this::fail);
+    } else if (response.hasCode("already-held") && NamedHolder.hasElapsed(session, response.body.get("claim"))) {
+      blocked = Json.of(Map.of("reason", "held")); // A timed wait that ends now has had a response.
+      scope.after(Call.RETRY_MS, this::next);
     } else if (!isBehindItself) {
       fail(error);
     } else if (request.waitMs == 0) {

@@ -101,7 +101,7 @@ final class Claim {
     CompletableFuture<HoldfastException> result = new CompletableFuture<>();
     if (session.client.named != null) { // Its other clients may be using the claim.
       if (ended.getNow(null) != null) {
-        session.reported.add(id);
+        session.reported.put(id, this);
       }
       result.complete(null);
       return result;

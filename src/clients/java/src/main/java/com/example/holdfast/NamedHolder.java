@@ -45,6 +45,12 @@ final class NamedHolder {
         && request.resources.stream().allMatch(resource -> resource.isCoveredBy(claim));
   }
 
+  /** Returns true if the claim was reported as lost and its deadline has passed. The cluster ends it shortly. */
+  static boolean hasElapsed(Session session, Json claim) {
+    Claim lost = session.reported.get(claim.string("claimId"));
+    return lost != null && Clock.now() >= lost.deadline();
+  }
+
   /** Acknowledges lost holds, so that they can be acquired again. Fails unless they have all been reported before. */
   static void acknowledgeLosses(Session session, Scope scope, Runnable retry, Consumer<HoldfastException> fail) {
     session.renew(0, scope, renewal -> {
@@ -57,7 +63,7 @@ final class NamedHolder {
         session.renew(renewal.body.number("revision"), scope, acknowledgment -> {
           boolean isReported = acknowledgment.isOk();
           for (Json end : ends) {
-            isReported &= session.reported.remove(end.string("claimId"));
+            isReported &= session.reported.remove(end.string("claimId")) != null;
           }
           if (isReported) {
             retry.run();

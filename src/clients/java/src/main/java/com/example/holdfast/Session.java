@@ -23,8 +23,8 @@ final class Session {
   final Waiters waiters;
   /** Requested, or granted and not yet closed by the application. */
   final Set<Claim> claims = new HashSet<>();
-  /** A named holder's lost claims that {@link Hold#close} has already reported. */
-  final Set<String> reported = new HashSet<>();
+  /** A named holder's lost claims that {@link Hold#close} has already reported, by ID. */
+  final Map<String, Claim> reported = new HashMap<>();
 
   private final String ref;
   private volatile long leaseEnd;
