@@ -10,7 +10,8 @@ export const features: readonly Scenario[] = [
       const { client } = await scene.client();
       await scene.operator.compete(scene.name("a"));
 
-      for (const waitMs of [0, 200])
+      // Go's wait is a context deadline. If it ends before a node responds, the client cannot know of the holder.
+      for (const waitMs of [0, 3_000])
         expect((await client.request(scene.name("a"), { waitMs }).reply).error).toBe("not-acquired");
 
       await scene.until("an empty queue", async () => {
