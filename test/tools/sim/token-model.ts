@@ -102,10 +102,17 @@ export class TokenModel {
   }
 }
 
+type Result = Pick<SimHttpResponse, "status" | "body">;
+
+/** Returns the result of each operation in a batch, or else the response itself. */
+function resultsOf({ target }: HttpRequestSent, response: SimHttpResponse): readonly Result[] {
+  const results = target === "/v1/batch" ? response.body["results"] : undefined;
+  return (results ?? [response]) as readonly Result[];
+}
+
 /** Returns true for an authorization failure. In a batch, only the first operation counts. */
-function isAuthFailure({ target }: HttpRequestSent, { body }: SimHttpResponse): boolean {
-  const results = target === "/v1/batch" ? body["results"] : undefined;
-  const [first] = (results ?? [{ body }]) as readonly { readonly body: SimHttpResponse["body"] }[];
+function isAuthFailure(sent: HttpRequestSent, response: SimHttpResponse): boolean {
+  const [first] = resultsOf(sent, response);
   return ["unauthenticated", "forbidden"].includes(String(first?.body["code"]));
 }
 
@@ -135,9 +142,5 @@ function needOf({ method, target, body }: HttpRequestSent): Need {
 
 /** A batch has status 200 even if the node had no leader for any of its requests. */
 function isDecided(sent: HttpRequestSent, response: SimHttpResponse): boolean {
-  const isBatch = sent.target === "/v1/batch" && response.status === 200;
-  const results = isBatch
-    ? (response.body as { results: readonly { status: number }[] }).results
-    : [response];
-  return results.some(({ status }) => status !== 307 && status !== 503);
+  return resultsOf(sent, response).some(({ status }) => status !== 307 && status !== 503);
 }
