@@ -3,11 +3,11 @@
  * processes against a real cluster.
  */
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { createHoldfast, type Holdfast, type HoldfastOptions, NotAcquiredError } from "../../src/index.ts";
 import { type CliResult, start } from "../cli/process.ts";
+import { ClientProxy } from "../conformance/proxy.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { root } from "../support/root.ts";
 import { createTools, eventNames, eventOf, startShortCluster } from "./run-harness.ts";
@@ -229,26 +229,16 @@ describe("library clients with the same named holder", () => {
   });
 
   test("do not share a hold again after reporting that its maxHoldMs has elapsed", async () => {
-    // The client counts from when it sent the request, so a delayed request makes it give up before the cluster.
-    let delayMs = 0;
-    const proxy = createServer((socket) => {
-      const node = connect(Number(new URL(cluster.urls[0] ?? "").port), "127.0.0.1");
-      socket.on("data", (data) => setTimeout(() => node.write(data), delayMs));
-      for (const end of [socket, node])
-        end.on("error", () => {}).on("close", () => [socket, node].map((one) => one.destroy()));
-      node.pipe(socket);
-    });
-    await once(proxy.listen(0, "127.0.0.1"), "listening");
-    onTestFinished(() => void proxy.close());
-    const client = namedClient(name(), {
-      endpoints: [`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`],
-    });
+    const proxy = await ClientProxy.start(cluster.urls);
+    onTestFinished(() => proxy.close());
+    const client = namedClient(name(), { endpoints: cluster.urls.map((url) => proxy.urlOf(url)) });
     const lockName = name();
     await client.lock(name());
 
-    delayMs = 60;
+    // The client counts from when it sent the request, so a delayed request makes it give up before the cluster.
+    proxy.partition();
+    setTimeout(() => proxy.heal(), 60);
     const lost = await client.lock(lockName, { maxHoldMs: 300 });
-    delayMs = 0;
     await once(lost.signal, "abort");
     await expect(lost.release()).rejects.toMatchObject({ reason: "max-hold" });
 
