@@ -17,3 +17,9 @@ export const movedCode = 4307;
 
 /** Asks a follower to proxy a request or a WebSocket to the leader, instead of redirecting the client. */
 export const passOnHeader = "holdfast-pass-on";
+
+/** In a response, the node's cluster ID. In a request, the ID that the node must have to serve it. */
+export const clusterHeader = "holdfast-cluster";
+
+/** Marks a lookup that precedes a revoke or a kill, so that it is admitted like one (`admission.ts`). */
+export const urgentHeader = "holdfast-urgent";
