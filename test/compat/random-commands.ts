@@ -5,7 +5,7 @@
  */
 import type { Prng } from "../../src/base/prng.ts";
 import type { Command } from "../../src/core/locks/commands.ts";
-import { type LockState, realmOf } from "../../src/core/locks/records.ts";
+import { type Claim, type LockState, realmOf } from "../../src/core/locks/records.ts";
 import type { Schema, Variant } from "./schema.ts";
 
 const sessionIds = ["s0", "s1", "s2", "s3", `as.${"0".repeat(40)}`];
@@ -19,7 +19,11 @@ const frequent = ["acquire", "acquire", "acquire", "acquire", "acquire", "open-s
  */
 export function randomCommand(commands: Schema, state: LockState, random: Prng): Command {
   const tags = commands.flatMap((variant) => (variant.kind === "object" ? (variant.tag ?? []) : []));
-  const tag = random.pick([...tags.filter((each) => !excluded.includes(each)), ...frequent, ...frequent]);
+  // A progress note needs two commands from one holder, a reservation and a write, and holds are rare.
+  const noteTags =
+    recentHold(state) && random.chance(0.5) ? tags.filter((each) => each.endsWith("-note")) : [];
+  const others = [...tags.filter((each) => !excluded.includes(each)), ...frequent, ...frequent];
+  const tag = random.pick(noteTags.length > 0 ? noteTags : others);
   const pools = poolsFor(tag, state, random);
 
   const valueOf = (schema: Schema, field: string): unknown => {
@@ -51,20 +55,28 @@ export function randomCommand(commands: Schema, state: LockState, random: Prng):
   return valueOf(chosen, tag) as Command;
 }
 
+/** Claim IDs are derived from the index of the log entry that created the claim. */
+function recentClaims(state: LockState): readonly Claim[] {
+  return Array.from({ length: 25 }, (_, age) => state.claims.get(`r${state.revision - age}`) ?? []).flat();
+}
+
+function recentHold(state: LockState): Claim | undefined {
+  return recentClaims(state).find((claim) => claim.state === "held");
+}
+
 function poolsFor(
   tag: string,
   state: LockState,
   { pick, chance }: Prng,
 ): Readonly<Record<string, readonly unknown[]>> {
-  // Claim IDs are derived from the index of the log entry that created the claim.
-  const claimIds = Array.from({ length: 25 }, (_, age) => `r${state.revision - age}`);
-  const claims = claimIds.flatMap((id) => state.claims.get(id) ?? []);
-  const claim = claims.length > 0 ? pick(claims) : undefined;
+  const claims = recentClaims(state);
+  const hold = tag.endsWith("-note") ? recentHold(state) : undefined;
+  const claim = hold ?? (claims.length > 0 ? pick(claims) : undefined);
   const isAboutClaim = claim !== undefined && tag !== "open-session" && chance(tag === "acquire" ? 0.3 : 0.9);
   const sessionId = isAboutClaim ? claim.session.id : pick(sessionIds);
   const session = state.sessions.get(sessionId);
   const names = tag.endsWith("-token") ? ["few", "many"] : ["l0", "l1", "l2", "p", "q"];
-  const name = pick(names);
+  const name = hold?.requested[0]?.name ?? pick(names);
   // The first release has no tokens.
   const realms = Array.from(state.tokens?.values() ?? [], realmOf);
   return {

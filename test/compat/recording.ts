@@ -41,7 +41,14 @@ export interface RecordedSnapshot {
 export const recordingsFolder = join(root, "test/compat/fixtures/histories");
 
 /** The released commits, oldest first. The rolling-upgrade test starts from the last two. */
-export const releases: readonly string[] = ["9d60ed4", "99c1c05", "6f405d41", "0aef9792", "0810776a"];
+export const releases: readonly string[] = [
+  "9d60ed4",
+  "99c1c05",
+  "6f405d41",
+  "0aef9792",
+  "0810776a",
+  "9fe79396",
+];
 
 /**
  * Returns the path of the backup recorded for this release. It is a copy of whichever recorded snapshot uses

@@ -1,5 +1,5 @@
-/** Programs written against the Python and Go clients of release 0.3.0 still compile and run. */
-import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+/** Programs and Helm values that were written against a release still work. */
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { startFile } from "../cli/process.ts";
@@ -7,15 +7,19 @@ import { hasPython, Program } from "../clients/python/python-program.ts";
 import { Cluster } from "../support/cluster.ts";
 import { root } from "../support/root.ts";
 import { goEnvironment, goModule, goSkipReason } from "./go/go.ts";
-import { goSurface, pythonSurface } from "./surfaces.ts";
+import { find } from "./programs.ts";
+import { chartSurface, goSurface, pythonSurface } from "./surfaces.ts";
 
-const release = join(root, "test/compat/released/0810776a");
+const released = join(root, "test/compat/released");
 
-function missingFrom(surface: readonly string[], file: string): readonly string[] {
-  const recorded = readFileSync(join(release, "clients", file), "utf8")
+const releasesWith = (folder: string): readonly string[] =>
+  readdirSync(released).filter((name) => existsSync(join(released, name, folder)));
+
+function missingFrom(surface: readonly string[], release: string, file: string): readonly string[] {
+  const recorded = readFileSync(join(released, release, file), "utf8")
     .trim()
     .split("\n");
-  expect(recorded.length).toBeGreaterThan(100);
+  expect(recorded.length).toBeGreaterThan(file.startsWith("chart") ? 5 : 100);
   return recorded.filter((line) => !surface.includes(line));
 }
 
@@ -27,13 +31,13 @@ beforeAll(async () => {
 
 afterAll(() => cluster.destroy());
 
-describe.skipIf(!hasPython)("the Python client", () => {
-  it("has every name and parameter of 0.3.0", () => {
-    expect(missingFrom(pythonSurface(root), "python.txt")).toEqual([]);
+describe.skipIf(!hasPython).each(releasesWith("clients"))("since %s, the Python client", (release) => {
+  it("has every name and parameter of that release", () => {
+    expect(missingFrom(pythonSurface(root), release, "clients/python.txt")).toEqual([]);
   });
 
-  it("runs the example of 0.3.0", async () => {
-    const program = new Program([join(release, "programs/lock.py"), "0"], {
+  it("runs the example of that release", async () => {
+    const program = new Program([join(released, release, "programs/lock.py"), "0"], {
       HOLDFAST_ENDPOINTS: cluster.urls.join(),
     });
 
@@ -42,21 +46,35 @@ describe.skipIf(!hasPython)("the Python client", () => {
   });
 });
 
-describe.skipIf(goSkipReason !== undefined)("the Go client", () => {
-  it("has every declaration of 0.3.0", () => {
-    expect(missingFrom(goSurface(root), "go.txt")).toEqual([]);
-  });
+describe.skipIf(goSkipReason !== undefined).each(releasesWith("clients"))(
+  "since %s, the Go client",
+  (release) => {
+    it("has every declaration of that release", () => {
+      expect(missingFrom(goSurface(root), release, "clients/go.txt")).toEqual([]);
+    });
 
-  it("runs the example of 0.3.0", async () => {
-    const cwd = join(cluster.directory, "go");
-    mkdirSync(cwd);
-    copyFileSync(join(release, "clients/nightly.go"), join(cwd, "main.go"));
-    const requirement = `require example.com/holdfast v0.0.0\nreplace example.com/holdfast => ${goModule}\n`;
-    writeFileSync(join(cwd, "go.mod"), `module nightly\ngo 1.21\n${requirement}`);
-    const environment = { ...goEnvironment, HOLDFAST_ENDPOINTS: cluster.urls.join() };
+    it("runs the example of that release", async () => {
+      const cwd = join(cluster.directory, `go-${release}`);
+      mkdirSync(cwd);
+      copyFileSync(join(released, release, "clients/nightly.go"), join(cwd, "main.go"));
+      const requirement = `require example.com/holdfast v0.0.0\nreplace example.com/holdfast => ${goModule}\n`;
+      writeFileSync(join(cwd, "go.mod"), `module nightly\ngo 1.21\n${requirement}`);
+      const environment = { ...goEnvironment, HOLDFAST_ENDPOINTS: cluster.urls.join() };
 
-    const result = await startFile("go", ["run", "."], { environment, cwd }).ended;
+      const result = await startFile("go", ["run", "."], { environment, cwd }).ended;
 
-    expect(result).toMatchObject({ code: 0, stdout: expect.stringMatching(/^held, fence \d+/) });
-  }, 600_000);
-});
+      expect(result).toMatchObject({ code: 0, stdout: expect.stringMatching(/^held, fence \d+/) });
+    }, 600_000);
+  },
+);
+
+describe.skipIf(find("helm") === undefined).each(releasesWith("chart"))(
+  "since %s, the Helm chart",
+  (release) => {
+    it("accepts every value of that release, and renders the same names, selectors, ports and volumes", () => {
+      const surface = chartSurface(join(released, release, "chart/values.yaml"));
+
+      expect(missingFrom(surface, release, "chart/objects.txt")).toEqual([]);
+    });
+  },
+);

@@ -1,9 +1,10 @@
 /**
- * Lists the public surface of the Python and Go clients of a checkout, one fact per line. To record a release,
- * save these lists as `python.txt` and `go.txt` in its `clients` folder under test/compat/released.
+ * Lists the public surface of the Python and Go clients and of the Helm chart, one fact per line.
+ * test/compat/released/record.ts saves these lists for each release.
  */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
+import { parseAllDocuments } from "yaml";
 import { root } from "../support/root.ts";
 import { goEnvironment } from "./go/go.ts";
 
@@ -30,5 +31,20 @@ export function goSurface(checkout: string): readonly string[] {
         `${folder}: ${first} ${line}`.trim(),
       );
     });
+  });
+}
+
+/**
+ * Lists what other objects and an upgrade depend on: the names, selectors, ports and volumes that the chart
+ * renders from a values file.
+ */
+export function chartSurface(values: string): readonly string[] {
+  const chart = join(root, "docs/deploy/helm");
+  const args = ["template", "locks", chart, "--values", values, "--set", "backup.claimName=backups"];
+  return parseAllDocuments(execFileSync("helm", args, { encoding: "utf8" })).flatMap((document) => {
+    const { kind, metadata, spec = {} } = document.toJS();
+    const { selector, serviceName, clusterIP, ports = [], volumeClaimTemplates = [] } = spec;
+    const facts = [{ selector, serviceName, clusterIP }, ...ports, ...volumeClaimTemplates];
+    return facts.map((fact) => `${kind}/${metadata.name}: ${JSON.stringify(fact)}`);
   });
 }

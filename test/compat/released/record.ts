@@ -2,12 +2,16 @@
  * Writes a release's recording. `offer.json` contains the release's commands, routes and metrics. `types` and
  * `programs` contain its type declarations and documentation examples. Both compile against the current
  * sources unless there is a breaking change. `data` contains the files written by a cluster running the
- * release. `used.json` contains the responses and CLI output produced from those files.
+ * release. `used.json` contains the responses and CLI output produced from those files. `clients`,
+ * `java.txt` and `chart` contain the surfaces of the other clients and of the Helm chart.
  */
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { buildJar } from "../../interop/java/java.ts";
+import { surfaceOf } from "../../interop/java/surface.ts";
+import { chartSurface, goSurface, pythonSurface } from "../../interop/surfaces.ts";
 import { offer } from "./offer.ts";
 import { recordData } from "./record-data.ts";
 import { use } from "./use.ts";
@@ -27,6 +31,10 @@ async function record(commit: string): Promise<void> {
   writeFileSync(join(folder, "offer.json"), formatJson(offer()));
   writeFileSync(join(folder, "exports.ts"), recordTypes(join(folder, "types")));
   cpSync(join(root, "docs/examples"), join(folder, "programs"), { recursive: true });
+  recordClients(folder);
+  mkdirSync(join(folder, "chart"));
+  cpSync(join(root, "docs/deploy/helm/values.yaml"), join(folder, "chart/values.yaml"));
+  writeLines(join(folder, "chart/objects.txt"), chartSurface(join(folder, "chart/values.yaml")));
   const data = join(folder, "data");
   mkdirSync(data);
   await recordData(data);
@@ -34,6 +42,19 @@ async function record(commit: string): Promise<void> {
     join(folder, "used.json"),
     formatJson(await use(data, { paths, commands, ports: [21_020, 21_021] })),
   );
+}
+
+function recordClients(folder: string): void {
+  mkdirSync(join(folder, "clients"));
+  writeLines(join(folder, "clients/python.txt"), pythonSurface(root));
+  writeLines(join(folder, "clients/go.txt"), goSurface(root));
+  writeLines(join(folder, "java.txt"), surfaceOf(buildJar()));
+  const goExample = /```go\n([^]*?)```/.exec(readFileSync(join(root, "docs/reference/go.md"), "utf8"))?.[1];
+  writeFileSync(join(folder, "clients/nightly.go"), goExample ?? "");
+}
+
+function writeLines(path: string, lines: readonly string[]): void {
+  writeFileSync(path, `${lines.join("\n")}\n`);
 }
 
 /** Formats JSON with one line per command, route and so on, to keep the file searchable. */
@@ -106,6 +127,8 @@ const paths = [
   "/v1/claims/cancelled",
   "/v1/claims/refused",
   "/v1/cluster/settings",
+  "/v1/history?prefix=done",
+  "/v1/history?name=deploy/web",
 ];
 
 const clientFlags = ["--endpoint", "{url}", "-o", "json"];
@@ -133,6 +156,7 @@ const commands: readonly (readonly string[])[] = [
   ["top", ...clientFlags],
   ["ls", ...clientFlags],
   ["show", "wiki", ...clientFlags],
+  ["history", "done", "--since", "2026-01-01", ...clientFlags],
   ["try", "wiki", ...clientFlags],
   ["check", "{sequencer}", ...clientFlags],
   ["semaphore", "show", "gpu", ...clientFlags],

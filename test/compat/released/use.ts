@@ -74,7 +74,7 @@ export async function use(folder: string, { paths, commands, ports }: Uses): Pro
 const volatileFields = new Set(
   [
     ["heldMs", "waitedMs", "waitLeftMs", "expiresInMs", "renewAfterMs", "maxHoldLeftMs", "clusterTimeMs"],
-    ["createdAt", "endedAt", "heldSince", "revision", "instance", "title", "detail", "sequencer"],
+    ["at", "createdAt", "endedAt", "heldSince", "revision", "instance", "title", "detail", "sequencer"],
   ].flat(),
 );
 
