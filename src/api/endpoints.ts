@@ -13,11 +13,13 @@ export function nodeUrl(text: string): URL | undefined {
 }
 
 /**
- * Returns the origin of a valid node address, or the address as `host:port` if it was written without a scheme.
+ * Returns the origin and path prefix of a valid node address, without a scheme if it was written without one.
  * Whether that means HTTPS depends on the client's credentials.
  */
-export function endpointOf(text: string, { origin }: URL): string {
-  return text.includes("://") ? origin : text.replace(/[/?#].*/, "").toLowerCase();
+export function endpointOf(text: string, url: URL): string {
+  // A final `/v1` is the start of the API's own paths, not part of a gateway's prefix.
+  const prefix = url.pathname.replace(/(\/v1)?\/*$/, "");
+  return (text.includes("://") ? url.origin : text.replace(/[/?#].*/, "").toLowerCase()) + prefix;
 }
 
 /** Default client addresses of `holdfast dev`. Used when no endpoint is configured. */

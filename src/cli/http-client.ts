@@ -106,7 +106,7 @@ function unavailable(error: NoResponse): CliError {
     const detail = `${formatNoResponse(error)}\n${remedy}`.trimEnd();
     return new CliError({ exitCode: exitCodes.unavailable, code, detail });
   };
-  if (failure.code === "two-clusters") return failed(failure.code);
+  if (failure.code === "two-clusters" || failure.code === "wrong-cluster") return failed(failure.code);
   if (kind === "foreign")
     return failed("not-holdfast", "Pass a node's `http` address with --endpoint or HOLDFAST_ENDPOINTS.");
   if (failure.code === "tls-required") return failed(failure.code);

@@ -176,11 +176,9 @@ function collectEndpoints(text: string, previous: readonly string[] = []): reado
   return [...previous, ...urls];
 }
 
-/** Rejects a path other than `/v1`, because every node serves the API at its root. */
 function endpointUrl(text: string): string {
   const url = nodeUrl(text);
-  if (url !== undefined && /^\/(v1\/?)?$/.test(url.pathname) && url.search === "")
-    return endpointOf(text, url);
+  if (url !== undefined && url.search === "") return endpointOf(text, url);
   throw new InvalidArgumentError("Expected a URL such as http://127.0.0.1:7400.");
 }
 

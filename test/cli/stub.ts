@@ -7,6 +7,7 @@ export interface StubRequest {
   readonly url: string;
   readonly body: string;
   readonly session: string | undefined;
+  readonly isUrgent?: true;
 }
 
 export type StubResponse =
@@ -36,6 +37,7 @@ export async function createStub(
       url,
       body,
       session: headers["holdfast-session"] as string | undefined,
+      ...(headers["holdfast-urgent"] === "yes" && { isUrgent: true }),
     };
     requests.push(recorded);
     const reply = respond(recorded, requests.length);

@@ -76,8 +76,8 @@ export const seededBugs: readonly SeededBug[] = [
     name: "retries an acquire with a new claim ID",
     file: "requests.js",
     change: [
-      "const failure = route.follow(result);",
-      'const failure = route.follow(result); if (failure && request.body?.claimId) request.body.claimId += "0";',
+      "const endpoints = addresses.recheck();",
+      'const endpoints = addresses.recheck(); if (request.body?.claimId) request.body.claimId += "0";',
     ],
     scenario: "response to an acquire",
     failure: /not-acquired/,

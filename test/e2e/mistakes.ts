@@ -284,10 +284,10 @@ const alone: readonly Mistake[] = [
     remedy: "Expected a URL such as http://127.0.0.1:7400.",
   },
   {
-    mistake: "an endpoint with a path",
-    args: ["ls", "--endpoint", "http://n1:7400/locks"],
+    mistake: "an endpoint with a query",
+    args: ["ls", "--endpoint", "http://n1:7400/?a=b"],
     code: 64,
-    wrong: "'http://n1:7400/locks' is invalid",
+    wrong: "'http://n1:7400/?a=b' is invalid",
     where: "--endpoint <url>",
     remedy: "Expected a URL such as http://127.0.0.1:7400.",
   },

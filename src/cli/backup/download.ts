@@ -1,13 +1,14 @@
 /**
- * Downloads a backup. It comes from the leader if this host can reach it, and otherwise from the follower that
- * responded, so one reachable node is enough.
+ * Downloads a backup. It comes from the leader, directly or through a follower. If neither works, it comes from
+ * the follower that responded, so one reachable node is enough.
  */
 import type { IncomingMessage } from "node:http";
-import { exchange, open, readResponse } from "../../clients/typescript/cli-requests.ts";
-import { parseObject, problemOf } from "../../clients/typescript/cli-values.ts";
+import { clusterHeader, passOnHeader } from "../../api/frames.ts";
+import { classify, exchange, open, readResponse } from "../../clients/typescript/cli-requests.ts";
+import { problemOf } from "../../clients/typescript/cli-values.ts";
 import { apiFailure } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
-import type { ApiResponse, HttpClient } from "../http-client.ts";
+import type { HttpClient } from "../http-client.ts";
 import type { Output } from "../output.ts";
 import { unusableFileFailure } from "./unusable-file.ts";
 
@@ -16,22 +17,26 @@ export const snapshotTimeoutMs = 290_000;
 /** Maximum time to wait for the next chunk of a backup. */
 const idleMsMax = 60_000;
 /** Time allowed for the leader to show that it is reachable. A firewall may drop packets silently. */
-const probeTimeoutMs = 5_000;
+const probeTimeoutMs = 1_000;
+/** The same, when the alternative is a stale backup. */
+const lastProbeTimeoutMs = 5_000;
 const redirectsMax = 5;
+
+type Cluster = Pick<HttpClient["plain"], "isAnonymous" | "clusterId">;
 
 /** Passes each endpoint's backup to `receive`, until one arrives intact. Rejects with CliError. */
 export async function downloadBackup<Received>(
-  { plain: { endpoints, isAnonymous } }: HttpClient,
+  { plain: cluster }: HttpClient,
   output: Output,
   receive: (parts: AsyncIterable<Uint8Array>) => Promise<Received>,
 ): Promise<Received> {
   const { BackupError } = await import("../../server/snapshots/backup-file.ts");
   // The request starts only when `receive` reads. If it cannot create its file, no node records a backup.
   async function* partsFrom(endpoint: string): AsyncGenerator<Uint8Array, void> {
-    yield* await requestBackup(endpoint, isAnonymous, output);
+    yield* await requestBackup(endpoint, cluster, output);
   }
   let failure: CliError | undefined;
-  for (const endpoint of endpoints) {
+  for (const endpoint of cluster.endpoints) {
     try {
       return await receive(partsFrom(endpoint));
     } catch (error) {
@@ -52,42 +57,54 @@ function downloadFailure(reason: string): CliError {
 }
 
 /** Requests the backup, following redirects to the leader. */
-async function requestBackup(
-  endpoint: string,
-  isAnonymous: boolean,
-  output: Output,
-): Promise<IncomingMessage> {
-  let url = new URL(`${endpoint}/v1/cluster/backup`);
+async function requestBackup(endpoint: string, cluster: Cluster, output: Output): Promise<IncomingMessage> {
+  const { clusterId } = cluster;
+  let base = endpoint;
+  let mode: "direct" | "proxied" | "stale" = "direct";
   for (let redirects = 0; redirects <= redirectsMax; redirects++) {
-    const message = await openStream(url.href, isAnonymous);
-    if (message.statusCode === 200) {
+    const url = `${base}/v1/cluster/backup${mode === "stale" ? "?consistency=stale" : ""}`;
+    const { host, origin } = new URL(base);
+    const message = await openStream(url, cluster, mode === "proxied");
+    // A backup's body is not JSON, so only its headers are classified.
+    const isBackup = message.statusCode === 200;
+    const received = isBackup
+      ? { status: 200, headers: message.headers, text: "{}" }
+      : await readResponse(message);
+    const result = classify(base, received, clusterId);
+    if (result.kind === "failure") {
+      message.destroy();
+      throw downloadFailure(result.failure.text);
+    }
+    if (isBackup) {
       maybeWarnStale(message, output);
       return message;
     }
-    const { status, headers, text } = await readResponse(message);
-    const { location } = headers;
-    if (status !== 307 || typeof location !== "string") {
-      const response = responseOf(status, text);
-      if (status === 503) throw downloadFailure(problemOf(response).detail ?? text);
-      // Release 0.3.0 and earlier reject the query parameter.
-      if (url.search !== "" && problemOf(response).code === "invalid")
+    if (result.kind === "redirect") {
+      const timeoutMs = mode === "direct" ? probeTimeoutMs : lastProbeTimeoutMs;
+      if (await isReachable(result.origin, clusterId, timeoutMs)) [base, mode] = [result.origin, "direct"];
+      else if (mode !== "stale") mode = mode === "direct" ? "proxied" : "stale";
+      else
         throw downloadFailure(
-          `the leader is unreachable, and ${url.host} is too old to serve a backup as a follower`,
+          `the leader at ${new URL(result.origin).host} is unreachable, and ${host} is not ready`,
         );
-      throw apiFailure(response);
+      continue;
     }
-    const leader = new URL(location);
-    if (await isReachable(leader)) url = leader;
-    else if (url.search === "") url.search = "consistency=stale";
-    else throw downloadFailure(`the leader at ${leader.host} is unreachable, and ${url.host} is not ready`);
+    // Release 0.3.0 and earlier reject the query parameter.
+    if (mode === "stale" && problemOf(result.response).code === "invalid")
+      throw downloadFailure(
+        `the leader is unreachable, and ${host} is too old to serve a backup as a follower`,
+      );
+    if (result.response.status !== 404 || base === origin) throw apiFailure(result.response);
+    // The node has no route under the endpoint's path.
+    base = origin;
   }
   throw downloadFailure("too many redirects");
 }
 
-function isReachable(node: URL): Promise<boolean> {
-  const options = { signal: AbortSignal.timeout(probeTimeoutMs), isAnonymous: true };
-  return exchange(`${node.origin}/livez`, options).then(
-    () => true,
+function isReachable(origin: string, clusterId: string | undefined, timeoutMs: number): Promise<boolean> {
+  const options = { signal: AbortSignal.timeout(timeoutMs), isAnonymous: true };
+  return exchange(`${origin}/livez`, options).then(
+    (received) => classify(origin, { ...received, text: "{}" }, clusterId).kind === "response",
     () => false,
   );
 }
@@ -100,16 +117,22 @@ function maybeWarnStale({ headers }: IncomingMessage, output: Output): void {
 }
 
 /** Opens the backup stream, which fails if it stays idle for `idleMsMax`. */
-async function openStream(url: string, isAnonymous: boolean): Promise<IncomingMessage> {
+async function openStream(
+  url: string,
+  { isAnonymous, clusterId }: Cluster,
+  passOn: boolean,
+): Promise<IncomingMessage> {
+  const headers = {
+    ...(clusterId !== undefined && { [clusterHeader]: clusterId }),
+    ...(passOn && { [passOnHeader]: "yes" }),
+  };
   const timeout = new AbortController();
   const timer = setTimeout(() => timeout.abort(), snapshotTimeoutMs);
-  const opening = open(url, { signal: timeout.signal, isAnonymous }).finally(() => clearTimeout(timer));
+  const opening = open(url, { signal: timeout.signal, isAnonymous, headers }).finally(() =>
+    clearTimeout(timer),
+  );
   const message = await opening.catch((error: unknown) => {
     throw timeout.signal.aborted ? new Error("timed out waiting for a response") : error;
   });
   return message.setTimeout(idleMsMax, () => message.destroy(new Error("no data received for a minute")));
-}
-
-function responseOf(status: number, text: string): ApiResponse {
-  return { status, text, body: parseObject(text) ?? {} };
 }

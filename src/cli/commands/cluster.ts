@@ -82,10 +82,11 @@ export async function fetchLeaderView(
     endpoints: [client.plain.portable(url)],
     timeoutMs: Math.min(client.timeoutMs, 1000),
   });
-  return leaderClient.request(request).then(
-    (leaderResponse) => mustSucceed<ClusterView>(leaderResponse),
-    () => response,
-  );
+  const leaderResponse = await leaderClient.request(request).catch(() => undefined);
+  // Another cluster may be at the advertised address.
+  const isSameCluster =
+    leaderResponse && viewOf<ClusterView>(leaderResponse)?.clusterId === response.body.clusterId;
+  return isSameCluster ? mustSucceed<ClusterView>(leaderResponse) : response;
 }
 
 function formatNoteUsage({ notes, noteBytes, noteBytesMax }: ClusterView["counts"]): string {

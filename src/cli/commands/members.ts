@@ -104,13 +104,12 @@ async function change(requested: RequestedChange, { options, output }: Online<Jo
   const first = connect(options);
   const { body: view } = await fetchLeaderView(first);
   // The change may remove the member that responded, so give the client the addresses of all members.
-  const endpoints = [
-    ...new Set([
-      ...first.endpoints,
-      ...view.members.flatMap(({ http }) => (http === undefined ? [] : first.plain.portable(http))),
-    ]),
-  ];
-  const client = createHttpClient({ endpoints, timeoutMs: options.timeout });
+  const client = createHttpClient({
+    endpoints: first.endpoints,
+    clusterId: first.plain.clusterId,
+    timeoutMs: options.timeout,
+  });
+  client.plain.adopt(view.members.flatMap(({ http }) => http ?? []));
   const operation = new MembershipChange(client, requested, view, options.incarnation);
   const response = await operation.submit(options.dryRun);
   const { state, before, after } = response.body;

@@ -51,10 +51,10 @@ export async function revoke({ operands, options, output }: Online<RevokeOptions
 }
 
 async function holdersOf(client: HttpClient, name: string): Promise<readonly Holder[]> {
-  const asLock = await client.request({ method: "GET", path: lockPath(name) });
+  const asLock = await client.request({ method: "GET", path: lockPath(name), isUrgent: true });
   if (problemOf(asLock).code !== "kind-mismatch") return mustSucceed<LockView>(asLock).body.holders;
-  return mustSucceed<SemaphoreView>(await client.request({ method: "GET", path: semaphorePath(name) })).body
-    .holders;
+  const asSemaphore = await client.request({ method: "GET", path: semaphorePath(name), isUrgent: true });
+  return mustSucceed<SemaphoreView>(asSemaphore).body.holders;
 }
 
 /** Selects which holder's claim to revoke. A shared lock or a semaphore can have several holders. */

@@ -78,6 +78,8 @@ export async function close({ operands, options, output }: Online): Promise<void
   output.data(response, `session ${sessionRef} ${reason}`);
 }
 
+const lookupMsMax = 2_000;
+
 export interface KillOptions {
   readonly reason: string;
   readonly ofToken?: string;
@@ -100,7 +102,14 @@ export async function kill(invocation: Online<KillOptions>): Promise<void> {
   const { reason, holderIsGone } = options;
   const path = `/v1/sessions/${ref}`;
   const client = connect(options);
-  const before = await client.request({ method: "GET", path });
+  // The lookup only improves the message, so its failure must not prevent the kill.
+  const lookup = {
+    method: "GET",
+    path,
+    isUrgent: true,
+    timeoutMs: Math.min(client.timeoutMs, lookupMsMax),
+  } as const;
+  const before = await client.plain.request(lookup).catch(() => undefined);
   const request = { method: "POST", path: `${path}:kill`, body: { reason, holderIsGone } } as const;
   const response = mustSucceed<EndedSessionView>(await client.request(request));
   const availability = holderIsGone
@@ -134,8 +143,8 @@ async function killOfToken({ options, output }: Online<KillOptions>, name: strin
  * Describes when a killed session's locks become available. The holder may still trust its lease from an
  * earlier renewal, so the locks stay unavailable until that lease ends.
  */
-function formatAvailability(response: ApiResponse): string {
-  const { claims = [], expiresInMs = 0 } = viewOf<SessionView>(response) ?? {};
+function formatAvailability(response: ApiResponse | undefined): string {
+  const { claims = [], expiresInMs = 0 } = (response && viewOf<SessionView>(response)) ?? {};
   if (expiresInMs === 0 || !claims.some(({ state }) => state === "held")) return "";
   return (
     `\nIts locks become available in ${age(expiresInMs)}; until then, the holder may still consider its lease valid.\n` +

@@ -5,6 +5,7 @@
  * only one request per sample.
  */
 import { setMaxListeners } from "node:events";
+import { clusterHeader } from "../../api/frames.ts";
 import type { ClusterView, ListView, LockView, MemberView, SemaphoreView } from "../../api/types.ts";
 import { deriveController, exchange } from "../../clients/typescript/cli-requests.ts";
 import { mustSucceed } from "../api-failure.ts";
@@ -74,7 +75,7 @@ export function createCollector(client: HttpClient, prefix: string | undefined):
 type Scrapes = ReadonlyMap<string, ScrapedMetrics>;
 
 async function scrapeAll(
-  { members }: ClusterView,
+  { members, clusterId }: ClusterView,
   isAnonymous: boolean,
   signal: AbortSignal | undefined,
 ): Promise<Scrapes> {
@@ -83,10 +84,15 @@ async function scrapeAll(
   // The request to each member adds a listener to this signal, so lift the listener limit.
   setMaxListeners(0, controller.signal);
   const timer = setTimeout(() => controller.abort(), nodeMs);
+  const headers = clusterId === undefined ? {} : { [clusterHeader]: clusterId };
   const scrape = async ({ id, http }: MemberView): Promise<void> => {
     if (http === undefined) return;
     try {
-      const { status, text } = await exchange(`${http}/metrics`, { signal: controller.signal, isAnonymous });
+      const { status, text } = await exchange(`${http}/metrics`, {
+        signal: controller.signal,
+        isAnonymous,
+        headers,
+      });
       if (status === 200) scrapes.set(id, new ScrapedMetrics(text));
     } catch {
       // The sample reports this node as not responding.

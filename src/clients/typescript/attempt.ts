@@ -1,5 +1,5 @@
 /** Sends a request once, to one node. Redirects and retries are handled in `requests.ts`. */
-import { passOnHeader } from "../../api/frames.ts";
+import { clusterHeader, passOnHeader, urgentHeader } from "../../api/frames.ts";
 import type { ClientHost } from "./host.ts";
 import type { ClientHttpRequest, ClientHttpResponse, Ending, HttpFailure } from "./http-types.ts";
 import { parseObject, parseProblem, type RawResponse } from "./responses.ts";
@@ -34,6 +34,10 @@ export interface ApiRequest {
   readonly signal?: AbortSignal | undefined;
   /** True if the request must be served by the addressed node rather than by the leader. */
   readonly isDirect?: boolean;
+  /** True for an operator's lookup before a revoke or kill, which an overloaded node still serves. */
+  readonly isUrgent?: boolean;
+  /** The cluster that the request's session belongs to. Default: the client's current cluster. */
+  readonly clusterId?: string | undefined;
   /**
    * Returns false if another node may have a better response. In that case, this response is used only after
    * all nodes have been tried.
@@ -46,20 +50,30 @@ export interface ApiResponse extends RawResponse {
   readonly text: string;
 }
 
-export type Attempt =
-  /**
-   * `term` is the Raft term of the node, or NaN if the response does not report it. `node` is the node's ID,
-   * which is empty on a WebSocket.
-   */
-  | {
-      readonly kind: "response";
-      readonly response: ApiResponse;
-      readonly term: number;
-      readonly node: string;
-    }
-  /** 307: another node is the leader, and the request had no effect. */
-  | { readonly kind: "redirect"; readonly origin: string }
-  | { readonly kind: "failure"; readonly failure: AttemptFailure };
+export type Attempt = Responder &
+  (
+    | {
+        readonly kind: "response";
+        readonly response: ApiResponse;
+        /** The Raft term of the node, or NaN if the response does not report it. */
+        readonly term: number;
+        /** True if the node rejected the token, so the request had no effect. */
+        readonly needsToken: boolean;
+      }
+    /** 307: another node is the leader, and the request had no effect. */
+    | { readonly kind: "redirect"; readonly origin: string }
+    | { readonly kind: "failure"; readonly failure: AttemptFailure }
+  );
+
+interface Responder {
+  /** The ID of the node that responded, which may be empty on a WebSocket. Undefined if no node did. */
+  readonly node?: string | undefined;
+  /** The ID of that node's cluster. Nodes before 0.5.0 do not report it. */
+  readonly clusterId?: string | undefined;
+}
+
+/** The failure code for a node of another cluster. */
+export const otherClusterCode = "wrong-cluster";
 
 /** Why an attempt did not get a definitive response. Another attempt may follow. */
 export interface AttemptFailure {
@@ -69,7 +83,7 @@ export interface AttemptFailure {
    * - `broken`: the connection failed.
    * - `untrusted`: certificate verification failed.
    * - `responded`: a node or proxy returned a transient error, such as 503.
-   * - `foreign`: the endpoint is not a Holdfast node, so retrying it is pointless.
+   * - `foreign`: the endpoint is not a node of this cluster.
    */
   readonly kind: "refused" | "late" | "broken" | "untrusted" | "responded" | "foreign";
   readonly text: string;
@@ -89,13 +103,15 @@ export interface AttemptFailure {
   readonly isOutside?: boolean;
   /** True if the endpoint responded to a TLS handshake with something else. */
   readonly lacksTls?: boolean;
+  /** True if every retry at this endpoint would fail the same way. */
+  readonly isPermanent?: boolean;
 }
 
 /**
  * HTTP status codes for transient errors that are unrelated to the request's content. 502 and 504 come from a
  * proxy in front of a node.
  */
-export const transientStatuses: ReadonlySet<number> = new Set([408, 502, 503, 504]);
+const transientStatuses: ReadonlySet<number> = new Set([408, 502, 503, 504]);
 
 /** An attempt that takes longer than this counts as slow, and the client starts checking for a failover. */
 const slowMs = 250;
@@ -110,7 +126,11 @@ export interface AttemptLimits {
   /** Whether to ask a follower to proxy the request to the leader. Default: false. */
   readonly passOn?: boolean;
   /** Called if a node queued the request but the attempt ended before the claim was granted or denied. */
-  readonly onQueued: () => void;
+  readonly onQueued?: () => void;
+  /** The cluster that must respond. Its ID may become known or change during the attempt. Default: any. */
+  readonly cluster?: { readonly id: string | undefined };
+  /** Like `slow`, but called when the attempt starts. */
+  readonly started?: ((giveUp: () => void) => () => void) | undefined;
   /**
    * Called when the attempt becomes slow. `giveUp` aborts the attempt. Returns a cleanup function, which is
    * called when the attempt ends.
@@ -123,7 +143,7 @@ export async function attempt(
   host: ClientHost,
   origin: string,
   request: ApiRequest,
-  { timeoutMs, onQueued, slow, passOn = false }: AttemptLimits,
+  { timeoutMs, onQueued, slow, started, cluster, passOn = false }: AttemptLimits,
 ): Promise<Attempt> {
   const { signal, pollMs, body } = request;
   const ending: Ending = {};
@@ -146,16 +166,18 @@ export async function attempt(
     if (!isQueued) cancelTimer = host.after(timeoutMs - slowAfterMs, giveUp);
     stopWatching = slow?.(giveUp);
   });
+  const ended = started?.(giveUp);
   const undecided = (result: Attempt): Attempt => {
-    if (isQueued) onQueued();
+    if (isQueued) onQueued?.();
     return result;
   };
   const httpRequest: ClientHttpRequest = {
     method: request.method,
+    base: origin,
     ending,
     ...((request.isDirect === true || request.hedge !== undefined) && { isDirect: true }),
     ...(request.attemptMs === "all" && { isPatient: true }),
-    headers: headersOf(request, passOn),
+    headers: headersOf(request, passOn, cluster?.id),
     ...(body === undefined ? undefined : { body: JSON.stringify(body) }),
     ...(pollMs === undefined
       ? undefined
@@ -169,7 +191,8 @@ export async function attempt(
   };
   signal?.addEventListener("abort", abort, { once: true });
   try {
-    const result = classify(origin, await host.exchange(origin + request.path, httpRequest));
+    const received = await host.exchange(origin + request.path, httpRequest);
+    const result = classify(origin, received, cluster?.id);
     return result.kind === "response" ? result : undecided(result);
   } catch (error) {
     signal?.throwIfAborted();
@@ -178,60 +201,73 @@ export async function attempt(
     hasEnded = true;
     cancelTimer();
     stopWatching?.();
+    ended?.();
     signal?.removeEventListener("abort", abort);
   }
 }
 
-function headersOf({ body, sessionId }: ApiRequest, passOn: boolean): Record<string, string> {
+function headersOf(
+  { body, sessionId, isUrgent }: ApiRequest,
+  passOn: boolean,
+  clusterId: string | undefined,
+): Record<string, string> {
   return {
     accept: "application/json",
     ...(body === undefined ? {} : { "content-type": "application/json" }),
     ...(sessionId === undefined ? {} : { "holdfast-session": sessionId }),
+    ...(clusterId === undefined ? {} : { [clusterHeader]: clusterId }),
     ...(passOn && { [passOnHeader]: "yes" }),
+    ...(isUrgent === true && { [urgentHeader]: "yes" }),
   };
 }
 
-function classify(origin: string, received: ClientHttpResponse): Attempt {
+/**
+ * Decides what a response means for routing, whether it is an HTTP response, a rejected upgrade or a frame.
+ * `expectedId` is the ID of the client's cluster, if known.
+ */
+export function classify(origin: string, received: ClientHttpResponse, expectedId?: string): Attempt {
   const { status, headers } = received;
   const { location } = headers;
-  if (status === 307 && typeof location === "string") {
-    return { kind: "redirect", origin: new URL(location, origin).origin };
+  const node = headers["holdfast-node"]?.toString();
+  const clusterId = node === undefined ? undefined : headers[clusterHeader]?.toString();
+  const fail = (failure: Pick<AttemptFailure, "kind" | "text"> & Partial<AttemptFailure>): Attempt => ({
+    kind: "failure",
+    failure: { code: undefined, retryAfterMs: retryAfterMsIn(received), ...failure },
+    node,
+    clusterId,
+  });
+  if (clusterId !== undefined && (clusterId !== (expectedId ?? clusterId) || status === 421)) {
+    const text = `${origin} belongs to another cluster, ${clusterId}`;
+    return fail({ kind: "foreign", text, code: otherClusterCode, isUnsent: true });
   }
-  const body = received.body ?? parseObject(received.text);
+  // A gateway's redirect, such as from http to https, is followed too. It decides nothing about the request.
+  if (status === 307 && typeof location === "string")
+    return { kind: "redirect", origin: new URL(location, origin).origin, node, clusterId };
+  // Only a node's body is read. A proxy's JSON must not be mistaken for a result or an error code.
+  const body = node === undefined ? undefined : (received.body ?? parseObject(received.text));
   const { detail, code, retryAfterMs, reason } = parseProblem(body);
   // `tls-required` is also unrelated to the request's content: the node now requires TLS, and another of the
   // client's endpoints may use https.
-  if (transientStatuses.has(status) || code === "tls-required") {
-    const seconds = Number(headers["retry-after"] ?? Number.NaN);
-    const failure: AttemptFailure = {
+  if (transientStatuses.has(status) || code === "tls-required")
+    return fail({
       kind: "responded",
       text: typeof detail === "string" ? detail : `${origin} responded with status ${status}`,
       code: typeof code === "string" ? code : undefined,
-      retryAfterMs:
-        typeof retryAfterMs === "number" ? retryAfterMs : seconds >= 0 ? seconds * 1000 : undefined,
+      ...(typeof retryAfterMs === "number" && { retryAfterMs }),
       isOutside: reason === "not-started",
-    };
-    return { kind: "failure", failure };
-  }
-  // Every node response has this header. Without this check, JSON from an unrelated service would be mistaken
-  // for a node's response.
-  if (body === undefined || headers["holdfast-node"] === undefined) {
+      isPermanent: code === "tls-required",
+    });
+  if (body === undefined) {
     const text = `${origin} responded with status ${status}, but is not a Holdfast node`;
-    const failure: AttemptFailure = {
-      kind: "foreign",
-      text,
-      code: undefined,
-      retryAfterMs: undefined,
-      status,
-    };
-    return { kind: "failure", failure };
+    return fail({ kind: "foreign", text, status });
   }
-  return {
-    kind: "response",
-    response: toApiResponse(received, body),
-    term: Number(headers["holdfast-term"]),
-    node: String(headers["holdfast-node"]),
-  };
+  const [response, term] = [toApiResponse(received, body), Number(headers["holdfast-term"])];
+  return { kind: "response", response, term, needsToken: status === 401, node, clusterId };
+}
+
+function retryAfterMsIn({ headers }: ClientHttpResponse): number | undefined {
+  const seconds = Number(headers["retry-after"] ?? Number.NaN);
+  return seconds >= 0 ? seconds * 1000 : undefined;
 }
 
 /**

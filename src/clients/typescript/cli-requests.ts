@@ -3,7 +3,7 @@
  * The CLI imports only the three `cli-*` modules and the public client, and each command loads only what it needs.
  */
 export { deriveController, sleep, untilAborted } from "./abort.ts";
-export type { ApiRequest, ApiResponse } from "./attempt.ts";
+export { type ApiRequest, type ApiResponse, classify } from "./attempt.ts";
 export { follow, type LongPollGet, orderedChanges, pollChanges } from "./changes.ts";
 export { caFor, tokenFor } from "./credentials.ts";
 export { defaultLabel } from "./default-label.ts";

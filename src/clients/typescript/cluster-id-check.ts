@@ -3,11 +3,9 @@
  * production, two processes could hold the same lock in different clusters.
  */
 import type { ClusterView } from "../../api/types.ts";
+import type { Addresses } from "./addresses.ts";
 import type { AttemptFailure } from "./attempt.ts";
-import type { NodeIds } from "./node-ids.ts";
 import { viewOf } from "./responses.ts";
-
-const queryMsMax = 2_000;
 
 interface EndpointCluster {
   readonly clusterId: string;
@@ -19,15 +17,13 @@ interface EndpointCluster {
  * Queries every endpoint's cluster ID. Resolves with a failure as soon as two IDs differ. Otherwise resolves
  * with undefined once all endpoints have responded or failed.
  */
-export function findOtherCluster(
-  nodes: NodeIds,
-  endpoints: readonly string[],
-): Promise<AttemptFailure | undefined> {
+export function findOtherCluster(addresses: Addresses): Promise<AttemptFailure | undefined> {
+  const endpoints = addresses.schemes.origins;
   if (endpoints.length < 2) return Promise.resolve(undefined);
   let first: EndpointCluster | undefined;
   return new Promise((resolve) => {
     const query = async (origin: string): Promise<void> => {
-      const result = await nodes.query(origin, queryMsMax);
+      const result = await addresses.identify(origin);
       const { clusterId, name } = (result.kind === "response" && viewOf<ClusterView>(result.response)) || {};
       if (typeof clusterId !== "string") return;
       first ??= { clusterId, name, origin };

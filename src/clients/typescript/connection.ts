@@ -7,8 +7,8 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { RawData, WebSocket } from "ws";
-import { frameProtocol, movedCode, passOnHeader, queuedStatus } from "../../api/frames.ts";
-import { transientStatuses } from "./attempt.ts";
+import { clusterHeader, frameProtocol, movedCode, passOnHeader, queuedStatus } from "../../api/frames.ts";
+import { classify } from "./attempt.ts";
 import { caFor, tokenFor } from "./credentials.ts";
 import { type ClientHost, hostTrusting } from "./host.ts";
 import { readResponse } from "./http.ts";
@@ -71,14 +71,12 @@ class Connections {
   }
 
   async exchange(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse> {
-    const origin = url.slice(0, url.indexOf("/", "https://".length));
+    const { base: origin = new URL(url).origin } = request;
     const isOverHttp = this.#isClosed || (this.#httpOnly.get(origin) ?? 0) > performance.now();
     if (isOverHttp || request.isDirect === true) return this.#sendOverHttp(url, request);
     const connection = this.#to(origin, request);
     const response = await connection.send(url.slice(origin.length), request);
-    if (response.status !== 401 || !connection.hasOldToken()) return response;
-    // The node rejected the token that was sent in the handshake, so the request had no effect. Reconnect
-    // with the new token.
+    if (!connection.hasOutdatedHandshake(request, response)) return response;
     connection.retire();
     return this.#isClosed ? response : this.#to(origin, request).send(url.slice(origin.length), request);
   }
@@ -100,15 +98,18 @@ class Connections {
    */
   #to(origin: string, request: ClientHttpRequest): Connection {
     const known = this.#byOrigin.get(origin);
-    if (known !== undefined) return known;
+    const clusterId = request.headers?.[clusterHeader];
+    if (known?.leadsTo(clusterId) === true) return known;
+    known?.end();
     const connection = new Connection(origin, this.#beatMs, this.#host, {
       passOn: request.headers?.[passOnHeader] !== undefined,
+      clusterId,
       isAnonymous: request.isAnonymous === true,
       sendOverHttp: (url, request) => this.#sendOverHttp(url, request),
       // Close the old connections, so that their pending requests fail and are retried on the new one. The
-      // client switches nodes only after the previous node has failed or lost leadership.
+      // client switches nodes only after a failure, a leader change or the return of the direct route.
       opened: () => {
-        for (const other of this.#byOrigin.values()) if (other !== connection) other.end();
+        for (const other of this.#byOrigin.values()) if (other !== connection) other.retire();
       },
       closed: () => {
         if (this.#byOrigin.get(origin) === connection) this.#byOrigin.delete(origin);
@@ -138,6 +139,7 @@ interface PendingRequest {
 interface ConnectionParts {
   /** Whether to ask a follower to proxy this connection to the leader. */
   readonly passOn: boolean;
+  readonly clusterId: string | undefined;
   readonly isAnonymous: boolean;
   sendOverHttp(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse>;
   opened(): void;
@@ -162,6 +164,8 @@ class Connection {
   #isReached = false;
   /** The token sent with the handshake. The node rechecks it for every request. */
   #token: string | undefined;
+  /** The cluster that accepted the handshake. Nodes before 0.5.0 do not report it. */
+  #clusterId: string | undefined;
   #isOpen = false;
   #hasEnded = false;
   #beating: NodeJS.Timeout | undefined;
@@ -202,11 +206,26 @@ class Connection {
     if (!this.#isOpen && this.#pending.size === 0) this.end();
   }
 
+  /** Frames carry no cluster ID, so a request must not use a connection to another cluster. */
+  leadsTo(clusterId: string | undefined): boolean {
+    return clusterId === undefined || clusterId === (this.#clusterId ?? this.#parts.clusterId ?? clusterId);
+  }
+
+  /**
+   * Returns true if the request had no effect, and could succeed on a new connection: with the current token,
+   * or with a follower that is asked to proxy.
+   */
+  hasOutdatedHandshake({ headers }: ClientHttpRequest, response: ClientHttpResponse): boolean {
+    const result = classify(this.#origin, response);
+    if (result.kind === "redirect") return !this.#parts.passOn && headers?.[passOnHeader] !== undefined;
+    return result.kind === "response" && result.needsToken && this.#hasOldToken();
+  }
+
   /**
    * Returns true if the configured token (option, environment variable or file) has changed since the
    * handshake.
    */
-  hasOldToken(): boolean {
+  #hasOldToken(): boolean {
     return tokenFor(this.#trust.token) !== this.#token;
   }
 
@@ -234,7 +253,7 @@ class Connection {
   #waitsWithOldToken(): boolean {
     if (![...this.#pending.values()].every(({ isQueued }) => isQueued)) return false;
     try {
-      return this.hasOldToken();
+      return this.#hasOldToken();
     } catch {
       // The next connection reports the unusable token.
       return false;
@@ -253,6 +272,7 @@ class Connection {
       headers: {
         ...(token !== undefined && !this.#parts.isAnonymous && { "holdfast-token": token }),
         ...(this.#parts.passOn && { [passOnHeader]: "yes" }),
+        ...(this.#parts.clusterId !== undefined && { [clusterHeader]: this.#parts.clusterId }),
       },
       perMessageDeflate: false,
       handshakeTimeout: handshakeMsMax,
@@ -264,7 +284,10 @@ class Connection {
       skipUTF8Validation: true,
     });
     this.#webSocket = webSocket;
-    webSocket.on("upgrade", ({ socket }: IncomingMessage) => (this.#socket = socket));
+    webSocket.on("upgrade", ({ socket, headers }: IncomingMessage) => {
+      this.#socket = socket;
+      this.#clusterId = headers[clusterHeader]?.toString();
+    });
     webSocket.on("open", () => this.#open());
     webSocket.on("message", (bytes: RawData) => this.#handleMessage(String(bytes)));
     webSocket.on("pong", () => (this.#isSilent = false));
@@ -348,7 +371,8 @@ class Connection {
   }
 
   #settle({ n, status, location, body }: ResponseFrame): void {
-    if (status !== queuedStatus) return this.#take(n)?.resolve(new FrameResponse(status, location, body));
+    if (status !== queuedStatus)
+      return this.#take(n)?.resolve(new FrameResponse({ status, location, body }, this.#clusterId));
     const pending = this.#pending.get(n);
     if (pending !== undefined) pending.isQueued = true;
     pending?.request.queued?.();
@@ -373,12 +397,17 @@ class Connection {
     const httpResponse = await readResponse(response).catch(() => undefined);
     socket.destroy();
     const waiting = this.#end();
-    // A node's redirect or transient error applies to every pending request.
-    const appliesToAll =
-      httpResponse?.headers["holdfast-node"] !== undefined &&
-      (httpResponse.status === 307 || transientStatuses.has(httpResponse.status));
-    if (!appliesToAll) return this.#overHttp(waiting);
-    for (const { resolve } of waiting) resolve(httpResponse);
+    const result = httpResponse && classify(this.#origin, httpResponse);
+    // A node's redirect or failure applies to every pending request, with one exception: a node at its
+    // connection limit still serves keepalives and releases over HTTP.
+    if (httpResponse === undefined || result?.node === undefined || result.kind === "response")
+      return this.#overHttp(waiting);
+    const isOverloaded = result.kind === "failure" && result.failure.code === "overloaded";
+    for (const pending of waiting) {
+      const { path, request, resolve, reject } = pending;
+      if (!isOverloaded || !isReserved(pending)) resolve(httpResponse);
+      else this.#parts.sendOverHttp(this.#origin + path, request).then(resolve, reject);
+    }
   }
 
   #overHttp(waiting: readonly PendingRequest[]): void {
@@ -399,7 +428,8 @@ class Connection {
     if (code !== movedCode)
       return this.#fail(failure("the connection closed before a response arrived", true));
     // The node executed none of the pending requests, so they can be redirected to the new leader.
-    for (const { resolve } of this.#end()) resolve(new FrameResponse(307, reason, {}));
+    for (const { resolve } of this.#end())
+      resolve(new FrameResponse({ status: 307, location: reason, body: {} }, this.#clusterId));
   }
 
   #fail(error: HttpFailure): void {
@@ -420,7 +450,7 @@ class Connection {
 interface ResponseFrame {
   readonly n: number;
   readonly status: number;
-  readonly location?: string;
+  readonly location?: string | undefined;
   readonly body: Readonly<Record<string, unknown>>;
 }
 
@@ -430,17 +460,22 @@ class FrameResponse implements ClientHttpResponse {
   readonly headers: ClientHttpResponse["headers"];
   readonly body: Readonly<Record<string, unknown>>;
 
-  constructor(status: number, location: string | undefined, body: Readonly<Record<string, unknown>>) {
+  constructor({ status, location, body }: Omit<ResponseFrame, "n">, clusterId: string | undefined) {
     this.status = status;
     // `attempt.ts` identifies a node's response by the `holdfast-node` header. Adding it here is safe,
     // because only nodes speak this WebSocket protocol.
-    this.headers = { location, "holdfast-node": "" };
+    this.headers = { location, "holdfast-node": "", [clusterHeader]: clusterId };
     this.body = body;
   }
 
   get text(): string {
     return JSON.stringify(this.body);
   }
+}
+
+/** Returns true for a keepalive, a release or a close, for which nodes reserve capacity. */
+function isReserved({ path, request }: PendingRequest): boolean {
+  return request.method === "DELETE" || path.endsWith(":keepalive");
 }
 
 function frameOf(n: number, path: string, { method = "GET", headers = {}, body }: ClientHttpRequest): string {

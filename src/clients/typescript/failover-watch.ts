@@ -7,8 +7,8 @@
 import { isSilentFollower } from "../../api/silence.ts";
 import type { ClusterView } from "../../api/types.ts";
 import { sleep } from "./abort.ts";
-import { type Attempt, attempt } from "./attempt.ts";
-import type { ClientHost } from "./host.ts";
+import { type Addresses, localView } from "./addresses.ts";
+import type { Attempt } from "./attempt.ts";
 import { advertisedOrigin, type NodeIds } from "./node-ids.ts";
 import { viewOf } from "./responses.ts";
 
@@ -39,23 +39,16 @@ export class FailoverWatch {
    * like a leader change.
    */
   term = Number.NaN;
-  readonly #host: ClientHost;
+  readonly #addresses: Addresses;
   readonly #nodes: NodeIds;
-  readonly #endpoints: () => readonly string[];
   readonly #onFailover: FailoverListener;
   readonly #slow = new Set<SlowAttempt>();
   #polling: AbortController | undefined;
   #polls = 0;
 
-  constructor(
-    host: ClientHost,
-    nodes: NodeIds,
-    endpoints: () => readonly string[],
-    onFailover: FailoverListener,
-  ) {
-    this.#host = host;
+  constructor(addresses: Addresses, nodes: NodeIds, onFailover: FailoverListener) {
+    this.#addresses = addresses;
     this.#nodes = nodes;
-    this.#endpoints = endpoints;
     this.#onFailover = onFailover;
   }
 
@@ -79,7 +72,7 @@ export class FailoverWatch {
     for (let failures = 0; !signal.aborted; ) {
       const slow = [...this.#slow];
       const busy = new Set(slow.map(({ origin }) => this.#nodeAt(origin)));
-      const others = this.#endpoints().filter((origin) => !busy.has(this.#nodeAt(origin)));
+      const others = this.#addresses.recheck().filter((origin) => !busy.has(this.#nodeAt(origin)));
       const origin = others[this.#polls++ % others.length];
       const result = origin === undefined ? undefined : await this.#poll(origin, slow, signal);
       signal.throwIfAborted();
@@ -88,7 +81,7 @@ export class FailoverWatch {
         origin !== undefined && view !== undefined && (await this.#handleView(origin, view, signal));
       const delayMs = isRejection(result) ? rejectedMs : Math.min(retryMs * 2 ** failures, retryMsMax);
       failures = view === undefined ? failures + 1 : 0;
-      if (!hasNews) await sleep(delayMs, signal, this.#host);
+      if (!hasNews) await sleep(delayMs, signal, this.#addresses.host);
     }
   }
 
@@ -99,14 +92,8 @@ export class FailoverWatch {
     const query = `?afterTerm=${afterTerm}${used === undefined ? "" : `&member=${used.id}`}&pollMs=${pollMs}`;
     // A long poll needs the term and the member list. If either is unknown, fetch them first.
     const isLongPoll = !Number.isNaN(afterTerm) && members.length > 0;
-    const request = {
-      method: "GET",
-      path: `/v1/cluster${isLongPoll ? query : ""}`,
-      isDirect: true,
-      signal,
-    } as const;
-    const limits = { timeoutMs: (isLongPoll ? pollMs : 0) + responseMsMax, onQueued: () => undefined };
-    return attempt(this.#host, origin, request, limits);
+    const request = { ...localView, path: localView.path + (isLongPoll ? query : ""), signal };
+    return this.#addresses.send(origin, request, { timeoutMs: (isLongPoll ? pollMs : 0) + responseMsMax });
   }
 
   /**
@@ -126,7 +113,7 @@ export class FailoverWatch {
     for (const one of outdated) one.sentInTerm = term;
     const silent = members.filter(isSilentFollower).map(({ id }) => id);
     const stranded = slow.filter(({ origin }) => silent.includes(this.#nodeAt(origin)));
-    if (replaced.length > 0 && leaderOrigin !== undefined && this.#endpoints().includes(leaderOrigin))
+    if (replaced.length > 0 && leaderOrigin !== undefined && this.#addresses.usable.includes(leaderOrigin))
       this.#onFailover(leaderOrigin, true);
     // Fail over to the polled node, which is known to be reachable. The leader may not be, which could be why
     // the client was using a follower.

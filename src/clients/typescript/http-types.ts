@@ -4,6 +4,8 @@
  */
 
 export interface ClientHttpRequest {
+  /** The part of the URL before the API path: an origin, and possibly a prefix. Default: the URL's origin. */
+  readonly base?: string;
   /** If true, no token is sent. */
   readonly isAnonymous?: boolean;
   /** If true, a missed ping does not end the request, because its sender also tries other routes. */

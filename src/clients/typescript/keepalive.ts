@@ -9,13 +9,16 @@ import type { KeepAliveReply, KeepAliveRequest } from "./lease-keeper.ts";
 import type { Requests } from "./requests.ts";
 import { problemOf, viewOf } from "./responses.ts";
 
-/** Returns the function that `createLeaseKeeper` uses to renew this session. */
+/** Returns the function that `createLeaseKeeper` uses to renew this session, in the current cluster only. */
 export function renewalOver(
-  requests: Pick<Requests, "request" | "followConfiguration">,
+  requests: Pick<Requests, "request" | "followConfiguration" | "clusterId">,
   sessionId: string,
   host: ClientHost,
 ): (request: KeepAliveRequest) => Promise<KeepAliveReply> {
+  let { clusterId } = requests;
   return async ({ leftMs, signal, seen }) => {
+    // A cluster starts to report its ID when it is upgraded.
+    clusterId ??= requests.clusterId;
     try {
       const body = seen === undefined ? {} : { seen };
       const request = {
@@ -23,6 +26,7 @@ export function renewalOver(
         path: keepAlivePath(sessionId),
         body,
         signal,
+        clusterId,
         attemptMs: "all",
       } as const;
       const response = await hedged(requests, request, leftMs, host);

@@ -47,6 +47,8 @@ export interface LeaseKeeper {
    * be called concurrently.
    */
   keep(signal: AbortSignal, observe: (lease: Lease) => void): Promise<Lease>;
+  /** Ends the lease, as if a renewal had reported this. The caller must then abort `keep`. */
+  lose(end: LeaseEnd): void;
 }
 
 export interface LeaseKeeperOptions {
@@ -80,6 +82,10 @@ class Keeper implements LeaseKeeper {
 
   current(): Lease {
     return this.#step({ kind: "checked", nowMs: this.clock.now() });
+  }
+
+  lose(end: LeaseEnd): void {
+    this.#step({ kind: "gone", nowMs: this.clock.now(), ...end });
   }
 
   #step(input: LeaseInput): Lease {

@@ -4,18 +4,17 @@
  */
 import { nodeUrl } from "../../api/endpoints.ts";
 import type { MemberView } from "../../api/types.ts";
-import { type Attempt, attempt } from "./attempt.ts";
-import type { ClientHost } from "./host.ts";
+import { type Addresses, localView } from "./addresses.ts";
 
 export class NodeIds {
   /** The most recently reported cluster members. */
   members: readonly MemberView[] = [];
-  readonly #host: ClientHost;
+  readonly #addresses: Addresses;
   /** The ID in the last response to `query`, by origin. */
   readonly #reported = new Map<string, string>();
 
-  constructor(host: ClientHost) {
-    this.#host = host;
+  constructor(addresses: Addresses) {
+    this.#addresses = addresses;
   }
 
   /** Returns undefined if the endpoint is not known to be a current member. */
@@ -27,13 +26,10 @@ export class NodeIds {
     );
   }
 
-  /** Fetches the endpoint's own view of the cluster, and records which node responded. */
-  async query(origin: string, timeoutMs: number, signal?: AbortSignal): Promise<Attempt> {
-    // Use plain HTTP, because a follower would redirect a WebSocket to the leader.
-    const request = { method: "GET", path: "/v1/cluster", isDirect: true, signal } as const;
-    const result = await attempt(this.#host, origin, request, { timeoutMs, onQueued: () => undefined });
-    if (result.kind === "response") this.#reported.set(origin, result.node);
-    return result;
+  /** Records which node responds at the endpoint. */
+  async query(origin: string, timeoutMs: number, signal?: AbortSignal): Promise<void> {
+    const { kind, node } = await this.#addresses.send(origin, { ...localView, signal }, { timeoutMs });
+    if (kind === "response" && node !== undefined) this.#reported.set(origin, node);
   }
 }
 

@@ -29,18 +29,32 @@ setInterval(() => {
   if (clock.now() - aliveAtMs > 2 * reportEveryMs) for (const report of reports) report();
 }, reportEveryMs);
 
-/** Sessions with the same initial endpoints share their discovered node addresses. */
+/** Sessions with the same configuration and cluster share their discovered node addresses. */
 const known = new Map<string, Requests>();
 
-function requestsTo({ endpoints, grant, trust, hasSupplier, port }: RenewalTask): Requests {
+function requestsTo(task: RenewalTask): Requests {
+  const { configured: endpoints, clusterId, isAnonymous, grant, trust, hasSupplier, port } = task;
   const create = (token: ClientHost["token"]): Requests => {
     const host = createConnectedHost(undefined, { ca: trust.ca, token });
     if (hasSupplier) port.once("close", () => host.close?.());
-    return createRequests({ endpoints, timeoutMs: grant.leaseMs, learnEveryMs, host });
+    const requests = createRequests({
+      endpoints,
+      clusterId,
+      isAnonymous,
+      timeoutMs: grant.leaseMs,
+      learnEveryMs,
+      host,
+    });
+    requests.adopt(task.endpoints);
+    return requests;
   };
   if (hasSupplier) return create(createTokenSource(() => requestToken(port), trust.token));
-  const key = JSON.stringify([[...endpoints].sort(), trust]);
-  const requests = known.get(key) ?? create(trust.token);
+  const key = JSON.stringify([[...endpoints].sort(), clusterId, trust]);
+  const shared = known.get(key);
+  const requests =
+    shared !== undefined && shared.clusterId === (clusterId ?? shared.clusterId)
+      ? shared
+      : create(trust.token);
   known.set(key, requests);
   return requests;
 }
@@ -79,7 +93,7 @@ function renew(task: RenewalTask): void {
    */
   const report = (): void => {
     const at = readHostClocks();
-    const { endpoints } = requests;
+    const endpoints = requests.members;
     port.postMessage({ at, lease: keeper.current(), renewals, endpoints } satisfies LeaseReport);
   };
 

@@ -61,18 +61,22 @@ export class RequestFailures {
     {};
 
   /**
-   * Records a failure. `isCutShort` is true if the attempt had a shorter timeout than usual. `hasResponded`
-   * is true if any node has ever responded to this client.
+   * Records a failure. `isCutShort` is true if the attempt had a shorter timeout than usual. `isFallingBack`
+   * is true if the endpoint's turn continues with proxying. `hasResponded` is true if any node has ever responded to this client.
    */
   add(
     origin: string,
     failure: AttemptFailure,
-    { isCutShort, hasResponded }: { readonly isCutShort: boolean; readonly hasResponded: boolean },
+    {
+      isCutShort,
+      isFallingBack,
+      hasResponded,
+    }: Readonly<Record<"isCutShort" | "isFallingBack" | "hasResponded", boolean>>,
   ): void {
     const { kind } = failure;
     const last = this.#last;
-    this.count++;
-    this.#isInDoubt ||= mayHaveHappened(failure);
+    if (!isFallingBack) this.count++;
+    this.#isInDoubt ||= mayHaveHappened(failure, hasResponded);
     if (failure.via !== undefined) last.unreachedLeader = failure;
     // Keep a member's response in preference to one from a node that is still waiting to join, because that
     // node knows nothing about the cluster.
@@ -80,9 +84,9 @@ export class RequestFailures {
       last.response = failure;
     // An attempt that was cut short by the request deadline is less informative than the previous attempt.
     if (kind !== "late" || !isCutShort) last.complete = failure;
-    // Before the first response, a TLS error probably means that the CA is wrong. Once a node has responded,
-    // a TLS error may instead be caused by certificate rotation.
-    if (kind === "foreign" || (kind === "untrusted" && !hasResponded) || failure.code === "tls-required") {
+    // Before the first response, a TLS error or a foreign response probably means that the CA or the address
+    // is wrong. Once a node has responded, the cause may be certificate rotation or a proxy's own failure.
+    if (failure.isPermanent === true || ((kind === "foreign" || kind === "untrusted") && !hasResponded)) {
       this.#permanentlyFailed.add(origin);
       last.permanent = failure;
     } else if (kind !== "refused") this.isAnyReached = true;
@@ -107,10 +111,13 @@ export class RequestFailures {
 }
 
 /** Returns false if no node received the request, or if the response guarantees that it had no effect. */
-function mayHaveHappened({ kind, code, status = 0, isUnsent }: AttemptFailure): boolean {
+function mayHaveHappened(
+  { kind, code, status = 0, isUnsent }: AttemptFailure,
+  hasResponded: boolean,
+): boolean {
   if (isUnsent === true) return false;
-  // A proxy that returns its own 5xx error may still have forwarded the request to a node.
-  const isGateway = kind === "foreign" && status >= 500;
+  // A proxy that returns its own error may still have forwarded the request to a node.
+  const isGateway = kind === "foreign" && (hasResponded || status >= 500);
   return (
     kind === "late" || kind === "broken" || isGateway || (kind === "responded" && !noEffectCodes.has(code))
   );

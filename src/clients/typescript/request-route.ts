@@ -1,7 +1,8 @@
 /**
- * Chooses the node for a request's next attempt: either the leader that a redirect points to, or the next
- * endpoint in round-robin order.
+ * Chooses the node for a request's next attempt: the leader that a redirect points to, a follower that proxies
+ * to an unreachable leader, or the next endpoint in round-robin order.
  */
+import type { Addresses } from "./addresses.ts";
 import type { Attempt, AttemptFailure } from "./attempt.ts";
 
 const redirectsMax = 5;
@@ -9,16 +10,15 @@ const redirectsMax = 5;
 export class RequestRoute {
   /** The node that the current attempt is sent to. */
   origin: string;
+  /** True if the current attempt should ask a follower to proxy the request. */
+  passOn: boolean;
+  /** Set for a redirect's target: true if the redirecting node has not yet been asked to proxy. */
+  canFallBack: boolean | undefined;
   readonly tried = new Set<string>();
   /** The last node that was chosen by round-robin rather than by a redirect. */
   #turn: string;
-  /** The nodes that have redirected the request since the last call to `rotate`, in order. */
+  /** The nodes that have redirected the request since the last failure, in order. */
   #redirectedBy: string[] = [];
-
-  /** True if the current attempt should ask a follower to proxy the request. */
-  passOn: boolean;
-  /** The nodes that this request could not reach. */
-  readonly #unreachable = new Set<string>();
 
   constructor(origin: string, passOn = false) {
     this.passOn = passOn;
@@ -26,36 +26,48 @@ export class RequestRoute {
     this.#turn = origin;
   }
 
-  /**
-   * If the result is a redirect that can be followed, follows it and returns undefined. Otherwise returns why
-   * the attempt failed.
-   */
-  follow(result: Exclude<Attempt, { readonly kind: "response" }>): AttemptFailure | undefined {
-    const { origin } = this;
-    const via = this.#redirectedBy.at(-1);
-    const isRedirect = result.kind === "redirect";
-    const isDowngrade = isRedirect && isLessSecure(result.origin, origin);
-    // This client cannot reach the leader, but the follower may be able to, so ask it to proxy the request. A
-    // second redirect means that the follower cannot proxy.
-    if (isRedirect && !this.passOn && this.#unreachable.has(result.origin)) {
+  /** Follows a redirect, or asks its sender to proxy. Returns a failure if neither is possible. */
+  follow(
+    { origin: leader, clusterId }: Extract<Attempt, { readonly kind: "redirect" }>,
+    addresses: Pick<Addresses, "checkTarget">,
+  ): AttemptFailure | undefined {
+    const { origin, passOn } = this;
+    const isDowngrade = isLessSecure(leader, origin);
+    const target = isDowngrade ? "down" : addresses.checkTarget(leader);
+    if (target !== "open" && !passOn) {
       this.passOn = true;
       return undefined;
     }
+    // A node that reports its cluster proxies every route, so it redirects only if it cannot reach the leader.
+    // With an older node, the direct route is the only one.
+    if (target === "down" && clusterId !== undefined) return noRoute(origin, leader);
+    if (isDowngrade) return downgrade(origin, leader);
+    if (this.#redirectedBy.length >= redirectsMax) return redirectLoop(origin);
+    this.#redirectedBy.push(origin);
+    this.origin = leader;
     this.passOn = false;
-    if (!isRedirect && ["late", "refused", "broken"].includes(result.failure.kind))
-      this.#unreachable.add(origin);
-    if (isRedirect && !isDowngrade && this.#redirectedBy.length < redirectsMax) {
-      this.#redirectedBy.push(origin);
-      this.origin = result.origin;
-      return undefined;
-    }
+    this.canFallBack = !passOn;
+    return undefined;
+  }
+
+  /** Adds the redirect that led to a failed attempt, if any. */
+  explain(failure: AttemptFailure): AttemptFailure {
+    const via = this.#redirectedBy.at(-1);
+    if (via === undefined || failure.isUnsent !== true) return failure;
+    const text = `${via} redirected to the leader at ${this.origin}, which failed: ${failure.text}`;
+    return { ...failure, via, text };
+  }
+
+  /** After a failure at an unreachable redirect target, returns to the redirecting node to have it proxy. */
+  maybeFallBack(addresses: Pick<Addresses, "checkTarget">): boolean {
+    const via = this.#redirectedBy.at(-1);
+    if (via === undefined || this.canFallBack !== true || addresses.checkTarget(this.origin) === "open")
+      return false;
+    this.origin = via;
+    this.passOn = true;
+    this.canFallBack = undefined;
     this.#redirectedBy = [];
-    const failure = isDowngrade
-      ? downgrade(origin, result.origin)
-      : isRedirect
-        ? redirectLoop(origin)
-        : result.failure;
-    return via === undefined || failure.isUnsent !== true ? failure : unreachedLeader(failure, via, origin);
+    return true;
   }
 
   /**
@@ -79,32 +91,34 @@ export class RequestRoute {
     this.origin = origin;
     this.#turn = origin;
     this.passOn = passOn;
+    this.canFallBack = undefined;
+    this.#redirectedBy = [];
   }
 }
 
-function unreachedLeader(failure: AttemptFailure, via: string, origin: string): AttemptFailure {
-  return {
-    ...failure,
-    via,
-    text: `${via} redirected to the leader at ${origin}, which failed: ${failure.text}`,
-  };
-}
-
 /** Returns true for a redirect from https to http, which would expose the client's IDs in cleartext. */
-function isLessSecure(to: string, from: string): boolean {
+export function isLessSecure(to: string, from: string): boolean {
   return from.startsWith("https:") && !to.startsWith("https:");
 }
 
 function downgrade(from: string, to: string): AttemptFailure {
   const text = `${from} redirected to the leader at ${to}, which does not use TLS: the redirect was not followed`;
-  return { kind: "foreign", text, code: undefined, retryAfterMs: undefined, isUnsent: true };
+  return {
+    kind: "foreign",
+    text,
+    code: undefined,
+    retryAfterMs: undefined,
+    isUnsent: true,
+    isPermanent: true,
+  };
+}
+
+function noRoute(origin: string, leader: string): AttemptFailure {
+  const text = `Neither ${origin} nor this client can reach the leader at ${leader}.`;
+  return { kind: "responded", text, code: "no-leader", retryAfterMs: undefined };
 }
 
 function redirectLoop(origin: string): AttemptFailure {
-  return {
-    kind: "responded",
-    text: `redirect loop between ${origin} and other nodes`,
-    code: "no-leader",
-    retryAfterMs: undefined,
-  };
+  const text = `redirect loop between ${origin} and other nodes`;
+  return { kind: "responded", text, code: "no-leader", retryAfterMs: undefined };
 }

@@ -6,26 +6,30 @@
 import { nodeUrl } from "../../api/endpoints.ts";
 import type { ClusterView } from "../../api/types.ts";
 import { sleep, untilAborted } from "./abort.ts";
-import {
-  type ApiRequest,
-  type ApiResponse,
-  type AttemptFailure,
-  type AttemptLimits,
-  attempt,
-} from "./attempt.ts";
+import { Addresses, localView, type SendLimits } from "./addresses.ts";
+import type { ApiRequest, ApiResponse, AttemptFailure } from "./attempt.ts";
 import { findOtherCluster } from "./cluster-id-check.ts";
-import type { TokenSource } from "./credentials.ts";
 import { FailoverWatch } from "./failover-watch.ts";
 import { type ClientHost, jitter, machineHost } from "./host.ts";
-import { NodeIds } from "./node-ids.ts";
+import { advertisedOrigin, NodeIds } from "./node-ids.ts";
 import { NoResponse, RequestFailures } from "./request-failures.ts";
-import { RequestRoute } from "./request-route.ts";
+import { isLessSecure, RequestRoute } from "./request-route.ts";
 import { viewOf } from "./responses.ts";
-import { Schemes } from "./schemes.ts";
 
 export interface Requests {
-  /** The configured endpoints, plus those discovered from the cluster. */
+  /** The configured endpoints, plus those discovered from the cluster that are not known to be unusable. */
   readonly endpoints: readonly string[];
+  /** The configured endpoints, spelled for another client. */
+  readonly configured: readonly string[];
+  /** The discovered endpoints, for `adopt`. */
+  readonly members: readonly string[];
+  /** Undefined until a node has reported it. */
+  readonly clusterId: string | undefined;
+  /**
+   * Calls `listener` if another cluster replaces the current one at the configured endpoints, as after a
+   * restore. Returns a function that removes the listener.
+   */
+  onReplaced(listener: () => void): () => void;
   /** True if no token may be sent (`schemes.ts`). */
   readonly isAnonymous: boolean;
   /** Spells an origin for another client or process, which then chooses the same scheme and token. */
@@ -55,8 +59,12 @@ export interface Requests {
 }
 
 export interface RequestsOptions {
-  /** Node origins, or `host:port` if the user wrote no scheme. Must not be empty. */
+  /** Base URLs, without a scheme if the user wrote none. Must not be empty. */
   readonly endpoints: readonly string[];
+  /** The cluster's ID, if another client has already learned it. */
+  readonly clusterId?: string | undefined;
+  /** True if another client has already found that the endpoints without a scheme do not speak TLS. */
+  readonly isAnonymous?: boolean;
   /**
    * Timeout for one request, including all attempts. If the server may hold the request open, that time is
    * added to the timeout.
@@ -91,8 +99,13 @@ const learnMsMax = 2000;
 const getCluster = { method: "GET", path: "/v1/cluster" } as const;
 /** Member discovery interval for long-lived clients. */
 export const learnEveryMs = 60_000;
+/** How often a client whose requests are proxied checks for a direct route to the leader. */
+const directCheckEveryMs = 10_000;
 const pauseMsMin = 50;
 const pauseMsMax = 1000;
+
+/** The explanation for a session that was lost with its cluster. */
+export const replacedDetail = "The cluster was restored from a backup or replaced, which ended its sessions.";
 
 export function createRequests(options: RequestsOptions): Requests {
   return new RotatingRequests(options);
@@ -102,48 +115,60 @@ class RotatingRequests implements Requests {
   mismatch: NoResponse | undefined;
   readonly #options: RequestsOptions;
   readonly #host: ClientHost;
-  readonly #schemes: Schemes;
+  readonly #addresses: Addresses;
   #configurationIndex: number | undefined;
-  #endpoints: readonly string[];
   /** Monotonic time of the next member discovery. */
   #learnAgainMs: number;
-  /** True once any node has responded. */
-  #hasResponded = false;
   #check: Promise<void> | undefined;
   readonly #nodes: NodeIds;
   readonly #watch: FailoverWatch;
-  /** How many times `FailoverWatch` has switched this client to another node. */
+  readonly #replacedListeners = new Set<() => void>();
+  /** How many times this client has switched to another node for all of its requests. */
   #failovers = 0;
   /** The node that sent the last response, which is usually the leader. */
   #origin: string;
   /** True if the node that sent the last response was asked to proxy, because the leader was unreachable. */
   #passOn = false;
+  /** Monotonic time of the next check for a direct route. */
+  #checkDirectMs = 0;
+  #inFlight = 0;
 
   constructor(options: RequestsOptions) {
     this.#options = options;
-    const host = options.host ?? machineHost;
-    this.#schemes = new Schemes(options.endpoints, host);
-    this.#host = withholdingToken(host, this.#schemes);
-    const { origins: endpoints } = this.#schemes;
+    const { endpoints, clusterId, isAnonymous = false, host = machineHost } = options;
     const isLasting = options.learnEveryMs !== undefined;
-    this.#endpoints = (isLasting ? this.#host.inOrder?.(endpoints) : undefined) ?? endpoints;
-    this.#origin = this.#endpoints[0] ?? "";
+    const replaced = (): void => this.#handleReplaced();
+    this.#host = host;
+    this.#addresses = new Addresses(host, {
+      endpoints,
+      clusterId,
+      isAnonymous,
+      isShuffled: isLasting,
+      replaced,
+    });
+    this.#origin = this.#addresses.all[0] ?? "";
     this.#learnAgainMs = isLasting ? 0 : Number.POSITIVE_INFINITY;
-    this.#nodes = new NodeIds(this.#host);
-    this.#watch = new FailoverWatch(
-      this.#host,
-      this.#nodes,
-      () => this.#endpoints,
-      (origin, isNewLeader) => {
-        this.#origin = origin;
-        if (isNewLeader) this.#passOn = false;
-        this.#failovers++;
-      },
+    this.#nodes = new NodeIds(this.#addresses);
+    this.#watch = new FailoverWatch(this.#addresses, this.#nodes, (origin, isNewLeader) =>
+      this.#switchTo(origin, this.#passOn && !isNewLeader),
     );
   }
 
   get endpoints(): readonly string[] {
-    return this.#endpoints;
+    return this.#addresses.usable.map((origin) => this.#addresses.baseOf(origin));
+  }
+
+  get configured(): readonly string[] {
+    return this.#addresses.schemes.origins.map((origin) => this.portable(this.#addresses.baseOf(origin)));
+  }
+
+  get members(): readonly string[] {
+    const { all, schemes } = this.#addresses;
+    return all.filter((origin) => !schemes.origins.includes(origin));
+  }
+
+  get clusterId(): string | undefined {
+    return this.#addresses.clusterId;
   }
 
   get origin(): string {
@@ -151,46 +176,64 @@ class RotatingRequests implements Requests {
   }
 
   get isAnonymous(): boolean {
-    return this.#schemes.isAnonymous;
+    return this.#addresses.schemes.isAnonymous;
   }
 
   portable(origin: string): string {
-    return this.#schemes.portable(origin);
+    return this.#addresses.schemes.portable(origin);
+  }
+
+  onReplaced(listener: () => void): () => void {
+    this.#replacedListeners.add(listener);
+    return () => void this.#replacedListeners.delete(listener);
+  }
+
+  #handleReplaced(): void {
+    this.#nodes.members = [];
+    this.#watch.term = Number.NaN;
+    this.#configurationIndex = undefined;
+    if (Number.isFinite(this.#learnAgainMs)) this.#learnAgainMs = 0;
+    this.#switchTo(this.#addresses.all[0] ?? "", false);
+    for (const listener of this.#replacedListeners) listener();
+  }
+
+  #switchTo(origin: string, passOn: boolean): void {
+    this.#origin = origin;
+    this.#passOn = passOn;
+    this.#failovers++;
   }
 
   #nowMs(): number {
     return this.#host.readClocks().monotonicMs;
   }
 
-  request(request: ApiRequest): Promise<ApiResponse> {
+  async request(request: ApiRequest): Promise<ApiResponse> {
     const { token } = this.#host;
-    return typeof token === "object" ? this.#requestWith(token, request) : this.#request(request);
-  }
-
-  async #requestWith(token: TokenSource, request: ApiRequest): Promise<ApiResponse> {
     const { signal = this.#options.ended } = request;
-    if (token.current === undefined) await untilAborted(token.refresh(), signal);
-    const sent = token.current;
-    const response = await this.#request(request);
-    if (response.status !== 401) return response;
-    if (token.current === sent) await untilAborted(token.refresh(), signal);
-    return token.current === sent ? response : this.#request(request);
+    if (typeof token === "object" && token.current === undefined) await untilAborted(token.refresh(), signal);
+    this.#inFlight++;
+    try {
+      return await this.#request(request, signal);
+    } finally {
+      if (--this.#inFlight === 0) this.#addresses.abortProbes();
+    }
   }
 
   #routeOf({ hedge }: ApiRequest): RequestRoute {
     if (hedge === undefined) return new RequestRoute(this.#origin, this.#passOn);
-    const endpoints = this.#endpoints;
+    const endpoints = this.#addresses.recheck();
     const origin = endpoints[(endpoints.indexOf(this.#origin) + hedge) % endpoints.length];
     return new RequestRoute(origin ?? this.#origin, true);
   }
 
   /** Returns true if the endpoints now use HTTP. */
-  #maybeFallBack(): boolean {
-    const wasAnonymous = this.#schemes.isAnonymous;
-    if (!this.#schemes.fallBack()) return false;
+  #maybeDropTls(): boolean {
+    const { schemes } = this.#addresses;
+    const wasAnonymous = schemes.isAnonymous;
+    if (!schemes.fallBack()) return false;
     if (wasAnonymous) return true;
-    this.#endpoints = this.#schemes.origins;
-    this.#origin = this.#endpoints[0] ?? "";
+    this.#addresses.all = schemes.origins;
+    this.#origin = schemes.origins[0] ?? "";
     // The check has so far only tried TLS.
     if (this.#check !== undefined) {
       this.#check = undefined;
@@ -199,52 +242,68 @@ class RotatingRequests implements Requests {
     return true;
   }
 
-  async #request(request: ApiRequest): Promise<ApiResponse> {
-    const { signal = this.#options.ended } = request;
+  async #request(request: ApiRequest, signal: AbortSignal | undefined): Promise<ApiResponse> {
+    const addresses = this.#addresses;
+    const { token } = this.#host;
+    const { clusterId = addresses.clusterId } = request;
     const startedMs = this.#nowMs();
     const time = new RequestTime(request, this.#options);
     const route = this.#routeOf(request);
     const failures = new RequestFailures();
     /** A response that `isEnough` rejected, kept in case no other node returns a better one. */
     let fallback: ApiResponse | undefined;
+    let hasNewToken = false;
     for (;;) {
       signal?.throwIfAborted();
+      if (clusterId !== undefined && clusterId !== addresses.clusterId && usesSession(request))
+        return sessionReplaced;
       const { origin } = route;
       route.tried.add(origin);
       const { limitMs, isCutShort } = time.nextAttempt();
       const sentMs = this.#nowMs();
+      const sentToken = typeof token === "object" ? token.current : undefined;
       const failovers = this.#failovers;
       const limits = this.#limitsOf(route, limitMs);
-      const result = await attempt(this.#host, origin, request, limits);
+      const result = await addresses.send(origin, request, limits);
       // Charge the request's time budget at most the attempt's timeout. An attempt takes longer than that
       // only if this process was too busy to run its timer.
       time.spend(Math.min(this.#nowMs() - sentMs, limitMs));
+      const hasFailedOver = this.#failovers > failovers && this.#origin !== origin;
       if (limits.wasQueued) {
         failures.wasQueued = true;
+        hasNewToken = false;
         time.restart();
       }
       if (result.kind === "response") {
-        if (request.isEnough?.(result.response) !== false || !route.moveToUntried(this.#endpoints)) {
-          this.#recordResponse(route, startedMs);
+        if (result.needsToken && typeof token === "object" && !hasNewToken) {
+          if (token.current === sentToken) await untilAborted(token.refresh(), signal);
+          hasNewToken = token.current !== sentToken;
+          if (hasNewToken) time.restart();
+          if (hasNewToken) continue;
+        }
+        if (request.isEnough?.(result.response) !== false || !route.moveToUntried(addresses.usable)) {
+          if (!hasFailedOver) this.#recordResponse(route, startedMs);
           if (result.term > 0) this.#watch.term = result.term;
           return result.response;
         }
         fallback = result.response;
         continue;
       }
-      const failure = route.follow(result);
+      const failure =
+        result.kind === "redirect" ? route.follow(result, addresses) : route.explain(result.failure);
       if (failure === undefined) {
         failures.isAnyReached = true;
         continue;
       }
-      if (failure.lacksTls === true && time.leftMs > 0 && this.#maybeFallBack()) {
+      if (failure.lacksTls === true && time.leftMs > 0 && this.#maybeDropTls()) {
         route.moveTo(this.#origin);
         continue;
       }
-      const hasFailedOver = this.#failovers > failovers && this.#origin !== origin;
-      const pauseMs = hasFailedOver ? 0 : this.#pauseMs(failures.count, failure);
-      failures.add(origin, failure, { isCutShort, hasResponded: this.#hasResponded });
-      const isPermanent = failures.haveAllFailedPermanently(this.#endpoints);
+      const endpoints = addresses.recheck();
+      const isFallingBack = !hasFailedOver && result.kind === "failure" && route.maybeFallBack(addresses);
+      const pauseMs = hasFailedOver || isFallingBack ? 0 : this.#pauseMs(failures.count, failure);
+      failures.add(origin, failure, { isCutShort, isFallingBack, hasResponded: addresses.hasResponded });
+      const isPermanent = failures.haveAllFailedPermanently(endpoints);
       if (isPermanent || this.#isNothingListening(failures) || pauseMs >= time.leftMs) {
         if (fallback !== undefined) return fallback;
         throw failures.toError(
@@ -252,21 +311,23 @@ class RotatingRequests implements Requests {
           route.tried,
         );
       }
+      if (isFallingBack) continue;
       time.spend(pauseMs);
       await sleep(pauseMs, signal, this.#host);
       if (hasFailedOver) route.moveTo(this.#origin, this.#passOn);
-      else route.rotate(this.#endpoints);
+      else route.rotate(addresses.usable);
     }
   }
 
   #limitsOf(
-    { origin, passOn }: RequestRoute,
+    { origin, passOn, canFallBack }: RequestRoute,
     timeoutMs: number,
-  ): AttemptLimits & { readonly wasQueued: boolean } {
+  ): SendLimits & { readonly wasQueued: boolean } {
     const sentInTerm = this.#watch.term;
     const limits = {
       timeoutMs,
       passOn,
+      needsProof: canFallBack,
       wasQueued: false,
       onQueued: (): void => void (limits.wasQueued = true),
       slow: (giveUp: () => void) => this.#watch.add({ origin, sentInTerm, giveUp }),
@@ -275,17 +336,34 @@ class RotatingRequests implements Requests {
   }
 
   #recordResponse({ origin, passOn }: RequestRoute, startedMs: number): void {
+    if (passOn && !this.#passOn) this.#checkDirectMs = this.#nowMs() + directCheckEveryMs;
     this.#origin = origin;
     this.#passOn = passOn;
-    this.#hasResponded = true;
-    this.#schemes.recordResponse(origin);
+    this.#addresses.schemes.recordResponse(origin);
     // Membership can change during a client's lifetime.
     if (startedMs >= this.#learnAgainMs) void this.learnMembers();
+    if (passOn && startedMs >= this.#checkDirectMs) void this.#maybeGoDirect(origin);
+  }
+
+  /** Stops using the proxying follower if the leader responds directly. */
+  async #maybeGoDirect(follower: string): Promise<void> {
+    this.#checkDirectMs = this.#nowMs() + directCheckEveryMs;
+    const viewAt = async (origin: string): Promise<Partial<ClusterView>> => {
+      const result = await this.#addresses.send(origin, localView, {
+        timeoutMs: learnMsMax,
+        needsProof: false,
+      });
+      return (result.kind === "response" && viewOf<ClusterView>(result.response)) || {};
+    };
+    const { leader, members = [] } = await viewAt(follower);
+    const direct = advertisedOrigin(members.find(({ id }) => id === leader));
+    if (direct === undefined || isLessSecure(direct, follower)) return;
+    if ((await viewAt(direct)).leader === leader && this.#passOn) this.#switchTo(direct, false);
   }
 
   #isNothingListening({ isAnyReached, count }: RequestFailures): boolean {
     const { refusedRounds = defaultRefusedRounds, usesFullTimeout = false } = this.#options;
-    return !isAnyReached && !usesFullTimeout && count >= refusedRounds * this.#endpoints.length;
+    return !isAnyReached && !usesFullTimeout && count >= refusedRounds * this.#addresses.usable.length;
   }
 
   /**
@@ -294,8 +372,9 @@ class RotatingRequests implements Requests {
    */
   #pauseMs(failures: number, failure: AttemptFailure): number {
     if (failure.retryAfterMs !== undefined) return Math.min(failure.retryAfterMs, 2 * pauseMsMax);
-    const round = Math.floor(failures / this.#endpoints.length);
-    if ((failures + 1) % this.#endpoints.length !== 0) return 0;
+    const { length } = this.#addresses.usable;
+    const round = Math.floor(failures / length);
+    if ((failures + 1) % length !== 0) return 0;
     return Math.min(pauseMsMin * 2 ** round, pauseMsMax) * jitter(this.#host);
   }
 
@@ -323,9 +402,9 @@ class RotatingRequests implements Requests {
   }
 
   checkCluster(): Promise<void> {
-    this.#check ??= findOtherCluster(this.#nodes, this.#schemes.origins).then((failure) => {
+    this.#check ??= findOtherCluster(this.#addresses).then((failure) => {
       if (failure === undefined) return;
-      this.mismatch = new NoResponse(failure, this.#schemes.origins, {
+      this.mismatch = new NoResponse(failure, this.#addresses.schemes.origins, {
         isInDoubt: false,
         wasQueued: false,
       });
@@ -335,23 +414,26 @@ class RotatingRequests implements Requests {
   }
 
   adopt(endpoints: readonly string[]): void {
-    // If all configured endpoints use https, never adopt an http endpoint.
-    const { origins: given } = this.#schemes;
-    const isPlain = given.some((origin) => origin.startsWith("http:"));
-    const learned = endpoints.filter((origin) => isPlain || origin.startsWith("https:"));
-    const all = new Set([...given, ...learned]);
-    this.#endpoints = [...new Set([...this.#endpoints.filter((each) => all.has(each)), ...all])];
+    this.#addresses.adopt(endpoints);
   }
 }
 
-/** Returns a host that sends no token once the client has fallen back to HTTP. */
-function withholdingToken(host: ClientHost, schemes: Schemes): ClientHost {
-  if (!schemes.mayFallBack) return host;
-  return {
-    ...host,
-    exchange: (url, request) => host.exchange(url, { ...request, isAnonymous: schemes.isAnonymous }),
-  };
+/** Returns true if the request acts on a session that already exists. */
+function usesSession({ path, body = {}, sessionId }: ApiRequest): boolean {
+  if (path === "/v1/sessions") return false;
+  return path.startsWith("/v1/sessions/") || sessionId !== undefined || "sessionId" in body;
 }
+
+const replacedProblem = { status: 410, code: "session-expired", detail: replacedDetail };
+/**
+ * The result of a request whose cluster has been replaced. The request is not sent, because a named holder's
+ * session has the same ID in every cluster.
+ */
+const sessionReplaced: ApiResponse = {
+  status: 410,
+  body: replacedProblem,
+  text: JSON.stringify(replacedProblem),
+};
 
 /** The remaining time budget of one request, across all attempts. */
 class RequestTime {

@@ -7,7 +7,7 @@ import { caFor, tokenFor } from "./credentials.ts";
 import type { ClientHost } from "./host.ts";
 
 export class Schemes {
-  /** The origins of the configured endpoints. */
+  /** The URLs of the configured endpoints: an origin, and possibly a path prefix. */
   origins: readonly string[];
   /** True after the fallback to HTTP. */
   isAnonymous = false;
@@ -44,7 +44,7 @@ export class Schemes {
 
   #withScheme(scheme: string): readonly string[] {
     return this.#endpoints.map((each) =>
-      each.includes("://") ? each : new URL(`${scheme}://${each}`).origin,
+      each.includes("://") ? each : each.replace(/^[^/]*/, (host) => new URL(`${scheme}://${host}`).origin),
     );
   }
 }

@@ -25,7 +25,7 @@ import {
 import { createLeaseKeeper, type LeaseKeeper } from "./lease-keeper.ts";
 import { labelOf, namedPrefix, namedSessionId } from "./named-session.ts";
 import { omitUndefined } from "./omit-undefined.ts";
-import type { Requests } from "./requests.ts";
+import { type Requests, replacedDetail } from "./requests.ts";
 import { problemOf, viewOf } from "./responses.ts";
 import { createThreadKeeper } from "./thread-keeper.ts";
 
@@ -87,6 +87,8 @@ interface SessionStart {
   readonly isOwn: boolean;
   readonly path: string;
   readonly body: Readonly<Record<string, unknown>>;
+  /** The cluster of a session that is being resumed. */
+  readonly clusterId?: string | undefined;
 }
 
 const openPath = "/v1/sessions";
@@ -112,6 +114,7 @@ export class ClientSession {
   readonly clock: ElapsedClock;
   readonly #options: BaseSessionOptions;
   readonly #keeper: LeaseKeeper;
+  readonly #clusterId: string | undefined;
   readonly #ending = new AbortController();
   readonly #dependents = new Set<Dependent>();
   /**
@@ -177,7 +180,7 @@ export class ClientSession {
    */
   async resume(signal: AbortSignal): Promise<ClientSession> {
     const { id, isOwn } = this;
-    const beginning = { id, isOwn, path: keepAlivePath(id), body: {} };
+    const beginning = { id, isOwn, path: keepAlivePath(id), body: {}, clusterId: this.#clusterId };
     const session = await ClientSession.#begin({ ...this.#options, signal }, beginning);
     session.#claims = this.#claims;
     return session;
@@ -195,7 +198,14 @@ export class ClientSession {
     const sentAt = clock.host.readClocks();
     const checked = path === openPath ? requests.checkCluster() : Promise.resolve();
     checked.catch(() => undefined);
-    const response = await requests.request({ method: "POST", path, body, signal });
+    const response = await requests.request({
+      method: "POST",
+      path,
+      body,
+      signal,
+      clusterId: beginning.clusterId,
+    });
+    const { clusterId } = requests;
     // An unreachable endpoint must not delay the first acquire for long.
     await new Promise<void>((resolve, reject) => {
       const cancelTimer = clock.host.after(checkMsMax, resolve, true);
@@ -207,14 +217,18 @@ export class ClientSession {
     // renews the session.
     if (clock.now() - sentAtMs > grant.leaseMs / 2 && !isRepeated)
       return ClientSession.#begin(options, beginning, true);
+    // The cluster that granted the lease has been replaced in the meantime.
+    if (clusterId !== undefined && clusterId !== requests.clusterId)
+      throw new RefusedError({ status: 410, code: "session-expired", detail: replacedDetail });
     const send = renewalOver(requests, id, clock.host);
     const learned = (endpoints: readonly string[]): void => requests.adopt(endpoints);
-    const endpoints = requests.endpoints.map((origin) => requests.portable(origin));
-    const task = { endpoints, sessionId: id, grant, sentAt, maxStallMs, clock, send, learned };
+    const { configured, members: endpoints, isAnonymous } = requests;
+    const route = { configured, endpoints, clusterId, isAnonymous };
+    const task = { ...route, sessionId: id, grant, sentAt, maxStallMs, clock, send, learned };
     const keeper =
       (maxStallMs > 0 ? createThreadKeeper(task) : undefined) ??
       createLeaseKeeper({ clock, grant, sentAtMs, send });
-    const session = new ClientSession(options, { ...beginning, response, keeper });
+    const session = new ClientSession(options, { ...beginning, clusterId, response, keeper });
     void session.#keep();
     return session;
   }
@@ -233,9 +247,14 @@ export class ClientSession {
     this.clock = options.clock;
     this.#options = options;
     this.#keeper = keeper;
+    this.#clusterId = start.clusterId;
   }
 
   async #keep(): Promise<void> {
+    const stopListening = this.#options.requests.onReplaced(() => {
+      this.#keeper.lose({ detail: replacedDetail });
+      this.#end();
+    });
     try {
       await this.#keeper.keep(this.#ending.signal, (lease) => this.#observe(lease));
     } catch (error) {
@@ -244,6 +263,7 @@ export class ClientSession {
         "HoldfastWarning",
       );
     } finally {
+      stopListening();
       this.#end();
     }
   }

@@ -11,14 +11,26 @@ import type { ClockSample } from "./elapsed.ts";
 import { createElapsedClock, type ElapsedClock } from "./elapsed-clock.ts";
 import { machineHost } from "./host.ts";
 import { passedMs, readHostClocks } from "./host-clock.ts";
-import { beginLease, isOver, type Lease, type LeaseGrant, nextEndMs, stepLease } from "./lease.ts";
+import {
+  beginLease,
+  isOver,
+  type Lease,
+  type LeaseEnd,
+  type LeaseGrant,
+  nextEndMs,
+  stepLease,
+} from "./lease.ts";
 import { createLeaseKeeper, type LeaseKeeper, type LeaseKeeperOptions } from "./lease-keeper.ts";
 import { joinThread, type SharedThread } from "./shared-thread.ts";
 
 /** The message that hands a session to the worker. */
 export interface RenewalTask {
   readonly port: MessagePort;
+  readonly configured: readonly string[];
+  /** The discovered endpoints. The worker adopts another cluster only from a configured one. */
   readonly endpoints: readonly string[];
+  readonly clusterId: string | undefined;
+  readonly isAnonymous: boolean;
   readonly sessionId: string;
   readonly grant: LeaseGrant;
   /** When the request that returned `grant` was sent. */
@@ -40,7 +52,7 @@ export interface LeaseReport {
   readonly lease: Lease;
   /** The sequence number of the latest `Renewal` that the worker has completed. */
   readonly renewals: number;
-  /** The endpoints known to the worker. They are up to date, because the worker sends requests regularly. */
+  /** The endpoints that the worker has discovered. They are up to date, because the worker sends requests regularly. */
   readonly endpoints: readonly string[];
 }
 
@@ -160,6 +172,11 @@ class ThreadKeeper implements LeaseKeeper {
       this.#end();
     }
     return lease;
+  }
+
+  lose(end: LeaseEnd): void {
+    this.#over = stepLease(this.current(), { kind: "gone", nowMs: this.#nowMs(), ...end });
+    this.#end();
   }
 
   #deriveLease(): Lease {
