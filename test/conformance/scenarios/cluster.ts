@@ -6,7 +6,11 @@ import { type Driver, succeeded } from "../driver.ts";
 import { type Scenario, type Scene, shortTtlMs, startCluster } from "../scene.ts";
 
 /** Runs `fault` while the client holds one lock and is first in the queue of another. */
-async function expectToSurvive(scene: Scene, client: Driver, fault: () => Promise<void>): Promise<void> {
+export async function expectToSurvive(
+  scene: Scene,
+  client: Driver,
+  fault: () => Promise<void>,
+): Promise<void> {
   const { operator } = scene;
   const [held, awaited] = [scene.name("held"), scene.name("awaited")];
   const hold = await client.lock(held);

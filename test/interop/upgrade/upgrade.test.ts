@@ -3,24 +3,23 @@
  * new builds each install a snapshot written by the other, and then serve that state as leader. `TEST_SEED`
  * selects a different workload.
  */
-import { execFileSync } from "node:child_process";
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { parse, stringify } from "yaml";
 import { present } from "../../../src/base/assert.ts";
 import { newestVersion } from "../../../src/core/locks/machine.ts";
 import { imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { notesVersion } from "../../../src/core/locks/versions.ts";
-import { checkOut, hasCommit } from "../../compat/checkout.ts";
+import { hasCommit } from "../../compat/checkout.ts";
 import { addUsedFeatures } from "../../compat/features.ts";
 import { readRecording, releases } from "../../compat/recording.ts";
-import { Cluster, type ClusterNode, eventually } from "../../support/cluster.ts";
+import { type Cluster, type ClusterNode, eventually } from "../../support/cluster.ts";
 import { program as currentProgram } from "../../support/root.ts";
 import { testSeed as seed } from "../../support/seed.ts";
 import { Api } from "./api.ts";
 import { createLongLivedClaims, type LongLivedClaims } from "./long-lived-claims.ts";
 import { moveLeadership, readSnapshot, restartBehindLog, takeSnapshot, versionOf } from "./nodes.ts";
+import { build, startCluster } from "./releases.ts";
 import { expectSharedJobs } from "./shared-jobs.ts";
 import { Workload } from "./workload.ts";
 
@@ -29,7 +28,7 @@ for (const release of releases.slice(-2))
     skip,
   }) => {
     skip(!hasCommit(release), "the release is not in the git history");
-    const oldProgram = build(release);
+    const oldProgram = join(build(release), "bin/holdfast.js");
     const oldVersion = newestVersionOf(release);
     const cluster = await startCluster(oldProgram);
     const [n1, n2, n3] = [cluster.node("n1"), cluster.node("n2"), cluster.node("n3")];
@@ -84,36 +83,9 @@ for (const release of releases.slice(-2))
       expect(readFileSync(node.logPath, "utf8")).not.toContain("disagreement");
   });
 
-/** Builds the release and returns the path of its executable. */
-function build(release: string): string {
-  const folder = checkOut(release);
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  execFileSync("npm", ["run", "--silent", "build"], { cwd: folder, stdio: "inherit" });
-  return join(folder, "bin/holdfast.js");
-}
-
 function newestVersionOf(release: string): number {
   const last = readRecording(release).histories.at(-1)?.snapshots.at(-1);
   return present(last, "a recorded snapshot").state.version;
-}
-
-async function startCluster(program: string): Promise<Cluster> {
-  const cluster = await Cluster.create({
-    // The example cluster file may have keys that the old release does not support.
-    edit(yaml) {
-      const { clusterName, members } = parse(yaml) as Readonly<Record<string, unknown>>;
-      return stringify({ clusterName, members });
-    },
-    init: () => undefined,
-  });
-  onTestFinished(() => cluster.destroy());
-  for (const node of cluster.nodes) {
-    const options = ["--config", cluster.configPath, "--id", node.id, "--data", node.dataPath];
-    execFileSync(process.execPath, [program, "init", ...options], { stdio: "pipe" });
-    node.start({ program: [program] });
-  }
-  for (const node of cluster.nodes) await cluster.ready(node);
-  return cluster;
 }
 
 /** Restarts the node with the current build. */
