@@ -28,6 +28,12 @@ export interface Gateway {
   readonly timeoutMs: number;
 }
 
+/** A response of the proxy itself. Without `json`, its body is HTML. */
+export interface OwnResponse {
+  readonly status: string;
+  readonly json?: object;
+}
+
 /** As long as `127.0.0.1`, so that the lengths in headers and frames stay correct. */
 export const hostNameOf = (index: number): string => `n${index + 1}.h.test`;
 
@@ -47,6 +53,9 @@ export class ClientProxy {
   readonly #links = new Set<Link>();
   readonly #triggers = new Set<Trigger>();
   #unreachable: readonly string[] = [];
+  /** The URL that takes the place of each diverted node. */
+  readonly #diverted = new Map<string, string>();
+  #own: (OwnResponse & { readonly requests: string[] }) | undefined;
 
   /** With `usesNames`, the proxy's URLs have the host names of `hostNameOf`. */
   static async start(nodeUrls: readonly string[], usesNames = false): Promise<ClientProxy> {
@@ -92,6 +101,22 @@ export class ClientProxy {
     for (const link of this.#links) for (const write of link.backlog.splice(0)) write();
   }
 
+  /** Breaks the connections to these nodes, and connects their addresses to `url` from now on. */
+  divert(nodeUrls: readonly string[], url: string): void {
+    for (const nodeUrl of nodeUrls) this.#diverted.set(nodeUrl, url);
+    for (const link of this.#links) if (nodeUrls.includes(link.nodeUrl)) this.#close(link);
+  }
+
+  /**
+   * Breaks all connections and responds to every request itself, until it is called with undefined. Returns a
+   * list that collects those requests.
+   */
+  respondItself(response: OwnResponse | undefined): readonly string[] {
+    this.#own = response && { ...response, requests: [] };
+    if (response !== undefined) this.reset();
+    return this.#own?.requests ?? [];
+  }
+
   /** Breaks all connections, and discards the traffic that was held back. */
   reset(): void {
     for (const link of this.#links) this.#close(link);
@@ -114,7 +139,8 @@ export class ClientProxy {
 
   #accept(nodeUrl: string, client: Socket): void {
     if (this.isDown) return void client.resetAndDestroy();
-    const node = connect({ host: "127.0.0.1", port: Number(new URL(nodeUrl).port), noDelay: true });
+    const { port } = new URL(this.#diverted.get(nodeUrl) ?? nodeUrl);
+    const node = connect({ host: "127.0.0.1", port: Number(port), noDelay: true });
     const link: Link = { nodeUrl, client, node, backlog: [] };
     this.#links.add(link);
     const respond = (write: () => void): void => {
@@ -136,6 +162,10 @@ export class ClientProxy {
   #sendRequest(link: Link, bytes: Buffer): void {
     const { gateway } = this;
     this.hasSeenToken ||= bytes.includes("hft_");
+    if (this.#own !== undefined) {
+      this.#own.requests.push(bytes.toString("latin1"));
+      return this.#reject(link, this.#own.status, this.#own.json);
+    }
     if (this.dropsPassedOn && /^holdfast-pass-on:/im.test(bytes.toString("latin1"))) return;
     if (gateway !== undefined && link.gatewayTimer === undefined) {
       if (/^upgrade: websocket/im.test(bytes.toString("latin1")))
@@ -147,9 +177,11 @@ export class ClientProxy {
     link.node.write(bytes.toString("latin1").replace(/^host: n\d\.h\.test/im, "host: 127.0.0.1"), "latin1");
   }
 
-  #reject({ client, node }: Link, status: string): void {
-    const page = `<html>${status}</html>`;
-    const headers = `content-type: text/html\r\ncontent-length: ${page.length}\r\nconnection: close`;
+  #reject({ client, node }: Link, status: string, json?: object): void {
+    const [type, page] = json
+      ? ["application/json", JSON.stringify(json)]
+      : ["text/html", `<html>${status}</html>`];
+    const headers = `content-type: ${type}\r\ncontent-length: ${page.length}\r\nconnection: close`;
     client.end(`HTTP/1.1 ${status}\r\n${headers}\r\n\r\n${page}`);
     node.destroy();
   }

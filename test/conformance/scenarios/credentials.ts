@@ -1,17 +1,23 @@
 /** Tokens and CAs: every client reads them alike, and sends a token in plaintext only when told to. */
-import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
 import { Cluster, holdfast } from "../../support/cluster.ts";
+import { claimsAt, issuerConfig, Signer } from "../../support/jwt.ts";
 import { pause } from "../../support/wait.ts";
 import { succeeded } from "../driver.ts";
 import { type Scenario, type Scene, shortTtlMs } from "../scene.ts";
+
+const signer = new Signer("conformance");
 
 /** Starts a node that also serves plain HTTP without a token, for the operator. */
 async function startSecuredCluster(): Promise<Cluster> {
   const cluster = await Cluster.create({ size: 1 });
   await holdfast(["cert", "--config", cluster.configPath], []);
-  appendFileSync(cluster.configPath, "security: { tls: tls, plain: true, anonymous: admin }\n");
+  writeFileSync(join(cluster.directory, "jwks.json"), JSON.stringify({ keys: [signer.jwk] }));
+  const issuers = [{ ...issuerConfig, keys: { file: "jwks.json" } }];
+  const security = { tls: "tls", plain: true, anonymous: "admin", issuers };
+  appendFileSync(cluster.configPath, `security: ${JSON.stringify(security)}\n`);
   for (const node of cluster.nodes) node.start();
   await cluster.leader();
   return cluster;
@@ -29,6 +35,8 @@ async function issueToken(scene: Scene, fields: object = {}): Promise<string> {
   });
   return file;
 }
+
+const jwtLifeMs = 3_000;
 
 const caOf = ({ cluster }: Scene): string => join(cluster.directory, "tls/ca.crt");
 const overTls = (url: string): string => url.replace("http:", "https:");
@@ -157,6 +165,58 @@ export const credentials: readonly Scenario[] = [
 
       expect(await client.holds(hold)).toBe(true);
       await client.lock(scene.name("b"));
+    },
+  },
+  {
+    title: "has no acquire rejected when its supplier's JWTs expire under 16 concurrent callers",
+    needs: ["supplier"],
+    cluster: startSecuredCluster,
+    async run(scene) {
+      const grants = [{ role: "acquire", names: scene.prefix }];
+      await scene.until("the issuer's token", async () => {
+        return "grants" in (await scene.operator.request("PUT", "tokens/ci.12.deploy", { grants }));
+      });
+      const tokenFile = join(scene.cluster.directory, "jwt");
+      const issue = (): string => {
+        const jwt = signer.sign({
+          ...claimsAt(Date.now()),
+          exp: Math.ceil((Date.now() + jwtLifeMs) / 1_000),
+        });
+        writeFileSync(`${tokenFile}.new`, jwt);
+        renameSync(`${tokenFile}.new`, tokenFile);
+        return jwt;
+      };
+      issue();
+      const issuing = setInterval(issue, 200);
+      scene.defer(() => clearInterval(issuing));
+      const { client } = await scene.client({
+        tokenFile,
+        environment: { HOLDFAST_CA: caOf(scene) },
+        spell: overTls,
+      });
+      await client.lock(scene.name("first"));
+      let isRunning = true;
+      const work = async (_: unknown, i: number): Promise<void> => {
+        for (; isRunning; await pause(100)) await client.release(await client.lock(scene.name(`${i}`)));
+      };
+      /** A JWT that is issued now outlives the one that the client has. */
+      const untilExpiry = async (): Promise<void> => {
+        const init = {
+          method: "POST",
+          headers: { "holdfast-token": issue(), "content-type": "application/json" },
+          body: "{}",
+        };
+        await scene.until("a JWT's expiry", async () => {
+          await pause(200);
+          const response = await fetch(`${scene.cluster.urls[0]}/v1/sessions`, init);
+          return /"reason":"(jwt-)?expired"/.test(await response.text());
+        });
+      };
+
+      const expiries = untilExpiry()
+        .then(untilExpiry)
+        .finally(() => (isRunning = false));
+      await Promise.all([expiries, ...Array.from({ length: 16 }, work)]);
     },
   },
 ];

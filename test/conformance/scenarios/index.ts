@@ -9,11 +9,13 @@ import { inspection } from "./inspection.ts";
 import { loss } from "./loss.ts";
 import { lostResponses } from "./lost-responses.ts";
 import { outages } from "./outages.ts";
+import { proxies } from "./proxies.ts";
 import { shutdown } from "./shutdown.ts";
 
 /** The slowest groups come first, so that the others run while they wait. */
 export const scenarios: readonly Scenario[] = [
   ...outages,
+  ...proxies,
   ...cluster,
   ...addresses,
   ...shutdown,

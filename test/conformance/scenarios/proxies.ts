@@ -1,0 +1,88 @@
+/** A client needs only one address, and never mistakes a proxy's response for a node's. */
+import { expect } from "vitest";
+import { pause } from "../../support/wait.ts";
+import { succeeded } from "../driver.ts";
+import { nginxSkipReason, startNginx } from "../nginx.ts";
+import type { OwnResponse } from "../proxy.ts";
+import type { Scenario } from "../scene.ts";
+
+const ttlMs = 9_000;
+
+const ownResponses: readonly OwnResponse[] = [
+  { status: "404 Not Found", json: { status: 404, code: "not-found", detail: "no route" } },
+  { status: "404 Not Found" },
+  { status: "401 Unauthorized", json: { message: "Unauthorized" } },
+  { status: "502 Bad Gateway" },
+  { status: "200 OK", json: {} },
+];
+
+export const proxies: readonly Scenario[] = [
+  {
+    title: "neither loses nor leaks a lock when a proxy responds to keepalives and releases itself",
+    needs: ["failover"],
+    async run(scene) {
+      const { client, proxy } = await scene.client({ ttlMs });
+      const kept = await client.lock(scene.name("kept"));
+
+      for (const response of ownResponses) {
+        const hold = await client.lock(scene.name("released"));
+        const rejected = proxy.respondItself(response);
+        await scene.until("a keepalive", () => rejected.some((request) => request.includes(":keepalive")));
+        const release = client.send("release", { hold: hold.id });
+        await pause(1_000);
+        proxy.respondItself(undefined);
+
+        await succeeded(release);
+        expect(await scene.operator.heldUnder(scene.prefix), response.status).toEqual([scene.name("kept")]);
+        expect(await client.holds(kept), response.status).toBe(true);
+        await proxy.response(/"leaseMs"/);
+      }
+    },
+  },
+  {
+    title: "keeps an endpoint's path prefix behind nginx, but not for a redirect's target",
+    needs: ["failover"],
+    skipReason: nginxSkipReason,
+    async run(scene) {
+      const leader = await scene.cluster.leader();
+      const follower = scene.cluster.nodes.find((node) => node !== leader) ?? leader;
+      const url = await startNginx(
+        scene,
+        `server {
+          listen 7400;
+          proxy_http_version 1.1;
+          proxy_set_header Upgrade $http_upgrade;
+          proxy_set_header Connection $http_connection;
+          location /to/leader/ { proxy_pass ${leader.url}/; }
+          location /to/follower/ { proxy_pass ${follower.url}/; }
+          location / { return 404; }
+        }`,
+      );
+
+      for (const prefix of ["to/leader", "to/follower/"]) {
+        const { client } = await scene.client({ nodeUrls: [`${url}/${prefix}`] });
+        const rival = await scene.operator.compete(scene.name("a"));
+        const wait = client.request(scene.name("a"));
+        await Promise.race([scene.untilQueued(scene.name("a")), succeeded(wait)]);
+        await rival.release();
+        await client.release(await succeeded(wait));
+      }
+
+      expect(await scene.operator.heldUnder(scene.prefix)).toEqual([]);
+    },
+  },
+  {
+    title: "ignores a stray path in a node's address",
+    needs: ["failover"],
+    async run(scene) {
+      const { client } = await scene.client({ ttlMs, spell: (url) => `${url}/anything` });
+      const hold = await client.lock(scene.name("a"));
+
+      await pause(ttlMs + 1_000);
+
+      expect(await client.holds(hold)).toBe(true);
+      await client.release(hold);
+      expect(await scene.operator.heldUnder(scene.prefix)).toEqual([]);
+    },
+  },
+];
