@@ -102,9 +102,9 @@ func (a *acquisition) withdraw(l *Lock) {
 	mayLinger := a.client.running > 0
 	a.client.mutex.Unlock()
 	if mayLinger { // The client is closing, but its session may be left to expire.
-		r := request{method: "DELETE", path: "/v1/claims/" + l.claim, session: l.session.id, timeout: timeout, canPassOn: true}
-		_, _ = a.client.nodes.request(context.Background(), r)
-		a.client.nodes.closeIdleConnections()
+		r := request{method: "DELETE", path: "/v1/claims/" + l.claim, session: l.session.id, timeout: timeout}
+		_, _ = l.session.request(context.Background(), r)
+		a.client.nodes.disconnect()
 	}
 }
 
@@ -121,7 +121,7 @@ func (a *acquisition) attempt(ctx context.Context, s *session) (*Lock, response,
 		body["owner"], body["onDisconnect"] = l.owner.id, "keep"
 	}
 	sent := a.client.clock.now()
-	last, err := a.client.nodes.request(ctx, request{method: "POST", path: "/v1/claims", session: s.id, body: body})
+	last, err := s.request(ctx, request{method: "POST", path: "/v1/claims", session: s.id, body: body})
 	isRejected := last.Code != "" && hasCode(err, last.Code) && last.Code != "internal" && !last.isRetried
 	if err == nil && last.State == "waiting" {
 		a.reportWait(ctx, last.claimView)

@@ -62,7 +62,7 @@ func (c *Client) Changes(ctx context.Context, prefix string, since int64, handle
 func (c *Client) watch(ctx context.Context, filter string, since int64, handle func(context.Context, response) error) error {
 	ctx, stop := joined(ctx, c.ctx)
 	defer stop()
-	if _, err := c.nodes.checkCluster(ctx, firstCheckTimeout); err != nil {
+	if _, err := c.nodes.checkCluster(ctx); err != nil {
 		return err
 	}
 	c.run(func() { c.nodes.discover(ctx) })

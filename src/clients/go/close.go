@@ -23,7 +23,7 @@ func (c *Client) Close() error {
 		c.unnamed.stop()
 	}
 	if !c.awaitWork(workOnStack()) {
-		c.nodes.closeIdleConnections()
+		c.nodes.disconnect()
 		return nil // The last function to return finishes closing.
 	}
 	return c.finishClosing()
@@ -69,13 +69,13 @@ func (c *Client) finishClosing() error {
 	c.work.Wait()
 	c.turn <- struct{}{}
 	defer func() { <-c.turn }()
-	defer c.nodes.closeIdleConnections()
+	defer c.nodes.disconnect()
 	s := c.session
 	if c.session = nil; s == nil || c.isNamed() {
 		return err
 	}
-	r := request{method: "DELETE", path: "/v1/sessions/" + s.id, timeout: closeTimeout, canPassOn: true}
-	if _, failure := c.nodes.request(context.Background(), r); !isSessionOver(failure) {
+	r := request{method: "DELETE", path: "/v1/sessions/" + s.id, timeout: closeTimeout}
+	if _, failure := s.request(context.Background(), r); !isSessionOver(failure) {
 		err = errors.Join(err, failure)
 	}
 	return err

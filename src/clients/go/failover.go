@@ -28,19 +28,21 @@ func (n *nodes) attempt(ctx context.Context, origin string, r request, timeout t
 	defer abandon(nil)
 	n.mutex.Lock()
 	slow := &slowAttempt{origin: origin, term: n.term, abandon: abandon}
+	r.passOn = r.passOn || n.detour != nil
 	n.mutex.Unlock()
 	delay := slowAfter
 	if r.isRenewal { // The leader batches keepalives for up to 250 ms, and idle holders must not all start to poll.
 		delay = min(time.Second, timeout/2)
 	}
 	timer := time.AfterFunc(delay, func() { n.addSlow(slow) })
-	result, err := n.send(ctx, origin, r, r.hedge > 0 || r.canPassOn && n.needsProxy(origin), timeout)
+	result, err := n.exchange(ctx, origin, r, timeout)
 	if !timer.Stop() {
 		n.removeSlow(slow)
 	}
 	if err != nil && context.Cause(ctx) == errAbandoned {
 		err = errAbandoned
 	}
+	result.wasPassedOn = r.passOn
 	return result, err
 }
 
@@ -76,7 +78,7 @@ func (n *nodes) watchFailover(ctx context.Context) {
 			sleep(ctx, slowAfter)
 			continue
 		}
-		view, err := n.send(ctx, origin, r, false, r.held+2*time.Second)
+		view, err := n.exchange(ctx, origin, r, r.held+2*time.Second)
 		switch {
 		case view.Code == "invalid" || view.Code == "overloaded": // The node is too old for the poll, or has too many.
 			sleep(ctx, time.Minute)
@@ -96,8 +98,8 @@ func (n *nodes) watchFailover(ctx context.Context) {
 func (n *nodes) nodeAt(origin string) string {
 	if i := slices.IndexFunc(n.members, func(m memberView) bool { return m.origin() == origin }); i >= 0 {
 		return n.members[i].ID
-	} else if id, ok := n.ids.Load(origin); ok {
-		return id.(string)
+	} else if id := n.routeTo(origin).nodeID; id != "" {
+		return id
 	}
 	return origin
 }
@@ -110,11 +112,10 @@ func (n *nodes) nextPoll(turn int) (string, request) {
 	for slow := range n.slow {
 		isSlow[n.nodeAt(slow.origin)], afterTerm = true, min(afterTerm, slow.term)
 	}
-	others := slices.DeleteFunc(slices.Clone(n.known), func(origin string) bool { return isSlow[n.nodeAt(origin)] })
+	others := slices.DeleteFunc(n.candidates(), func(origin string) bool { return isSlow[n.nodeAt(origin)] })
 	if len(others) == 0 {
 		return "", request{}
 	}
-	slices.SortStableFunc(others, func(a, b string) int { return n.unreachable[a].Compare(n.unreachable[b]) })
 	r := request{method: "GET", path: "/v1/cluster", isDirect: true}
 	if afterTerm > 0 && len(n.members) > 0 { // Otherwise the client must fetch them first.
 		r.held = pollDuration
@@ -142,7 +143,7 @@ func (n *nodes) handleView(polled string, view clusterView) bool {
 		}
 	}
 	next := polled // It redirects if the leader's address is not one that the client may use.
-	if slices.Contains(n.known, leader) {
+	if slices.Contains(n.candidates(), leader) {
 		next = leader
 	}
 	if view.Term > n.term {
@@ -151,7 +152,7 @@ func (n *nodes) handleView(polled string, view clusterView) bool {
 	for slow := range n.slow {
 		isDeposed := slow.term > 0 && view.Term > slow.term && n.nodeAt(slow.origin) != view.Leader
 		if isDeposed || isSilent[n.nodeAt(slow.origin)] {
-			if n.leader == "" || n.leader == slow.origin {
+			if n.markFailed(slow.origin, errAbandoned, true); n.leader == "" {
 				n.leader = next
 			}
 			slow.abandon(errAbandoned)

@@ -29,7 +29,8 @@ import (
 // Options configures a client. All fields are optional.
 type Options struct {
 	// Endpoints are node addresses. One is enough, because the client discovers the others. Default: the comma-separated list in
-	// HOLDFAST_ENDPOINTS, or else local ports 7400 to 7402. With a token or a CA, an address without a scheme uses HTTPS.
+	// HOLDFAST_ENDPOINTS, or else local ports 7400 to 7402. With a token or a CA, an address without a scheme uses HTTPS. An address may
+	// be that of a load balancer, and may have a path prefix.
 	Endpoints []string
 	// Token authenticates with a secured cluster. Default: HOLDFAST_TOKEN, or else the content of the file HOLDFAST_TOKEN_FILE.
 	Token string
@@ -154,13 +155,13 @@ func (c *Client) sessionOrOpening(ctx context.Context) (*session, *opening, erro
 		defer func() { <-c.turn }()
 	case <-ctx.Done():
 	}
-	switch {
+	switch mismatch := c.nodes.checkNotMixed(); {
 	case c.ctx.Err() != nil:
 		return nil, nil, ErrClosed
 	case ctx.Err() != nil:
 		return nil, nil, ctx.Err()
-	case c.nodes.mismatch.Load() != nil:
-		return nil, nil, c.nodes.mismatch.Load()
+	case mismatch != nil:
+		return nil, nil, mismatch
 	case c.session != nil && c.session.isLive():
 		return c.session, nil, nil
 	case c.opening != nil:

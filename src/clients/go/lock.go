@@ -77,7 +77,7 @@ func (l *Lock) accept(ctx context.Context, requested []Resource, claim claimView
 		}
 		granted := claim.Resources[i]
 		if granted.NoteOmitted {
-			found, err := s.client.nodes.request(ctx, request{method: "GET", path: lockPath(granted.Lock)})
+			found, err := s.request(ctx, request{method: "GET", path: lockPath(granted.Lock)})
 			if err != nil {
 				return err
 			}
@@ -262,9 +262,9 @@ func (l *Lock) startUnlock() {
 // confirmed the end, or when the session has ended.
 func (l *Lock) release(report func(error)) {
 	s := l.session
-	r := request{method: "DELETE", path: "/v1/claims/" + l.claim, session: s.id, timeout: 24 * time.Hour, canPassOn: true}
+	r := request{method: "DELETE", path: "/v1/claims/" + l.claim, session: s.id, timeout: 24 * time.Hour}
 	for s.ctx.Err() == nil {
-		released, err := s.client.nodes.request(s.ctx, r)
+		released, err := s.request(s.ctx, r)
 		if err == nil || slices.Contains([]int{404, 409, 410}, released.status) && released.Code != "" {
 			if err != nil || errors.Is(context.Cause(l.ctx), ErrLost) {
 				s.renewSoon()
@@ -280,7 +280,7 @@ func (l *Lock) release(report func(error)) {
 	}
 	report(fmt.Errorf("%w: %w", ErrUnavailable, context.Cause(s.ctx)))
 	if !isSessionOver(context.Cause(s.ctx)) { // Cluster time stops during an outage, so the session may outlive its lease.
-		_, _ = s.client.nodes.request(s.client.ctx, r)
+		_, _ = s.request(s.client.ctx, r)
 	}
 }
 

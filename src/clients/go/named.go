@@ -65,7 +65,7 @@ func (c *Client) ReleaseAll(ctx context.Context) error {
 	if err != nil {
 		body["createdAt"] = found.Ended.session.CreatedAt
 	}
-	if _, err = c.nodes.request(ctx, request{method: "DELETE", path: path, body: body, canPassOn: true}); isSessionOver(err) {
+	if _, err = c.nodes.request(ctx, request{method: "DELETE", path: path, body: body}); isSessionOver(err) {
 		err = nil
 	}
 	return errors.Join(loss, err)

@@ -10,21 +10,16 @@ import (
 	"time"
 )
 
-// unreachableFor is how long a node that did not respond is avoided, unless it responds again.
-const unreachableFor = 30 * time.Second
-
 // nodes tracks the cluster's members and chooses the node for each attempt.
 type nodes struct {
-	mismatch atomic.Pointer[Error] // Set once the endpoints are known to belong to two clusters.
-
 	lastFailure atomic.Pointer[error] // Of any attempt, for a call that gives up while the session is opening.
 
 	transport
-	configurationIndex atomic.Int64 // Of the last discovery.
-	rediscover         chan struct{}
-	timeout            time.Duration
-	hasTimeout         bool          // The caller set Options.Timeout, perhaps because the nodes start together with the application.
-	slots              chan struct{} // One element per short request in flight.
+	configurationIndex  atomic.Int64 // Of the last discovery.
+	rediscover          chan struct{}
+	timeout             time.Duration
+	hasTimeout          bool          // The caller set Options.Timeout, perhaps because the nodes start together with the application.
+	slots, releaseSlots chan struct{} // One element per short request in flight. Releases must not queue behind acquires.
 
 	mutex        sync.Mutex
 	given        []string
@@ -33,19 +28,29 @@ type nodes struct {
 	members      []memberView
 	leader       string // The node to try first, as of term. Empty after it has failed.
 	term         int64
-	unreachable  map[string]time.Time
+	routes       map[string]*route
+	detour       *detour
 	hasResponded bool
 	servedAt     time.Time // When a short request last completed.
-	isChecked    bool      // All given endpoints are known to belong to one cluster.
 	slow         map[*slowAttempt]struct{}
 	stopWatch    context.CancelFunc // Set while slow is not empty.
+
+	cluster  *identity
+	firstIDs map[string]string // The cluster ID that each given endpoint reported first.
+	mismatch error             // Set while the endpoints are known to belong to two clusters.
+	surveys  int               // In flight.
+
+	background     context.Context // Of probes and surveys.
+	stopBackground context.CancelFunc
 }
 
 func newNodes(options Options) (*nodes, error) {
 	n := &nodes{
-		timeout: options.Timeout, hasTimeout: options.Timeout != 0, slots: make(chan struct{}, callsMax), rediscover: make(chan struct{}, 1),
-		unreachable: map[string]time.Time{}, slow: map[*slowAttempt]struct{}{},
+		timeout: options.Timeout, hasTimeout: options.Timeout != 0, rediscover: make(chan struct{}, 1),
+		slots: make(chan struct{}, callsMax), releaseSlots: make(chan struct{}, callsMax),
+		routes: map[string]*route{}, slow: map[*slowAttempt]struct{}{}, cluster: newIdentity(""), firstIDs: map[string]string{},
 	}
+	n.background, n.stopBackground = context.WithCancel(context.Background())
 	if !n.hasTimeout {
 		n.timeout = 10 * time.Second
 	}
@@ -59,7 +64,7 @@ func newNodes(options Options) (*nodes, error) {
 	isSecured := n.token != "" || n.tokenFunc != nil || n.roots != nil || options.TLS != nil
 	for _, each := range endpoints {
 		if each = strings.TrimSpace(each); each != "" {
-			address, err := addressOf(each)
+			address, err := endpointOf(each)
 			if err != nil {
 				return nil, err
 			}
@@ -80,6 +85,15 @@ func newNodes(options Options) (*nodes, error) {
 	return n, nil
 }
 
+// disconnect ends the probes and closes the idle connections. Later requests still work.
+func (n *nodes) disconnect() {
+	n.mutex.Lock()
+	n.stopBackground()
+	n.background, n.stopBackground = context.WithCancel(context.Background())
+	n.mutex.Unlock()
+	n.closeIdleConnections()
+}
+
 // fallBackToHTTP is called if an endpoint does not speak TLS, and returns true if those without a scheme now use HTTP. They get no token: a
 // cluster without TLS ignores it, and an impostor must not receive it.
 func (n *nodes) fallBackToHTTP() bool {
@@ -98,7 +112,8 @@ func (n *nodes) hedgeTarget(hedge int) string {
 	}
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	return n.known[(slices.Index(n.known, n.leader)+hedge)%len(n.known)]
+	candidates := n.candidates()
+	return candidates[(slices.Index(candidates, n.leader)+hedge)%len(candidates)]
 }
 
 // followConfiguration triggers discovery unless the known members are those of this configuration.
@@ -108,111 +123,43 @@ func (n *nodes) followConfiguration(index int64) {
 	}
 }
 
-// pick returns the leader if it is known, and otherwise the next node that the request has not tried. A request that a follower can proxy
-// avoids an unreachable leader.
-func (n *nodes) pick(tried map[string]bool, canPassOn bool) string {
+// pick returns the leader if it is known, and otherwise the next candidate that the request has not tried.
+func (n *nodes) pick(tried map[string]bool) string {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	if n.leader != "" && !(canPassOn && time.Since(n.unreachable[n.leader]) < unreachableFor) {
+	if n.leader != "" {
 		return n.leader
 	}
-	untried := slices.DeleteFunc(slices.Clone(n.known), func(origin string) bool { return tried[origin] })
-	if len(untried) == 0 {
+	candidates := n.candidates()
+	i := slices.IndexFunc(candidates, func(address string) bool { return !tried[address] })
+	if i < 0 {
 		clear(tried)
-		untried = n.known
+		i = 0
 	}
-	// Reachable nodes have the zero time, so they come first.
-	origin := slices.MinFunc(untried, func(a, b string) int { return n.unreachable[a].Compare(n.unreachable[b]) })
-	tried[origin] = true
-	return origin
+	tried[candidates[i]] = true
+	return candidates[i]
 }
 
-// needsProxy reports whether the node should forward a request to the leader, because the client may be unable to reach it.
-func (n *nodes) needsProxy(origin string) bool {
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	for other, failedAt := range n.unreachable {
-		if other != origin && time.Since(failedAt) < unreachableFor {
-			return true
-		}
-	}
-	return false
-}
-
-// recordResponse notes that origin is reachable, and that leader, if not empty, is the node to use as of the term.
+// recordResponse notes a redirect or a final response, and that leader, if not empty, is the node to use as of the term.
 func (n *nodes) recordResponse(origin, leader string, term int64) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	delete(n.unreachable, origin)
 	if n.hasResponded = true; isTLS(origin) {
 		n.plain = nil
 	}
 	if leader != "" {
 		n.leader, n.term = leader, term
 	}
+	n.probeUnusable(probeInterval)
 }
 
-func (n *nodes) recordFailure(origin string, isUnreachable bool) {
+func (n *nodes) recordFailure(origin string) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	if n.leader == origin {
 		n.leader = ""
 	}
-	if delete(n.unreachable, origin); isUnreachable {
-		n.unreachable[origin] = time.Now()
-	}
-}
-
-// checkCluster rejects endpoints of two clusters, with which two processes could hold the same lock. It returns false if it needed
-// responses and got none within the timeout.
-func (n *nodes) checkCluster(ctx context.Context, timeout time.Duration) (hasResponded bool, err error) {
-	n.mutex.Lock()
-	given := n.given
-	isNeeded := !n.isChecked && len(given) > 1
-	n.mutex.Unlock()
-	if !isNeeded {
-		return true, nil
-	}
-	if n.tokenFunc != nil {
-		if _, err := n.suppliedToken(ctx, ""); err != nil {
-			return false, err
-		}
-	}
-	views := make([]response, len(given))
-	var all sync.WaitGroup
-	for i, origin := range given {
-		all.Add(1)
-		go func(i int, origin string) {
-			defer all.Done()
-			views[i], _ = n.send(ctx, origin, request{method: "GET", path: "/v1/cluster", isDirect: true}, false, timeout)
-		}(i, origin)
-	}
-	all.Wait()
-	first, count := -1, 0
-	for i, view := range views {
-		if view.ClusterID == "" {
-			continue
-		}
-		if count++; first < 0 {
-			first = i
-		} else if view.ClusterID != views[first].ClusterID {
-			both := given[first] + " in " + views[first].ClusterID + " and " + given[i] + " in " + view.ClusterID
-			mismatch := &Error{Code: "two-clusters", Detail: "the endpoints belong to two clusters, " + both + ": list the nodes of only one"}
-			n.mismatch.Store(mismatch)
-			return true, mismatch
-		}
-	}
-	if count == 0 {
-		return false, nil
-	}
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	n.isChecked = count == len(given)
-	n.adoptMembers(views[first].Members)
-	if n.leader == "" { // Do not start with an endpoint that has just failed to respond.
-		n.leader, n.term = given[first], views[first].Term
-	}
-	return true, nil
+	n.probeUnusable(retryPause)
 }
 
 // discover refreshes the members' addresses until ctx ends. After a failure, the known ones stay in use.
@@ -242,6 +189,7 @@ func (n *nodes) adoptMembers(members []memberView) {
 		}
 	}
 	n.known, n.members = known, members
+	n.probeUnusable(probeInterval)
 }
 
 func isTLS(origin string) bool { return strings.HasPrefix(origin, "https:") }

@@ -67,7 +67,7 @@ func (l *Lock) write(name, text string, body map[string]any) error {
 // post sends a request on the held claim, and marks the lock as lost if the response shows that it is.
 func (l *Lock) post(ctx context.Context, verb string, body map[string]any) (response, error) {
 	r := request{method: "POST", path: "/v1/claims/" + l.claim + verb, session: l.session.id, body: body}
-	result, err := l.session.client.nodes.request(ctx, r)
+	result, err := l.session.request(ctx, r)
 	if slices.Contains([]string{"claim-lost", "claim-ended", "session-expired"}, result.Code) {
 		l.lose(err)
 		err = l.Err()

@@ -153,6 +153,6 @@ func (j job) record(l *Lock) error {
 
 // currentNote reads the note from the cluster. The one in the grant may be stale if other processes share the hold.
 func (l *Lock) currentNote(ctx context.Context) (string, error) {
-	found, err := l.session.client.nodes.request(ctx, request{method: "GET", path: lockPath(l.firstLock())})
+	found, err := l.session.request(ctx, request{method: "GET", path: lockPath(l.firstLock())})
 	return found.Note, err
 }

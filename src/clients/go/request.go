@@ -22,8 +22,10 @@ type request struct {
 	timeout      time.Duration // Default: the client's.
 	isDirect     bool          // Any node serves it, so its response does not identify the leader.
 	isRenewal    bool
-	canPassOn    bool // A follower can proxy it to the leader.
-	hedge        int  // Set for a duplicate of a request that is still in flight: the nth starts at the nth next node.
+	isProbe      bool      // Its connection is not kept.
+	passOn       bool      // A follower must proxy it to the leader.
+	hedge        int       // Set for a duplicate of a request that is still in flight: the nth starts at the nth next node.
+	cluster      *identity // Set for a request of a session, which no other cluster may serve.
 }
 
 // isCall reports whether the request counts toward callsMax.
@@ -37,26 +39,8 @@ type retries struct {
 	failure     error           // The most informative failure so far.
 	tried       map[string]bool // In this round.
 	isPermanent map[string]bool // Endpoints that will always fail in the same way.
+	hasNewToken bool            // The token was replaced since the last failure.
 	hasListener bool            // Some endpoint has done more than refuse the connection.
-}
-
-// request retries the request, unchanged, until a response is final. It follows redirects, and tries another node after a failure. A rejection
-// is returned as an *Error, together with its response.
-func (n *nodes) request(ctx context.Context, r request) (response, error) {
-	if n.tokenFunc == nil {
-		return n.retry(ctx, r)
-	}
-	sent, err := n.suppliedToken(ctx, "")
-	if err != nil {
-		return response{}, err
-	}
-	result, err := n.retry(ctx, r)
-	if result.status == http.StatusUnauthorized {
-		if token, _ := n.suppliedToken(ctx, sent); token != sent {
-			return n.retry(ctx, r)
-		}
-	}
-	return result, err
 }
 
 // hedged keeps the request in flight for its whole timeout, because a slow response is not a lost one. Whenever a third of the remaining
@@ -71,11 +55,11 @@ func (n *nodes) hedged(ctx context.Context, r request) (response, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	first := make(chan outcome, 1)
-	for ; ; r.hedge++ {
+	for ; ; r.hedge, r.passOn = r.hedge+1, true {
 		all.Add(1)
 		go func(r request) {
 			defer all.Done()
-			if result, err := n.request(ctx, r); r.hedge == 0 || result.status != 0 {
+			if result, err := n.request(ctx, r); r.hedge == 0 || result.verdict == final {
 				select {
 				case first <- outcome{result, err}:
 				default:
@@ -96,56 +80,100 @@ func (n *nodes) hedged(ctx context.Context, r request) (response, error) {
 	}
 }
 
-func (n *nodes) retry(ctx context.Context, r request) (response, error) {
+// request retries the request, unchanged, until a response is final. It follows redirects, and tries another node after a failure. A rejection
+// is returned as an *Error, together with its response.
+func (n *nodes) request(ctx context.Context, r request) (response, error) {
+	if n.tokenFunc != nil {
+		if _, err := n.suppliedToken(ctx, ""); err != nil {
+			return response{}, err
+		}
+	}
 	if r.timeout == 0 {
 		r.timeout = n.timeout
 	}
 	now := time.Now()
 	state := retries{begun: now, end: now.Add(r.timeout + r.held), tried: map[string]bool{}, isPermanent: map[string]bool{}}
-	for redirect := n.hedgeTarget(r.hedge); ; {
+	for next := n.hedgeTarget(r.hedge); ; {
+		if r.cluster != nil && r.cluster.ctx.Err() != nil {
+			return response{verdict: final, status: http.StatusGone, Code: "session-expired", Detail: replacedDetail}, replacedError()
+		}
 		if !n.takeSlot(ctx, r, &state) {
 			return response{}, state.giveUp(ctx)
 		}
-		origin := redirect
-		if origin == "" {
-			origin = n.pick(state.tried, r.canPassOn)
+		origin := next
+		if next = ""; origin == "" {
+			origin = n.pick(state.tried)
 		}
 		timeout := time.Until(state.end)
 		if !r.isRenewal {
 			timeout = min(timeout, attemptTimeout+r.held)
 		}
 		result, err := n.attempt(ctx, origin, r, max(100*time.Millisecond, timeout))
-		isTransient := slices.Contains([]int{307, 408, 502, 503, 504}, result.status) || result.Code == "tls-required"
-		isFinal := err == nil && (result.status < 300 || result.Code != "" && !isTransient)
-		n.returnSlot(r, isFinal)
-		redirect = ""
+		n.returnSlot(r, result.verdict == final)
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return response{}, state.giveUp(ctx)
 		case lacksTLS(err) && time.Now().Before(state.end) && n.fallBackToHTTP():
 			continue
+		case result.needsToken && n.replaceToken(ctx, result.token, &state):
+			next = origin
+			continue
 		case result.Reason == "version" && time.Since(state.begun) < min(r.timeout, 5*time.Second):
 			// A new cluster rejects newer fields until all members have reported their version.
 			sleep(ctx, retryPause)
 			continue
-		case isFinal:
+		case result.verdict == final:
 			return n.finish(origin, r, result, state.failure != nil)
-		case result.status == http.StatusTemporaryRedirect && state.redirects < redirectsMax:
-			if redirect, err = addressOf(result.location); err != nil || isTLS(origin) && !isTLS(redirect) {
-				return response{}, fmt.Errorf("%s redirects to %q, which is no node with TLS", origin, redirect)
-			}
+		case result.verdict == redirected && state.redirects < redirectsMax:
 			state.redirects++
-			n.recordResponse(origin, redirect, result.term)
-			continue
+			if next, err = n.follow(ctx, origin, result); err == nil {
+				continue
+			} else if !result.wasPassedOn {
+				next, r.passOn = origin, true
+				continue
+			} else if errors.Is(err, errInsecure) && result.cluster == "" { // Nodes before 0.5.0 do not proxy every route.
+				return response{}, err
+			}
 		}
-		n.recordFailure(origin, err != nil)
-		pause := state.recordFailure(origin, result, err, isTransient)
+		n.recordFailure(origin)
+		pause := state.recordFailure(origin, result, err)
 		failure := state.failure
 		n.lastFailure.Store(&failure)
 		if time.Until(state.end) <= pause || n.isFutile(&state) || !sleep(ctx, pause) {
 			return response{}, state.giveUp(ctx)
 		}
 	}
+}
+
+var errInsecure = errors.New("no node with TLS")
+
+// follow returns the target of a redirect. If that is unusable, it returns an error, and followers proxy all requests from now on.
+func (n *nodes) follow(ctx context.Context, origin string, redirect response) (string, error) {
+	target, err := addressOf(redirect.location)
+	if err != nil || isTLS(origin) && !isTLS(target) {
+		target, err = "", fmt.Errorf("%s redirects to %q, which is %w", origin, target, errInsecure)
+	} else if err = n.reach(ctx, target); err == nil {
+		n.recordResponse(origin, target, redirect.term)
+		return target, nil
+	}
+	if ctx.Err() == nil {
+		n.recordResponse(origin, origin, redirect.term)
+		n.mutex.Lock()
+		n.detour = &detour{target: target, term: redirect.term}
+		n.mutex.Unlock()
+	}
+	return "", err
+}
+
+// replaceToken returns true if there is a new token to retry with. The time that this takes does not count toward the timeout.
+func (n *nodes) replaceToken(ctx context.Context, rejected string, state *retries) bool {
+	if n.tokenFunc == nil || state.hasNewToken {
+		return false
+	}
+	begun := time.Now()
+	token, _ := n.suppliedToken(ctx, rejected)
+	state.hasNewToken, state.end = token != rejected, state.end.Add(time.Since(begun))
+	return state.hasNewToken
 }
 
 func (n *nodes) finish(origin string, r request, result response, isRetried bool) (response, error) {
@@ -173,7 +201,7 @@ func (n *nodes) takeSlot(ctx context.Context, r request, state *retries) bool {
 		hasSlot := false
 		timer := time.NewTimer(max(time.Until(state.end), 100*time.Millisecond))
 		select {
-		case n.slots <- struct{}{}:
+		case n.slotsFor(r) <- struct{}{}:
 			hasSlot = true
 		case <-timer.C:
 		case <-ctx.Done():
@@ -200,23 +228,30 @@ func (n *nodes) returnSlot(r request, isServed bool) {
 		n.servedAt = time.Now()
 		n.mutex.Unlock()
 	}
-	<-n.slots
+	<-n.slotsFor(r)
+}
+
+func (n *nodes) slotsFor(r request) chan struct{} {
+	if r.method == "DELETE" {
+		return n.releaseSlots
+	}
+	return n.slots
 }
 
 // recordFailure returns the pause before the next attempt.
-func (s *retries) recordFailure(origin string, result response, err error, isTransient bool) time.Duration {
+func (s *retries) recordFailure(origin string, result response, err error) time.Duration {
 	var lookup *net.DNSError
-	s.hasListener = s.hasListener || !errors.Is(err, syscall.ECONNREFUSED) && !errors.As(err, &lookup)
-	s.redirects = 0
+	s.hasListener = s.hasListener || result.verdict != noResponse || !errors.Is(err, syscall.ECONNREFUSED) && !errors.As(err, &lookup)
+	s.redirects, s.hasNewToken = 0, false
 	switch {
-	case err != nil:
+	case result.verdict == noResponse:
 		why, isPermanent := explain(origin, err)
 		if s.failure == nil || !errors.Is(err, context.DeadlineExceeded) { // A timeout explains less than an earlier failure.
 			s.failure = why
 		}
 		s.isPermanent[origin] = isPermanent
-	case result.Code == "":
-		s.failure, s.isPermanent[origin] = fmt.Errorf("%s responded with %d, but is not a Holdfast node", origin, result.status), !isTransient
+	case err != nil:
+		s.failure, s.isPermanent[origin] = err, result.verdict == notNode && !isTransientStatus(result.status)
 	default:
 		s.failure, s.isPermanent[origin] = fmt.Errorf("%s: %s", origin, result.Detail), result.Code == "tls-required"
 	}

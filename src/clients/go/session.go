@@ -14,13 +14,11 @@ var (
 	errMaxHold = errors.New("its maximum hold time elapsed")
 )
 
-// firstCheckTimeout is short, so that a dead endpoint does not delay the first lock for long.
-const firstCheckTimeout = 300 * time.Millisecond
-
 // session is one session in the cluster. One goroutine renews it, and another enforces its deadlines (Guarantees §1, rule 9).
 type session struct {
 	client  *Client
 	id, ref string
+	cluster *identity
 	ctx     context.Context // Ends with the session.
 	cancel  context.CancelCauseFunc
 	wake    chan struct{} // Signals a new deadline.
@@ -40,7 +38,7 @@ type session struct {
 
 // open opens a session, or joins that of a named holder.
 func (c *Client) open(ctx context.Context) (*session, error) {
-	hasResponded, err := c.nodes.checkCluster(ctx, firstCheckTimeout)
+	hasResponded, err := c.nodes.checkCluster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -57,13 +55,14 @@ func (c *Client) open(ctx context.Context) (*session, error) {
 	}
 	for isRepeated := false; ; isRepeated = true {
 		body["sessionId"] = id
-		sent := c.clock.now()
-		opened, err := c.nodes.request(ctx, request{method: "POST", path: "/v1/sessions", body: body})
+		sent, cluster := c.clock.now(), c.nodes.currentCluster()
+		opened, err := c.nodes.request(ctx, request{method: "POST", path: "/v1/sessions", body: body, cluster: cluster})
 		if err == nil && !hasResponded { // The nodes have started since the first check.
 			hasResponded = true
-			_, err = c.nodes.checkCluster(ctx, firstCheckTimeout)
+			_, err = c.nodes.checkCluster(ctx)
 		}
 		switch {
+		case cluster.ctx.Err() != nil: // Open it in the new cluster.
 		case opened.Ended.session.LostHolds && c.isNamed():
 			return nil, lostError("everything held by "+c.options.As, err)
 		case opened.Code == "session-expired" && !c.isNamed(): // An attempt whose response was lost opened it, and it has ended since.
@@ -71,14 +70,14 @@ func (c *Client) open(ctx context.Context) (*session, error) {
 		case err != nil:
 			return nil, err
 		case isRepeated || c.clock.now()-sent < milliseconds(opened.LeaseMs)/2: // Otherwise little is left, and resending renews it.
-			return c.startSession(id, sent, opened), nil
+			return c.startSession(id, cluster, sent, opened), nil
 		}
 	}
 }
 
-func (c *Client) startSession(id string, sent time.Duration, opened response) *session {
+func (c *Client) startSession(id string, cluster *identity, sent time.Duration, opened response) *session {
 	s := &session{
-		client: c, id: id, ref: opened.SessionRef,
+		client: c, id: id, ref: opened.SessionRef, cluster: cluster,
 		wake: make(chan struct{}, 1), renew: make(chan struct{}, 1),
 		until: sent + milliseconds(opened.LeaseMs), failure: errPaused,
 		locks: map[*Lock]struct{}{}, pending: map[string]*Lock{}, reported: map[string]error{},
@@ -88,8 +87,13 @@ func (c *Client) startSession(id string, sent time.Duration, opened response) *s
 	c.run(s.enforceDeadlines)
 	c.run(func() { s.keepAlive(sent + milliseconds(opened.RenewAfterMs)) })
 	c.run(func() { c.nodes.discover(s.ctx) })
-	c.run(func() { _, _ = c.nodes.checkCluster(s.ctx, attemptTimeout) }) // For endpoints that were slow. A mismatch fails later acquires.
 	return s
+}
+
+// request sends a request that only the session's own cluster may serve.
+func (s *session) request(ctx context.Context, r request) (response, error) {
+	r.cluster = s.cluster
+	return s.client.nodes.request(ctx, r)
 }
 
 // register creates a claim before its request is sent, because a poll or renewal may report on it before the response arrives.
@@ -141,9 +145,11 @@ func (s *session) isLive() bool {
 	return s.isLiveLocked(s.client.clock.now())
 }
 
-// isLiveLocked ends the session if its lease has run out.
+// isLiveLocked ends the session if its lease has run out, or its cluster was replaced.
 func (s *session) isLiveLocked(now time.Duration) bool {
-	if s.ctx.Err() == nil && now >= s.until {
+	if s.ctx.Err() == nil && s.cluster.ctx.Err() != nil {
+		s.endLocked(replacedError())
+	} else if s.ctx.Err() == nil && now >= s.until {
 		s.endLocked(fmt.Errorf("the session was not renewed in time: %w", s.failure))
 	}
 	return s.ctx.Err() == nil
@@ -151,6 +157,7 @@ func (s *session) isLiveLocked(now time.Duration) bool {
 
 // enforceDeadlines reports every loss in time. It sends no requests, so a slow response cannot delay it.
 func (s *session) enforceDeadlines() {
+	defer context.AfterFunc(s.cluster.ctx, func() { signal(s.wake) })()
 	for left := s.checkDeadlines(); left > 0; left = s.checkDeadlines() {
 		sleepUnless(s.ctx, left, s.wake)
 	}
@@ -212,7 +219,7 @@ func (s *session) sendRenewal(ctx context.Context, seen int64) (response, error)
 	sent := s.client.clock.now()
 	timeout := max(s.until-sent, retryPause)
 	s.mutex.Unlock()
-	r := request{method: "POST", path: "/v1/sessions/" + s.id + ":keepalive", timeout: timeout, isRenewal: true, canPassOn: true}
+	r := request{method: "POST", path: "/v1/sessions/" + s.id + ":keepalive", timeout: timeout, isRenewal: true, cluster: s.cluster}
 	r.body = map[string]any{"seen": seen}
 	renewal, err := s.client.nodes.hedged(ctx, r)
 	if index := renewal.ConfigurationIndex; index != nil {

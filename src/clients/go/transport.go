@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// callsMax limits the short requests in flight, and so their connections.
+	// callsMax limits the releases and the other short requests in flight, and so their connections.
 	callsMax = 16
 	// attemptTimeout allows for a name lookup, which takes 5 s if a DNS server is down.
 	attemptTimeout = 6 * time.Second
@@ -35,7 +35,6 @@ type transport struct {
 	tokenFile, caFile      string
 	tls                    *tls.Config
 	dialer                 dialer
-	ids                    sync.Map    // The ID of the node at each origin that has responded.
 	isAnonymous            atomic.Bool // Set if no token may be sent.
 	tokenFunc              func(context.Context) (string, error)
 	supplying              chan struct{} // A cancelable mutex for calls of tokenFunc.
@@ -71,7 +70,7 @@ func (t *transport) configure(options Options) error {
 			IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: callsMax, MaxConnsPerHost: limit,
 		}
 	}
-	t.calls, t.polls, t.renewals = pool(callsMax), pool(0), pool(0)
+	t.calls, t.polls, t.renewals = pool(2*callsMax), pool(0), pool(0)
 	return errors.Join(t.readToken(), t.readCA())
 }
 
@@ -110,7 +109,7 @@ func lacksTLS(err error) bool {
 }
 
 // send returns an error if there was no response. It does not follow redirects.
-func (t *transport) send(ctx context.Context, origin string, r request, passOn bool, timeout time.Duration) (result response, err error) {
+func (t *transport) send(ctx context.Context, base string, r request, clusterID string, timeout time.Duration) (result response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var body []byte
@@ -119,18 +118,22 @@ func (t *transport) send(ctx context.Context, origin string, r request, passOn b
 			return result, err
 		}
 	}
-	message, err := http.NewRequestWithContext(ctx, r.method, origin+r.path, bytes.NewReader(body))
+	message, err := http.NewRequestWithContext(ctx, r.method, base+r.path, bytes.NewReader(body))
 	if err != nil {
 		return result, errors.Unwrap(err) // Without the URL, because a session ID is a secret.
 	}
 	_ = t.readToken()
 	t.credentials.Lock()
-	headers := map[string]string{"Content-Type": "application/json", "Holdfast-Session": r.session, "Holdfast-Token": t.token}
+	result.token = t.token
 	t.credentials.Unlock()
+	message.Close = r.isProbe
+	headers := map[string]string{
+		"Content-Type": "application/json", "Holdfast-Session": r.session, "Holdfast-Token": result.token, "Holdfast-Cluster": clusterID,
+	}
 	if t.isAnonymous.Load() {
 		delete(headers, "Holdfast-Token")
 	}
-	if passOn {
+	if r.passOn {
 		headers["Holdfast-Pass-On"] = "yes"
 	}
 	for name, value := range headers {
@@ -153,14 +156,12 @@ func (t *transport) send(ctx context.Context, origin string, r request, passOn b
 	if err != nil {
 		return result, err
 	}
-	if err = json.Unmarshal(text, &result); err != nil && received.StatusCode < 300 {
-		return response{}, fmt.Errorf("the response is not from a node: %w", err)
+	result.node, result.cluster = received.Header.Get("Holdfast-Node"), received.Header.Get("Holdfast-Cluster")
+	if err = json.Unmarshal(text, &result); err != nil && received.StatusCode < 300 && result.node != "" {
+		return response{}, fmt.Errorf("the response is not JSON: %w", err)
 	}
 	result.status, result.location = received.StatusCode, received.Header.Get("Location")
 	result.term, _ = strconv.ParseInt(received.Header.Get("Holdfast-Term"), 10, 64)
-	if id := received.Header.Get("Holdfast-Node"); id != "" && r.isDirect { // A follower may proxy any other request.
-		t.ids.Store(origin, id)
-	}
 	return result, nil
 }
 
@@ -196,3 +197,18 @@ func addressOf(text string) (string, error) {
 	}
 	return "", fmt.Errorf("%s is not a valid node address; expected one like http://10.0.3.7:7400", text)
 }
+
+// endpointOf is like addressOf, but keeps a path prefix. A trailing "/v1" is not part of it.
+func endpointOf(text string) (string, error) {
+	origin, err := addressOf(text)
+	if err != nil {
+		return "", err
+	}
+	if !strings.Contains(text, "://") {
+		text = "http://" + text
+	}
+	parsed, _ := url.Parse(text)
+	return origin + strings.TrimSuffix(strings.TrimRight(parsed.EscapedPath(), "/"), "/v1"), nil
+}
+
+func hasPrefix(address string) bool { return strings.Count(address, "/") > 2 }

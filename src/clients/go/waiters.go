@@ -55,7 +55,7 @@ func (l *Lock) awaitDecision(ctx context.Context, revision int64) (response, err
 // fetch reads the claim, long-polling for up to hold while it is waiting.
 func (l *Lock) fetch(ctx context.Context, hold time.Duration) (response, error) {
 	path := fmt.Sprintf("/v1/claims/%s?pollMs=%d", l.claim, hold.Milliseconds())
-	found, err := l.session.client.nodes.request(ctx, request{method: "GET", path: path, session: l.session.id, held: hold})
+	found, err := l.session.request(ctx, request{method: "GET", path: path, session: l.session.id, held: hold})
 	if found.Code == "not-found" {
 		return response{claimView: claimView{State: "ended", Reason: "forgotten"}}, nil
 	}
@@ -78,7 +78,7 @@ func (s *session) addWaiter(l *Lock, revision int64) bool {
 func (s *session) poll(since int64) {
 	for {
 		path := fmt.Sprintf("/v1/sessions/%s/claims?since=%d&pollMs=%d", s.id, since, pollDuration.Milliseconds())
-		polled, err := s.client.nodes.request(s.ctx, request{method: "GET", path: path, held: pollDuration})
+		polled, err := s.request(s.ctx, request{method: "GET", path: path, held: pollDuration})
 		switch {
 		case err == nil:
 			since = polled.Revision

@@ -8,16 +8,23 @@ import (
 
 // response has the fields of all response bodies that the client reads. encoding/json matches them case-insensitively.
 type response struct {
-	status    int
-	location  string
-	term      int64 // From the Holdfast-Term header, or 0.
-	isRetried bool  // An earlier attempt of the request may have taken effect.
+	status        int
+	location      string
+	term          int64  // From the Holdfast-Term header, or 0.
+	node, cluster string // From the Holdfast-Node and Holdfast-Cluster headers.
+
+	verdict     verdict
+	needsToken  bool
+	token       string // The one that the request had.
+	wasPassedOn bool   // The request asked a follower to proxy it.
+	isRetried   bool   // An earlier attempt of the request may have taken effect.
 
 	claimView
 	clusterView
 
 	// Errors.
 	Code, Detail string
+	Missing      string
 	RetryAfterMs int64
 	Claim        claimView
 
@@ -37,6 +44,14 @@ type response struct {
 	Holders []holderView
 	Note    string
 	Done    bool
+}
+
+// reportedCluster returns the node's cluster ID, or "". Nodes before 0.5.0 report it only in the body of /v1/cluster.
+func (r response) reportedCluster() string {
+	if r.cluster != "" {
+		return r.cluster
+	}
+	return r.ClusterID
 }
 
 type claimView struct {

@@ -286,7 +286,7 @@ func TestAloneChangesEndWithClose(t *testing.T) {
 func TestAloneHealth(t *testing.T) {
 	t.Parallel()
 	check(t, newClient(t, Options{}).Health(background))
-	leaderless := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"clusterId":"c"}`) }))
+	leaderless := httptest.NewServer(asNode(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"clusterId":"c"}`) }))
 	defer leaderless.Close()
 	for endpoint, want := range map[string]string{leaderless.URL: "no leader", "127.0.0.1:1": "refused"} {
 		err := newClient(t, Options{Endpoints: []string{endpoint}}).Health(background)

@@ -132,7 +132,7 @@ func TestAloneWaits(t *testing.T) {
 func TestAloneSaysForWhomItWaited(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(background)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(asNode(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == "GET" && strings.HasSuffix(r.URL.Path, "/claims") {
 			cancel()
 			<-r.Context().Done()
@@ -266,12 +266,20 @@ func TestAloneCancelledLeaksNothing(t *testing.T) {
 	t.Logf("%d of 100 calls got the lock", got)
 }
 
+// asNode marks a mock's responses as those of a node.
+func asNode(handle http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Holdfast-Node", "n1")
+		handle(w, r)
+	}
+}
+
 // between starts a server between clients and the leader. handle gets each request, and may pass it on.
 func between(t *testing.T, handle func(w http.ResponseWriter, r *http.Request, leader http.Handler)) *httptest.Server {
 	t.Helper()
 	client := newClient(t, Options{})
 	mustLock(t, client, t.Name()) // Now the client knows who leads.
-	target, _ := url.Parse(client.nodes.pick(map[string]bool{}, false))
+	target, _ := url.Parse(client.nodes.pick(map[string]bool{}))
 	leader := httputil.NewSingleHostReverseProxy(target)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, leader) }))
 	t.Cleanup(server.Close)
@@ -284,7 +292,8 @@ func TestAloneRepeatsWithTheSameIds(t *testing.T) {
 	var count atomic.Int32
 	server := between(t, func(w http.ResponseWriter, r *http.Request, leader http.Handler) {
 		if r.URL.Path == "/v1/cluster" { // So that the client learns no way around this server.
-			http.Error(w, "{}", http.StatusNotFound)
+			w.Header().Set("Holdfast-Node", "n1")
+			fmt.Fprint(w, "{}")
 			return
 		}
 		if count.Add(1)%3 != 0 {
@@ -493,7 +502,7 @@ func TestAloneCloseLeavesNothing(t *testing.T) {
 func TestAloneLeaseCountsFromTheRequest(t *testing.T) {
 	t.Parallel()
 	const late = 300 * time.Millisecond
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	server := httptest.NewServer(asNode(func(w http.ResponseWriter, _ *http.Request) {
 		time.Sleep(late)
 		fmt.Fprint(w, `{"leaseMs":60000,"renewAfterMs":60000}`)
 	}))
@@ -515,7 +524,7 @@ func TestAloneRedirectsOnlyToTLS(t *testing.T) {
 		t.Errorf("%s got the token %s", r.URL, r.Header.Get("Holdfast-Token"))
 	}))
 	t.Cleanup(plain.Close)
-	server := httptest.NewTLSServer(http.RedirectHandler(plain.URL, http.StatusTemporaryRedirect))
+	server := httptest.NewTLSServer(asNode(http.RedirectHandler(plain.URL, http.StatusTemporaryRedirect).ServeHTTP))
 	t.Cleanup(server.Close)
 	ca := filepath.Join(t.TempDir(), "ca.crt")
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
@@ -531,7 +540,7 @@ func TestAloneRedirectsOnlyToTLS(t *testing.T) {
 func TestAloneSaysMoreThanThatTimeIsOver(t *testing.T) {
 	t.Parallel()
 	var requests atomic.Int32
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(asNode(func(w http.ResponseWriter, r *http.Request) {
 		if requests.Add(1) > 1 {
 			io.Copy(io.Discard, r.Body) // Only then does the context end with the connection.
 			<-r.Context().Done()
@@ -599,7 +608,7 @@ func TestAloneMistakes(t *testing.T) {
 	two := make([]string, 2)
 	for i := range two {
 		id := fmt.Sprint(i)
-		cluster := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		cluster := httptest.NewServer(asNode(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, `{"clusterId":"%s"}`, id)
 		}))
 		defer cluster.Close()
