@@ -204,7 +204,7 @@ print(ended)`);
     const proxy = createServer(async (request, response) => {
       const url = `${cluster.urls[0]}${request.url}`;
       if (!isFirst || request.url !== "/v1/sessions")
-        return void response.writeHead(307, { location: url }).end();
+        return void response.writeHead(307, { location: url, "holdfast-node": "n9" }).end();
       isFirst = false;
       const body = await text(request);
       const opened = await fetch(url, {
@@ -312,11 +312,12 @@ for wrong in ("redis://127.0.0.1:6379", "127.0.0.1:port", "http://", "7400", ","
 from holdfast._nodes import Nodes
 for named in ("https://a", "https://a,http://b"):
     nodes = Nodes(named, None, None, 1)
+    nodes._transport.get().routes.probe_unusable = lambda: None
     nodes.request = lambda *_, **__: (200, {"members": [{"http": "http://c"}, {"http": "https://d"}, {"id": "e"}]})
     nodes._learn()
     nodes.request = lambda *_, **__: (403, {"code": "forbidden"})
     nodes._learn()
-    print(*nodes.origins)`);
+    print(*nodes._addresses.known)`);
 
     expect(await program.ended, program.output).toBe(0);
     expect(program.output).toBe("https://a https://d\nhttps://a http://b http://c https://d\n");

@@ -10,6 +10,7 @@ import contextvars
 import gc
 import inspect
 import itertools
+import json
 import logging
 import os
 import pickle
@@ -24,6 +25,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
 from holdfast import Holdfast, HoldfastError, Leader, LockLost, NotAcquired, _clock, _http, testing
+from holdfast._classify import classify
 from holdfast.fencing import FenceError, FenceGuard
 
 PREFIX = f"scenario-{os.getpid()}/"
@@ -642,6 +644,41 @@ def test_invalid_lengths():
             with server.accept()[0] as peer, raises(_http.NotHttp, "length"):
                 peer.sendall(b"HTTP/1.1 200 OK\r\n" + header + b"\r\n\r\n{}")
                 sent.result()
+
+
+def test_classification():
+    """classifies responses"""
+    node = {"holdfast-node": "n1"}
+    ours, theirs = {**node, "holdfast-cluster": "ours"}, {**node, "holdfast-cluster": "theirs"}
+    for status, headers, body, has_prefix, expected in [
+        (200, ours, {}, False, ("FINAL", False)),
+        (200, node, {}, False, ("FINAL", False)),
+        (200, {}, {}, False, ("NOT_NODE", False)),
+        (307, {}, {}, False, ("NOT_NODE", False)),
+        (401, {}, {}, False, ("NOT_NODE", True)),
+        (404, {}, {"code": "not-found"}, True, ("NOT_NODE", False)),
+        (401, node, {"code": "unauthenticated"}, False, ("FINAL", True)),
+        (307, ours, {}, False, ("REDIRECT", False)),
+        (307, theirs, {}, False, ("OTHER_CLUSTER", False)),
+        (200, node, {"clusterId": "theirs"}, False, ("OTHER_CLUSTER", False)),
+        (421, ours, {"code": "wrong-cluster"}, False, ("OTHER_CLUSTER", False)),
+        (503, node, {"code": "no-leader"}, False, ("RETRYABLE", False)),
+        (404, node, {"code": "not-found"}, True, ("NO_ROUTE", False)),
+        (404, node, {"code": "not-found", "missing": "session"}, True, ("FINAL", False)),
+    ]:
+        reply = classify(_http.Response(status, headers, json.dumps(body).encode()), "ours", has_prefix)
+        assert (reply.verdict.name, reply.needs_token) == expected, (status, headers, body)
+
+
+async def test_release_capacity():
+    """releases while acquires occupy every worker and permit"""
+    runtime, transport, is_over = h._runtime.get(), h._nodes._transport.get(), threading.Event()
+    async with h.lock(A):
+        for _ in range(16):
+            transport.permits.get()
+            runtime.workers.submit(is_over.wait)
+    assert view(A)["state"] == "free"
+    is_over.set()
 
 
 def test_simulated_loss():

@@ -10,7 +10,7 @@ from typing import Callable
 from ._clock import now
 from ._concurrency import AwaitableEvent
 from ._errors import Json
-from ._nodes import Nodes
+from ._nodes import SessionNodes
 
 POLL_SECONDS = 10  # Below the request time limit of common proxies.
 _RETRY_SECONDS = 0.2
@@ -48,7 +48,7 @@ class ClaimPoller:
     """Polls `GET /v1/sessions/{id}/claims` while any claim is queued."""
 
     def __init__(
-        self, nodes: Nodes, session_id: str, revision: int, end_session: Callable[[str], None]
+        self, nodes: SessionNodes, session_id: str, revision: int, end_session: Callable[[str], None]
     ) -> None:
         self._nodes, self._session_id, self._end_session = nodes, session_id, end_session
         self._revision = revision  # The highest revision known to be committed.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import ssl
+import threading
 import time
 from typing import Callable
 
@@ -13,6 +14,7 @@ from ._events import logger
 
 # Checking the files costs two system calls, each of which hands the GIL to another thread.
 _CHECK_SECONDS = 1.0
+_SUPPLY_SECONDS = 5.0  # How long to wait for another thread's call of the token function.
 _PEM = re.compile(r"-----BEGIN ([A-Z ]*CERTIFICATE)-----.*?-----END \1-----", re.DOTALL)
 
 
@@ -25,6 +27,7 @@ class Credentials:
         self._system_tls: ssl.SSLContext | None = None
         self._check_at = 0.0
         self._supplied = ""  # The last result of a token function.
+        self._supplying = threading.RLock()
         self.is_anonymous = False  # If true, no token may be sent.
 
     def current(self, origin: str) -> tuple[ssl.SSLContext | None, str]:
@@ -32,7 +35,7 @@ class Credentials:
         loaded = self._loaded
         _, tls, token = self.load() if loaded is None or time.monotonic() >= self._check_at else loaded
         if callable(self._token):
-            token = self._supplied or self._supply(self._token)
+            token = self._supplied or self._supply(self._token, "")
         if not origin.startswith("https:"):
             return None, token
         if tls is None:  # Loading the system's CAs is slow, so it waits until they are needed.
@@ -42,15 +45,23 @@ class Credentials:
     def has_new_token(self, rejected: str, status: int) -> bool:
         if not callable(self._token):
             return self.load()[2] != rejected
-        return self._supplied != rejected or (status == 401 and self._supply(self._token) != rejected)
+        return self._supplied != rejected or (
+            status == 401 and self._supply(self._token, rejected) != rejected
+        )
 
-    def _supply(self, supplier: Callable[[], str]) -> str:
+    def _supply(self, supplier: Callable[[], str], stale: str) -> str:
+        """Concurrent callers share one new token."""
+        has_turn = self._supplying.acquire(timeout=_SUPPLY_SECONDS)
         try:
-            self._supplied = _check_token(supplier(), "its result")
+            if self._supplied == stale:
+                self._supplied = _check_token(supplier(), "its result")
         except Exception as error:
             if not self._supplied:
                 raise HoldfastError("setup", f"The token function failed: {error}") from error
             logger.warning("The token function failed, so the last token stays in use: %s", error)
+        finally:
+            if has_turn:
+                self._supplying.release()
         return self._supplied
 
     def expire(self) -> None:

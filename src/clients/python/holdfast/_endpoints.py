@@ -8,12 +8,21 @@ import ssl
 import urllib.parse
 from typing import Iterable
 
+from ._classify import TRANSIENT, Unusable
 from ._errors import HoldfastError
 from ._http import Disconnected, NotHttp
 
 _DEV_ENDPOINTS = [f"http://127.0.0.1:{port}" for port in (7400, 7401, 7402)]
 _EXPIRED_CODE = 10
 _NAME_MISMATCH_CODES = (62, 64)  # OpenSSL's verification errors for a host name and an IP address.
+
+
+class Addresses:
+    """Other threads read the lists, so they are replaced, never modified."""
+
+    def __init__(self, given: list[str]) -> None:
+        self.given = given
+        self.known = given  # The given and the discovered addresses.
 
 
 def list_endpoints(endpoints: str | Iterable[str] | None) -> list[str]:
@@ -43,6 +52,10 @@ def parse_address(text: str, scheme: str = "http") -> str:
     raise HoldfastError("setup", f"{text} is no address of a node; one is http://10.0.3.7:7400")
 
 
+def without_prefix(address: str) -> str:
+    return "/".join(address.split("/")[:3])
+
+
 def lacks_tls(error: Exception) -> bool:
     reasons = ("WRONG_VERSION_NUMBER", "record layer failure")
     return isinstance(error, ssl.SSLError) and any(reason in str(error) for reason in reasons)
@@ -50,6 +63,8 @@ def lacks_tls(error: Exception) -> bool:
 
 def explain_failure(origin: str, error: Exception) -> tuple[str, bool]:
     """Returns a description, and whether a retry would fail in the same way."""
+    if isinstance(error, Unusable):
+        return str(error), not error.is_node and error.status not in TRANSIENT
     if isinstance(error, ssl.SSLCertVerificationError):
         if error.verify_code == _EXPIRED_CODE:
             return f"the certificate of {origin} has expired: renew it on that node", True

@@ -14,14 +14,14 @@ from typing import Callable
 
 from ._concurrency import start_thread
 from ._errors import HoldfastError, Json
-from ._nodes import Nodes
+from ._nodes import SessionNodes
 from ._transport import Abandoned
 
 _PAUSE_SECONDS_MIN = 0.5
 
 
 def hedged_keepalive(
-    nodes: Nodes, path: str, body: Json, seconds: float, stop: Callable[[], bool]
+    nodes: SessionNodes, path: str, body: Json, seconds: float, stop: Callable[[], bool]
 ) -> tuple[int, Json]:
     deadline, hedges = time.monotonic() + seconds, itertools.count(1)
     responses: list[tuple[int, Json]] = []

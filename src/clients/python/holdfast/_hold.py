@@ -327,7 +327,7 @@ class LockState:
 
     async def release_async(self, hold: Hold | None, error_type: object) -> None:
         releases = self._stop(hold)
-        job = self.runtime.get().workers.submit(lambda: _send_all(releases))
+        job = self.runtime.get().releasers.submit(lambda: _send_all(releases))
         try:
             # A coroutine that is being finalized has no running task, and cannot await.
             if error_type is not GeneratorExit or _is_in_task():

@@ -157,16 +157,16 @@ class Lock:
             raise
 
     async def _enter_async(self, pair: Pair | None, frame: FrameType | None) -> Hold:
-        workers = self._state.runtime.get().workers
+        runtime = self._state.runtime.get()
         call = _Call(self, pair, frame, self._wait)
         try:
-            while (pause := await workers.submit(call.acquisition.step).result()) is not None:
+            while (pause := await runtime.workers.submit(call.acquisition.step).result()) is not None:
                 call.report(pause)
                 await pause.event.wait_async(pause.seconds)
             return call.complete()
         except BaseException as error:
             if call.cancel(error):
-                job = workers.submit(call.acquisition.release)
+                job = runtime.releasers.submit(call.acquisition.release)
                 if not isinstance(error, GeneratorExit):  # A coroutine that is being closed cannot await.
                     await job.done.wait_async(_CANCEL_SECONDS)
             raise

@@ -14,23 +14,22 @@ import queue
 import socket
 import time
 import urllib.parse
-from typing import Callable, Iterable
+from typing import Any, Callable, Iterable
 
+from ._classify import Reply, Unusable, Verdict
 from ._concurrency import start_thread, submitted_at
 from ._credentials import Credentials
-from ._endpoints import explain_failure, lacks_tls, list_endpoints, parse_address
+from ._endpoints import Addresses, explain_failure, lacks_tls, list_endpoints, parse_address
 from ._errors import HoldfastError, Json
 from ._fork import PerProcess
-from ._http import Pool, Request, Response
-from ._transport import Abandoned, Rerouted, Transport
+from ._http import Pool, Request
+from ._identity import REPLACED, Cluster, Identity
+from ._routes import Detour
+from ._transport import ATTEMPT_SECONDS, Abandoned, Rerouted, Transport
 
-# These statuses say nothing about the request. 502 and 504 come from a proxy without a live node.
-_TRANSIENT = (307, 408, 502, 503, 504)
 _SERVED_BY_ANY_NODE = ("/v1/cluster", "/v1/changes")
-_ATTEMPT_SECONDS = 5.0
+_REPROBE_SECONDS = 0.2  # While requests fail, the unusable addresses are probed this often.
 _REDIRECTS_MAX = 5
-# After a node was unreachable, followers are asked for this long to proxy renewals and releases.
-_PASS_ON_SECONDS = 30.0
 _DISCOVERY_SECONDS = 60.0
 
 
@@ -47,24 +46,27 @@ class Nodes:
         ca = ca or os.environ.get("HOLDFAST_CA")
         listed = list_endpoints(endpoints)
         scheme = "https" if token or token_file or ca else "http"
-        self._given = self.origins = [parse_address(each, scheme) for each in listed]
+        addresses = self._addresses = Addresses([parse_address(each, scheme) for each in listed])
         plain = [parse_address(each) for each in listed]
-        may_fall_back = plain != self._given and not any(each.startswith("https:") for each in plain)
-        self._plain = plain if may_fall_back else None  # What replaces `_given` if the cluster has no TLS.
+        may_fall_back = plain != addresses.given and not any(each.startswith("https:") for each in plain)
+        self._plain = plain if may_fall_back else None  # What replaces them if the cluster has no TLS.
         self._configuration_index: int | None = None  # Of the last discovery.
-        self._current = self._given[0]  # Where requests start: usually the leader.
+        self._current: str | None = (
+            None  # Where requests start: usually the leader. None after it has failed.
+        )
         self._timeout = 10.0 if timeout is None else timeout
         self._uses_full_timeout = (
             timeout is not None
         )  # The nodes may be starting together with the application.
         self._has_responded = False
-        self._is_checked = len(self._given) < 2
-        self._clusters: dict[str, str] = {}  # A description of one endpoint for each cluster ID.
-        self._discover_at = self._pass_on_until = 0.0
+        self._discover_at = 0.0
         self._outage: tuple[float, str] | None = None  # The last timeout, unless a node has responded since.
         credentials = self._credentials = Credentials(token, ca, token_file)
         credentials.load()
-        self._transport = PerProcess(lambda: Transport(credentials.renewed(), lambda: self.origins))
+        self.identity: Identity = Identity(
+            addresses, lambda each: self._transport.get().probe(each), self._reset
+        )
+        self._transport = PerProcess(lambda: Transport(credentials.renewed(), addresses, self.identity))
 
     def request(
         self,
@@ -76,11 +78,13 @@ class Nodes:
         timeout: float | None = None,
         stop: Callable[[], bool] | None = None,
         hedge: int = 0,
+        cluster: Cluster | None = None,
     ) -> tuple[int, Json]:
         """Retries the request until a response is final, and returns its status and body.
 
         A node may keep the request open for `held` seconds. Raises Abandoned once `stop` returns true.
         The nth `hedge` of a request starts at the nth next node, and asks a follower to proxy it.
+        A request of a session names its `cluster`, and no other may serve it.
         """
         transport, outage = self._transport.get(), self._outage
         if outage is not None and submitted_at.get() < outage[0]:
@@ -94,21 +98,22 @@ class Nodes:
         request = Request(method, path, headers, b"" if body is None else encode_json(body))
         seconds = (self._timeout if timeout is None else timeout) + held
         send = functools.partial(
-            self._retry, transport, request, held, time.monotonic() + seconds, stop, hedge
+            self._retry, transport, request, held, time.monotonic() + seconds, stop, hedge, cluster
         )
         try:
             if held:
                 return send(transport.polls)
             if path == "/v1/sessions" or path.endswith(":keepalive"):
                 return send(transport.renewals)
+            permits = transport.release_permits if method == "DELETE" else transport.permits
             try:
-                transport.permits.get(timeout=max(0, seconds))
+                permits.get(timeout=max(0, seconds))
             except queue.Empty:
                 raise HoldfastError("unavailable", "no node responded to earlier requests in time") from None
             try:
                 return send(transport.requests)
             finally:
-                transport.permits.put(None)
+                permits.put(None)
         except HoldfastError as error:
             if error.code == "unavailable" and timeout is None:
                 self._outage = time.monotonic(), str(error)
@@ -122,67 +127,96 @@ class Nodes:
         deadline: float,
         stop: Callable[[], bool] | None,
         hedge: int,
+        cluster: Cluster | None,
         pool: Pool,
     ) -> tuple[int, Json]:
-        started, pause, redirects = time.monotonic(), 0.05, 0
-        origin = turn = self._current
-        if hedge:
-            known = self.origins
-            origin = turn = known[((known.index(origin) if origin in known else 0) + hedge) % len(known)]
-        attempt_seconds = math.inf if request.path.endswith(":keepalive") else _ATTEMPT_SECONDS + held
+        started, pause, redirects, routes = time.monotonic(), 0.05, 0, transport.routes
+        tried: set[str] = set()
+        origin = self._pick(transport, tried, hedge)
+        attempt_seconds = math.inf if request.path.endswith(":keepalive") else ATTEMPT_SECONDS + held
         permanently_failed: set[str] = set()
-        is_all_refused = True
+        is_all_refused, code = True, "unavailable"
         while True:
             if stop is not None and stop():
                 raise Abandoned
-            can_pass_on = request.method == "DELETE" or request.path.endswith(":keepalive")
-            if can_pass_on and time.monotonic() < self._pass_on_until:
+            if cluster is not None and cluster.replaced.locked():
+                return 410, {"code": "session-expired", "detail": REPLACED}
+            if routes.detour is not None:
                 request.headers["holdfast-pass-on"] = "yes"
             timeout = max(0.1, min(attempt_seconds, deadline - time.monotonic()))
             try:
-                response = transport.attempt(pool, origin, request, timeout, stop)
+                reply = transport.attempt(
+                    pool, origin, request, cluster or self.identity.cluster, timeout, stop
+                )
                 is_all_refused = False
-                if response.status == 307 and redirects < _REDIRECTS_MAX:
-                    origin, redirects = _redirect_target(origin, response), redirects + 1
-                    continue
-                body = _parse_body(origin, response)
-                if response.status not in _TRANSIENT:
-                    self._has_responded, self._outage = True, None
-                    if origin.startswith("https:"):
-                        self._plain = None
-                    if not request.path.startswith(_SERVED_BY_ANY_NODE):
-                        self._current = origin
-                    self._maybe_discover()
-                    return response.status, body
-                reason = body.get("detail", f"{origin} responded with {response.status}")
-                pause = max(pause, min(2, body.get("retryAfterMs", 0) / 1000))
+                if reply.verdict is Verdict.FINAL:
+                    self._record_response(origin, request)
+                    routes.probe_unusable()
+                    return reply.status, reply.body
+                reason = reply.body.get("detail", f"{origin} responded with {reply.status}")
+                pause = max(pause, min(2, reply.body.get("retryAfterMs", 0) / 1000))
+                if reply.verdict is Verdict.REDIRECT and redirects < _REDIRECTS_MAX:
+                    redirects, self._has_responded = redirects + 1, True
+                    was_passed_on = "holdfast-pass-on" in request.headers
+                    origin, reason = _follow(transport, origin, reply, was_passed_on, deadline)
+                    if reason is None or (not was_passed_on and time.monotonic() < deadline):
+                        if reason is not None:
+                            request.headers["holdfast-pass-on"] = "yes"
+                        continue
             except Rerouted as rerouted:
                 reason, is_all_refused = f"{origin} did not respond", False
-                origin = turn = self._current = rerouted.origin
+                origin = self._current = rerouted.origin
                 if time.monotonic() < deadline:
                     continue
             except (OSError, ValueError) as error:
                 if lacks_tls(error) and time.monotonic() < deadline and self._fall_back(transport):
-                    origin = turn = self._current
+                    origin = self._pick(transport, tried)
                     continue
                 reason, is_permanent = explain_failure(origin, error)
                 is_all_refused &= isinstance(error, (ConnectionRefusedError, socket.gaierror))
-                self._pass_on_until = time.monotonic() + _PASS_ON_SECONDS
                 if is_permanent:
                     permanently_failed.add(origin)
-            origin = turn = self._rotate(turn, origin)
-            redirects, now = 0, time.monotonic()
+                    if isinstance(error, Unusable) and error.status >= 300:
+                        code = "not-holdfast"
+            tried.add(origin)
+            if self._current == origin:
+                self._current = None
+            routes.probe_unusable(_REPROBE_SECONDS)
+            redirects, now, known = 0, time.monotonic(), self._addresses.known
             is_late = now + pause >= deadline
             # Before any node has ever responded, a failure is more likely a mistake than an outage.
             is_new = not self._has_responded
             if is_all_refused and (is_late or (is_new and not self._uses_full_timeout and now - started > 2)):
                 remedy = "Start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS"
-                text = f"no node is responding ({reason}); tried: {', '.join(self.origins)}. {remedy}"
+                text = f"no node is responding ({reason}); tried: {', '.join(known)}. {remedy}"
                 raise HoldfastError("unavailable", text)
-            if is_late or (is_new and permanently_failed.issuperset(self.origins)):
-                raise HoldfastError("unavailable", f"no node completed the request: {reason}")
+            if is_late or (is_new and permanently_failed.issuperset(known)):
+                raise HoldfastError(
+                    code if is_new else "unavailable", f"no node completed the request: {reason}"
+                )
             time.sleep(pause)
-            pause = min(0.4, 2 * pause)
+            origin, pause = self._pick(transport, tried), min(0.4, 2 * pause)
+
+    def _pick(self, transport: Transport, tried: set[str], hedge: int = 0) -> str:
+        """Returns the leader if it is known, and otherwise the next candidate that is not in `tried`."""
+        current = self._current
+        if current is not None and not hedge:
+            return current
+        candidates = transport.routes.candidates()
+        if hedge:
+            start = candidates.index(current) if current in candidates else -1
+            return candidates[(start + hedge) % len(candidates)]
+        if tried.issuperset(candidates):
+            tried.clear()
+        return next(each for each in candidates if each not in tried)
+
+    def _record_response(self, origin: str, request: Request) -> None:
+        self._has_responded, self._outage = True, None
+        if origin.startswith("https:"):
+            self._plain = None
+        if self._current is None or not request.path.startswith(_SERVED_BY_ANY_NODE):
+            self._current = origin
+        self._maybe_discover()
 
     def _fall_back(self, transport: Transport) -> bool:
         """Switches the endpoints without a scheme to HTTP, if that is allowed.
@@ -190,10 +224,12 @@ class Nodes:
         They get no token: a cluster without TLS ignores it, and an impostor must not receive it.
         """
         plain = self._plain
-        if plain is not None and self._given is not plain:
+        if plain is not None and self._addresses.given is not plain:
             self._credentials.is_anonymous = transport.credentials.is_anonymous = True
-            self._given = self.origins = plain
-            self._current, self._is_checked = plain[0], len(plain) < 2
+            self._addresses.given = self._addresses.known = plain
+            self._current = None
+            if len(plain) > 1:
+                self.identity.maybe_survey()
         return plain is not None
 
     def follow_configuration(self, index: int | None) -> None:
@@ -202,38 +238,11 @@ class Nodes:
             self._discover_at = 0
             self._maybe_discover()
 
-    def _rotate(self, turn: str, failed: str) -> str:
-        """Returns the node after `turn`, skipping the one that failed unless it is the only one."""
-        known = self.origins  # Another thread may replace the list.
-        start = known.index(turn) + 1 if turn in known else 0
-        following = next((each for each in known[start:] + known[:start] if each != failed), failed)
-        if self._current == failed:
-            self._current = following
-        return following
-
-    def check_one_cluster(self) -> None:
-        """With endpoints of two clusters, two processes could hold the same lock, one in each."""
-        if not self._is_checked:
-            self._query_cluster_ids()
-        if len(self._clusters) > 1:
-            clusters = " and ".join(list(self._clusters.values()))
-            text = f"the endpoints belong to two clusters, {clusters}: list the nodes of only one cluster"
-            raise HoldfastError("two-clusters", text)
-
-    def _query_cluster_ids(self) -> None:
+    def _reset(self) -> None:
         transport = self._transport.get()
-
-        def identify(origin: str) -> None:
-            with contextlib.suppress(Exception):  # An endpoint that does not respond is no evidence.
-                view = transport.probe(origin, "/v1/cluster", _ATTEMPT_SECONDS, lambda: False)[1]
-                self._clusters[view["clusterId"]] = f"{origin} of {view.get('name') or view['clusterId']}"
-
-        threads = [start_thread(functools.partial(identify, each), "check") for each in self._given]
-        # A dead endpoint must not delay the first lock for long. A later response still counts for the next.
-        deadline = time.monotonic() + 0.3
-        for thread in threads:
-            thread.join(max(0, deadline - time.monotonic()))
-        self._is_checked = True
+        self._addresses.known, self._current, self._discover_at = self._addresses.given, None, 0
+        transport.routes.reset()
+        transport.watch.term, transport.watch.members = 0, []
 
     def _maybe_discover(self) -> None:
         if time.monotonic() >= self._discover_at:
@@ -248,14 +257,26 @@ class Nodes:
             learned = [parse_address(each["http"]) for each in members if "http" in each]
         except Exception:  # The known nodes stay in use.
             return
-        allows_plain = any(each.startswith("http:") for each in self._given)
+        allows_plain = any(each.startswith("http:") for each in self._addresses.given)
         usable = [each for each in learned if allows_plain or each.startswith("https:")]
-        self.origins = list(dict.fromkeys(self._given + usable))
+        self._addresses.known = list(dict.fromkeys(self._addresses.given + usable))
+        self._transport.get().routes.probe_unusable()
         self._transport.get().watch.members = members
         self._configuration_index = view.get("configuration", {}).get("index")
 
     def close(self) -> None:
         self._transport.get().close()
+
+
+class SessionNodes:
+    """Sends the requests of one session, which only its own cluster may serve."""
+
+    def __init__(self, nodes: Nodes) -> None:
+        self.cluster, self.follow_configuration = nodes.identity.cluster, nodes.follow_configuration
+        self._nodes = nodes
+
+    def request(self, method: str, path: str, *args: Any, **options: Any) -> tuple[int, Json]:
+        return self._nodes.request(method, path, *args, **{**options, "cluster": self.cluster})
 
 
 def encode_json(body: Json) -> bytes:
@@ -267,25 +288,22 @@ def encode_json(body: Json) -> bytes:
         raise HoldfastError("invalid", text) from None
 
 
-def _redirect_target(origin: str, response: Response) -> str:
-    parts = urllib.parse.urlsplit(response.headers.get("location", ""))
+def _follow(
+    transport: Transport, origin: str, redirect: Reply, was_passed_on: bool, deadline: float
+) -> tuple[str, str | None]:
+    """Returns a redirect's target, or else sets a detour and returns `origin` and the reason."""
+    parts = urllib.parse.urlsplit(redirect.headers.get("location", ""))
+    address, target = f"{parts.scheme}://{parts.netloc}", None
+    failure: str | None
     if parts.scheme not in ("http", "https") or not parts.netloc:
-        raise ValueError("the redirect has no valid location")
-    target = f"{parts.scheme}://{parts.netloc}"
-    if origin.startswith("https:") and parts.scheme != "https":
-        raise HoldfastError("insecure", f"{origin} redirects to {target}, which does not use TLS")
-    return target
-
-
-def _parse_body(origin: str, response: Response) -> Json:
-    with contextlib.suppress(ValueError):
-        body = json.loads(response.body)
-        if isinstance(body, dict):
-            return body
-    if response.status in _TRANSIENT:
-        return {}
-    if response.status < 300:
-        raise ValueError("the response is not a JSON object")
-    raise HoldfastError(
-        "not-holdfast", f"{origin} responded with {response.status}, but is not a Holdfast node"
-    )
+        failure = f"{origin} redirects to an invalid location"
+    elif origin.startswith("https:") and parts.scheme != "https":
+        failure = f"{origin} redirects to {address}, which does not use TLS"
+        if was_passed_on and not redirect.cluster_id:  # Nodes before 0.5.0 do not proxy every route.
+            raise HoldfastError("insecure", failure)
+    else:
+        target, failure = address, transport.routes.reach(address, deadline)
+    if failure is None:
+        return address, None
+    transport.routes.detour = Detour(target, redirect.term)
+    return origin, failure

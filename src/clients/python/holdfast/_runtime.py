@@ -17,6 +17,7 @@ class Runtime:
     def __init__(self, nodes: Nodes, fields: Json, name: str | None, closed: threading.Event) -> None:
         self.session: Session | None = None
         self.workers = Workers(REQUESTS_MAX)
+        self.releasers = Workers(REQUESTS_MAX)  # Releases must not queue behind acquires.
         self.notifier = Workers(1)  # Reports losses, which happen just when the workers are stuck.
         self.blocks: dict[object, Caller] = {}  # The holds that a `with` block is using.
         self._nodes, self._fields, self._name, self._closed = nodes, fields, name, closed
@@ -35,7 +36,7 @@ class Runtime:
             if self._closed.is_set():
                 raise closed_error()
             if self.session is not None and not self.session.is_over:
-                self._nodes.check_one_cluster()
+                self._nodes.identity.check_not_mixed()
                 return self.session
             if self.session is not None:  # A renewal that is still in flight must not revive it.
                 self.session.end("its lease has expired")
@@ -50,7 +51,7 @@ class Runtime:
         submitted_at.set(queued_at)
         session = None
         try:
-            self._nodes.check_one_cluster()
+            self._nodes.identity.check()
             session = Session(self._nodes, self._fields, self._name)
         finally:
             with self._mutex:

@@ -23,7 +23,8 @@ from ._concurrency import start_thread
 from ._errors import HoldfastError, Json, expect_success
 from ._fork import in_child, inherited_reason
 from ._hedge import hedged_keepalive
-from ._nodes import Nodes
+from ._identity import REPLACED
+from ._nodes import Nodes, SessionNodes
 
 # After one of these responses to a release, the claim holds nothing.
 _RELEASED = (200, 404, 409, 410)
@@ -32,7 +33,7 @@ _CLAIM_POLLS_MAX = 4
 
 class Session:
     def __init__(self, nodes: Nodes, fields: Json, name: str | None) -> None:
-        self.nodes, self.name = nodes, name
+        self.name = name
         self.id = named_session_id(name) if name else str(uuid.uuid4())
         self.end_reason: str | None = None
         self.was_released = False  # Whether a process of this named holder has released everything.
@@ -51,11 +52,12 @@ class Session:
         self._seen = 0
         self._failure = "no node responded"
         self._numbers = itertools.count(1)
-        sent, view = self._open(fields)
+        sent, view = self._open(nodes, fields)
         self._ref = view["sessionRef"]
         self._extend(sent, view)
-        self.poller = ClaimPoller(nodes, self.id, view["revision"], self.end)
+        self.poller = ClaimPoller(self.nodes, self.id, view["revision"], self.end)
         _sessions.add(self)
+        self.nodes.cluster.listeners[self._handle_replacement] = None
         try:
             start_thread(self._watch_deadlines, "deadlines")
             start_thread(self._renew_until_over, "renewal")
@@ -65,14 +67,20 @@ class Session:
             self.end("its threads could not be started")
             raise
 
-    def _open(self, fields: Json) -> tuple[float, Json]:
+    def _open(self, nodes: Nodes, fields: Json) -> tuple[float, Json]:
         while True:
-            sent = now()
+            sent, self.nodes = now(), SessionNodes(nodes)
             response = self.nodes.request("POST", "/v1/sessions", {**fields, "sessionId": self.id})
+            if self.nodes.cluster.replaced.locked():
+                continue
             if response[0] != 410 or self.name is not None:
                 return sent, expect_success(response)
             # An earlier attempt opened the session, its response was lost, and the session has ended since.
             self.id = str(uuid.uuid4())
+
+    def _handle_replacement(self) -> None:
+        if os.getpid() == self._pid:
+            self.end(REPLACED)
 
     def _extend(self, sent: float, view: Json) -> None:
         # The lease counts from when the request was sent, because the cluster may have received it at once.
@@ -265,6 +273,7 @@ class Session:
                     self._unreleased[claim.id] = None
                 claim.lose(self.end_reason)
             self._mutex.notify_all()
+        self.nodes.cluster.listeners.pop(self._handle_replacement, None)
         self._stop.set()
         self.poller.stop()
 

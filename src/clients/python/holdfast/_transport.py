@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import json
+import math
 import os
 import queue
 import socket
@@ -10,12 +10,17 @@ import ssl
 import time
 from typing import Callable
 
+from ._classify import Reply, Unusable, Verdict, classify
 from ._credentials import Credentials
+from ._endpoints import Addresses, explain_failure, without_prefix
 from ._errors import HoldfastError, Json
 from ._failover import Attempt, FailoverWatch
-from ._http import Pool, Request, Response
+from ._http import Pool, Request, Tick
+from ._identity import Cluster, Identity
+from ._routes import Routes
 
 REQUESTS_MAX = 16
+ATTEMPT_SECONDS = 5.0
 _SLOW_SECONDS = 0.2
 
 
@@ -32,21 +37,25 @@ class Rerouted(Exception):
 
 
 class Transport:
-    def __init__(self, credentials: Credentials, origins: Callable[[], list[str]]) -> None:
+    def __init__(self, credentials: Credentials, addresses: Addresses, identity: Identity) -> None:
         self._pid = os.getpid()
-        self.credentials = credentials
+        self.credentials, self._addresses, self._identity = credentials, addresses, identity
         # Separate pools, so that renewals always have a connection, even without spare file descriptors.
-        self.requests, self.renewals, self.polls, self._probes = Pool(), Pool(), Pool(), Pool()
-        self.watch = FailoverWatch(self.probe, origins)
-        # Limits `requests`. Unlike a semaphore, a SimpleQueue is reentrant: the garbage collector may
-        # finalize a generator, and thus release a lock, in the middle of another request.
-        self.permits: queue.SimpleQueue[None] = queue.SimpleQueue()
-        for _ in range(REQUESTS_MAX):
-            self.permits.put(None)
+        self.requests, self.renewals, self.polls, self._watching = Pool(), Pool(), Pool(), Pool()
+        self.routes = Routes(addresses, self.probe)
+        self.watch = FailoverWatch(self._poll, self.routes.candidates)
+        # Both limit `requests`. Releases must not queue behind acquires.
+        self.permits, self.release_permits = _create_permits(), _create_permits()
 
     def attempt(
-        self, pool: Pool, origin: str, request: Request, timeout: float, stop: Callable[[], bool] | None
-    ) -> Response:
+        self,
+        pool: Pool,
+        origin: str,
+        request: Request,
+        cluster: Cluster,
+        timeout: float,
+        stop: Callable[[], bool] | None,
+    ) -> Reply:
         """Sends a request to one node, under the failover watch."""
         attempt, started = Attempt(origin, self.watch.term), time.monotonic()
 
@@ -54,6 +63,7 @@ class Transport:
             if stop is not None and stop():
                 raise Abandoned
             if attempt.resend_to is not None:
+                self.routes.mark_failed(origin, f"{origin} did not respond", is_silent=True)
                 raise Rerouted(attempt.resend_to)
             elapsed = time.monotonic() - started
             if elapsed >= timeout:
@@ -62,49 +72,100 @@ class Transport:
                 self.watch.add(attempt)
 
         try:
-            response = self._send(pool, origin, request, tick)
+            reply = self._exchange(pool, origin, request, cluster, tick)
         finally:
             self.watch.discard(attempt)
         # A node that rejects or redirects may be in a term that has no leader yet.
-        if response.status < 300 and response.headers.get("holdfast-term", "").isdecimal():
-            self.watch.term = int(response.headers["holdfast-term"])
-        return response
+        if reply.status < 300:
+            self.watch.term = reply.term or self.watch.term
+        return reply
 
-    def probe(self, origin: str, path: str, timeout: float, stop: Callable[[], bool]) -> tuple[int, Json]:
+    def probe(self, origin: str) -> str:
+        """Returns the cluster ID at `origin`, which may be empty. The connection is not kept."""
+        pool = Pool()
+        pool.close()
+        try:
+            return self._get(pool, origin, "/v1/cluster", ATTEMPT_SECONDS, lambda: False).cluster_id
+        except Unusable as error:
+            return error.cluster_id
+
+    def close(self) -> None:
+        for pool in (self.requests, self.renewals, self.polls, self._watching):
+            pool.close()
+
+    def _poll(self, origin: str, path: str, timeout: float, stop: Callable[[], bool]) -> tuple[int, Json]:
+        reply = self._get(self._watching, origin, path, timeout, stop)
+        return reply.status, reply.body
+
+    def _get(self, pool: Pool, origin: str, path: str, timeout: float, stop: Callable[[], bool]) -> Reply:
         """Sends a GET that every node serves itself."""
         deadline = time.monotonic() + timeout
 
         def tick() -> None:
-            if stop() or time.monotonic() >= deadline:
+            if stop():
                 raise Abandoned
+            if time.monotonic() >= deadline:
+                raise socket.timeout
 
-        response = self._send(self._probes, origin, Request("GET", path, {}), tick)
-        if "holdfast-node" in response.headers:
-            self.watch.ids[origin] = response.headers["holdfast-node"]
-        return response.status, json.loads(response.body)
+        reply = self._exchange(pool, origin, Request("GET", path, {}), self._identity.cluster, tick)
+        self.watch.ids[origin] = reply.headers["holdfast-node"]
+        return reply
 
-    def close(self) -> None:
-        for pool in (self.requests, self.renewals, self.polls, self._probes):
-            pool.close()
+    def _exchange(self, pool: Pool, origin: str, request: Request, cluster: Cluster, tick: Tick) -> Reply:
+        """Records what the response shows about `origin`. Raises unless a node of this cluster responded."""
+        route = self.routes[origin]
+        try:
+            base = without_prefix(origin) if route.ignores_prefix else origin
+            reply = self._send(pool, base, request, cluster, tick)
+            if reply.verdict is Verdict.NO_ROUTE:
+                route.ignores_prefix = True
+                reply = self._send(pool, without_prefix(origin), request, cluster, tick)
+            if reply.verdict is Verdict.NOT_NODE:
+                route.ignores_prefix = False  # A gateway may have been reconfigured.
+                raise Unusable(origin, reply)
+            if reply.verdict is Verdict.OTHER_CLUSTER:
+                route.responded_at = -math.inf
+                if origin in self._addresses.given:
+                    self._identity.maybe_survey()
+                raise Unusable(origin, reply)
+        except (OSError, ValueError) as error:
+            self.routes.mark_failed(
+                origin, explain_failure(origin, error)[0], isinstance(error, socket.timeout)
+            )
+            raise
+        if not cluster.id:
+            cluster.id = reply.headers.get("holdfast-cluster", "")
+        self.routes.mark_reachable(origin, reply.term)
+        return reply
 
     def _send(
-        self, pool: Pool, origin: str, request: Request, tick: Callable[[], None], may_retry: bool = True
-    ) -> Response:
+        self, pool: Pool, base: str, request: Request, cluster: Cluster, tick: Tick, may_retry: bool = True
+    ) -> Reply:
         if os.getpid() != self._pid:  # Unlike threads, greenlets survive a fork.
             raise HoldfastError("closed", "the request belongs to the parent process")
-        tls, token = self.credentials.current(origin)
+        tls, token = self.credentials.current(base)
         headers = {"accept": "application/json", **request.headers}
         if token and not self.credentials.is_anonymous:
             headers["holdfast-token"] = token
+        if cluster.id:
+            headers["holdfast-cluster"] = cluster.id
         try:
-            response = pool.send(origin, tls, request._replace(headers=headers), tick)
+            response = pool.send(base, tls, request._replace(headers=headers), tick)
         except ssl.SSLError:
             self.credentials.expire()
             raise
-        if (
-            may_retry
-            and response.status in (401, 403)
-            and self.credentials.has_new_token(token, response.status)
-        ):
-            return self._send(pool, origin, request, tick, may_retry=False)
-        return response
+        reply = classify(response, self._identity.cluster.id, has_prefix=base.count("/") > 2)
+        if may_retry and reply.needs_token and self.credentials.has_new_token(token, reply.status):
+            return self._send(pool, base, request, cluster, tick, may_retry=False)
+        return reply
+
+
+def _create_permits() -> queue.SimpleQueue[None]:
+    """Unlike a semaphore, a SimpleQueue is reentrant.
+
+    The garbage collector may finalize a generator, and thus release a lock, in the middle of another request.
+    """
+    permits: queue.SimpleQueue[None] = queue.SimpleQueue()
+    for _ in range(REQUESTS_MAX):
+        permits.put(None)
+    return permits

@@ -1,0 +1,77 @@
+"""The only place that interprets a response for routing."""
+
+from __future__ import annotations
+
+import enum
+import json
+from typing import NamedTuple
+
+from ._errors import Json
+from ._http import Response
+
+# These statuses say nothing about the request. 502 and 504 come from a proxy without a live node.
+TRANSIENT = (408, 502, 503, 504)
+
+
+class Verdict(enum.Enum):
+    NOT_NODE = enum.auto()  # A proxy's own response, for example. The request's outcome is unknown.
+    OTHER_CLUSTER = enum.auto()  # The request had no effect.
+    NO_ROUTE = enum.auto()  # The node does not serve the endpoint's path prefix.
+    REDIRECT = enum.auto()
+    RETRYABLE = enum.auto()
+    FINAL = enum.auto()
+
+
+class Reply(NamedTuple):
+    verdict: Verdict
+    status: int
+    headers: dict[str, str]
+    body: Json
+    cluster_id: str  # Empty if the node has reported none.
+    needs_token: bool  # Another token may succeed, also at an authenticating proxy.
+
+    @property
+    def term(self) -> int:
+        term = self.headers.get("holdfast-term", "")
+        return int(term) if term.isdecimal() else 0
+
+
+class Unusable(OSError):
+    """The response is not from a node of this cluster, so only its status and cluster ID are kept."""
+
+    def __init__(self, origin: str, reply: Reply) -> None:
+        self.status, self.cluster_id = reply.status, reply.cluster_id
+        self.is_node = reply.verdict is not Verdict.NOT_NODE
+        not_node = f"responded with {reply.status}, but is not a Holdfast node"
+        super().__init__(f"{origin} {'belongs to another cluster' if self.is_node else not_node}")
+
+
+def classify(response: Response, cluster_id: str, has_prefix: bool) -> Reply:
+    """`cluster_id` is empty while it is unknown."""
+    status, headers = response.status, response.headers
+    needs_token = status in (401, 403)
+    if not headers.get("holdfast-node"):
+        return Reply(Verdict.NOT_NODE, status, {}, {}, "", needs_token)
+    parsed = _parse(response.body)
+    body = parsed or {}
+    # Nodes before 0.5.0 report their cluster only in the body of /v1/cluster.
+    reported = headers.get("holdfast-cluster") or body.get("clusterId", "")
+    if body.get("code") == "wrong-cluster" or (cluster_id and reported and reported != cluster_id):
+        return Reply(Verdict.OTHER_CLUSTER, status, {}, {}, reported, False)
+    if has_prefix and (status == 405 or (status == 404 and "missing" not in body)):
+        verdict = Verdict.NO_ROUTE
+    elif status == 307:
+        verdict = Verdict.REDIRECT
+    elif status in TRANSIENT or parsed is None:
+        verdict = Verdict.RETRYABLE
+    else:
+        verdict = Verdict.FINAL
+    return Reply(verdict, status, headers, body, reported, needs_token)
+
+
+def _parse(text: bytes) -> Json | None:
+    try:
+        body = json.loads(text)
+    except ValueError:
+        return None
+    return body if isinstance(body, dict) else None
