@@ -3,6 +3,7 @@
  * is no JDK.
  */
 import { spawnSync } from "node:child_process";
+import { once } from "node:events";
 import {
   appendFileSync,
   copyFileSync,
@@ -12,7 +13,9 @@ import {
   readFileSync,
   writeFileSync,
 } from "node:fs";
+import type { AddressInfo } from "node:net";
 import { basename, join } from "node:path";
+import { createServer as createTlsServer } from "node:tls";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { nameOf } from "../../../src/clients/typescript/name-of.ts";
 import { type RunningProcess, startFile } from "../../cli/process.ts";
@@ -195,6 +198,63 @@ describe.skipIf(skipReason !== undefined)("the Java client", () => {
       expect(stderr).toMatch(/is not trusted \(No .*matching other(_n1)?\.test/);
     },
   );
+
+  it.concurrent.each([
+    ["locks.test", "locks.test"],
+    ["locks", "locks"],
+    ["locks_n1", "locks_n1"],
+    ["127.0.0.1", undefined],
+  ])("sends the right SNI for the host %s", async (host, expected) => {
+    const names = new Set<string>();
+    const server = createTlsServer({
+      SNICallback(name, done) {
+        names.add(name);
+        done(new Error("no certificate"));
+      },
+    });
+    const failed = once(server, "tlsClientError");
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const hosts = join(cluster.directory, `sni-${host}.hosts`);
+    writeFileSync(hosts, `127.0.0.1 ${host}\n`);
+    const endpoint = `https://${host}:${(server.address() as AddressInfo).port}`;
+
+    const program = java([`-Djdk.net.hosts.file=${hosts}`, "Programs", "unclosed"], {
+      HOLDFAST_ENDPOINTS: endpoint,
+    });
+    await failed;
+    program.child.kill("SIGKILL");
+    server.close();
+    await program.ended;
+
+    expect([...names]).toEqual(expected === undefined ? [] : [expected]);
+  });
+
+  it.concurrent("classifies responses", async () => {
+    const node = "n1";
+    const rows = [
+      [{ status: 200, node, cluster: "ours" }, "FINAL"],
+      [{ status: 200, node }, "FINAL"],
+      [{ status: 200 }, "NOT_NODE"],
+      [{ status: 307 }, "NOT_NODE"],
+      [{ status: 401 }, "NOT_NODE needs a token"],
+      [{ status: 404, body: { code: "not-found" }, hasPrefix: true }, "NOT_NODE"],
+      [{ status: 401, node, body: { code: "unauthenticated" } }, "FINAL needs a token"],
+      [{ status: 307, node, cluster: "ours" }, "REDIRECT"],
+      [{ status: 307, node, cluster: "theirs" }, "OTHER_CLUSTER"],
+      [{ status: 200, node, body: { clusterId: "theirs" } }, "OTHER_CLUSTER"],
+      [{ status: 421, node, cluster: "ours", body: { code: "wrong-cluster" } }, "OTHER_CLUSTER"],
+      [{ status: 503, node, body: { code: "no-leader" } }, "RETRYABLE"],
+      [{ status: 404, node, body: { code: "not-found" }, hasPrefix: true }, "NO_ROUTE"],
+      [{ status: 404, node, body: { code: "not-found", missing: "session" }, hasPrefix: true }, "FINAL"],
+    ] as const;
+
+    const { stdout } = await java([
+      "com.example.holdfast.Verdicts",
+      ...rows.map(([row]) => JSON.stringify(row)),
+    ]).ended;
+
+    expect(stdout.trim().split("\n")).toEqual(rows.map(([, verdict]) => verdict));
+  });
 
   it.concurrent("admits only signed sequencers if its guard has the cluster's key", async ({ skip }) => {
     const { stdout, stderr } = await java([

@@ -14,6 +14,7 @@ import java.util.function.UnaryOperator;
 /** A server on loopback that responds with scripted bytes to requests without a body. */
 final class MockNode implements AutoCloseable {
   static final String HOLDERS = "{\"holders\":[{\"label\":\"a\",\"fence\":7}]}";
+  static final String NODE = "Holdfast-Node: n1\r\n";
   /** Ends a response after which the connection is closed without notice. */
   static final String THEN_CLOSE = "<close>";
   /** Stands for the request when a client starts a TLS handshake. */
@@ -42,7 +43,7 @@ final class MockNode implements AutoCloseable {
   }
 
   static String response(int status, String body) {
-    return "HTTP/1.1 " + status + " X\r\nContent-Length: " + body.length() + "\r\n\r\n" + body;
+    return "HTTP/1.1 " + status + " X\r\n" + NODE + "Content-Length: " + body.length() + "\r\n\r\n" + body;
   }
 
   int port() {

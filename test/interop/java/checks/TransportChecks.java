@@ -5,6 +5,7 @@ import static checks.Checks.expectThrows;
 import static checks.Checks.test;
 import static checks.MockNode.HANDSHAKE;
 import static checks.MockNode.HOLDERS;
+import static checks.MockNode.NODE;
 import static checks.MockNode.THEN_CLOSE;
 import static checks.MockNode.response;
 
@@ -25,7 +26,7 @@ import java.util.stream.Stream;
 /** The client's HTTP, name resolution and tokens, against scripted servers. Needs {@code -Djdk.net.hosts.file}. */
 final class TransportChecks {
   private static final String OK = response(200, HOLDERS);
-  private static final String HEAD = "HTTP/1.1 200 OK\r\n";
+  private static final String HEAD = "HTTP/1.1 200 OK\r\n" + NODE;
 
   private TransportChecks() {}
 
@@ -40,7 +41,7 @@ final class TransportChecks {
       String chunks = "1;x=y\r\n{\r\n" + Integer.toHexString(HOLDERS.length() - 1) + "\r\n" + HOLDERS.substring(1);
       for (String bytes : List.of(
           HEAD + "transfer-encoding: Chunked\r\n\r\n" + chunks + "\r\n0\r\nTrailer: 1\r\n\r\n",
-          "HTTP/1.0 200 OK\r\n\r\n" + HOLDERS + THEN_CLOSE,
+          "HTTP/1.0 200 OK\r\n" + NODE + "\r\n" + HOLDERS + THEN_CLOSE,
           "HTTP/1.1 103 Early Hints\r\n\r\n" + OK)) {
         try (MockNode node = new MockNode(request -> bytes); Holdfast client = connect(node.url())) {
           expect(List.of(7L, 7L), List.of(fence(client), fence(client)));

@@ -138,7 +138,7 @@ final class Acquisition implements Recovery.Participant {
     }
     Map<String, Object> body = new HashMap<>(fields);
     body.putAll(Map.of("claimId", claim.id, "waitMs", isProbing ? 0 : claimWaitMs, "pollMs", 0));
-    Request post = Request.post("/v1/claims", body).session(session.id);
+    Request post = Request.post("/v1/claims", body).session(session);
     if (named != null) {
       named.addOwner(request, body);
     } else {

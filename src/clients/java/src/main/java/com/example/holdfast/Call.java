@@ -1,6 +1,7 @@
 package com.example.holdfast;
 
 import java.util.HashSet;
+import java.util.List;
 import java.util.Set;
 import java.util.function.Consumer;
 
@@ -12,7 +13,6 @@ final class Call {
   static final long RETRY_MS = 200;
 
   private static final int REDIRECTS_MAX = 5;
-  private static final Set<Integer> TRANSIENT_STATUSES = Set.of(307, 408, 502, 503, 504);
 
   final Request request;
   final Scope scope;
@@ -46,7 +46,7 @@ final class Call {
 
   void start() {
     scope.after(timeoutMs + request.heldMs, this::handleTimeout);
-    if (request.operation != null && nodes.hasReachableLeader()) {
+    if (request.operation != null && nodes.leader != null) {
       cluster.queue.addBatchable(this);
     } else {
       enqueue();
@@ -55,11 +55,21 @@ final class Call {
 
   /** Sends the next attempt, and calls {@code done} when it has ended in any way. */
   void attempt(Runnable done) {
-    String origin = redirect != null ? redirect : nodes.pick(tried, request.canPassOn);
+    if (isObsolete()) {
+      done.run();
+      scope.after(0, () -> finish(ClusterIdCheck.replaced()));
+      return;
+    }
+    String origin = redirect != null ? redirect : nodes.leader != null ? nodes.leader : nextCandidate();
     redirect = null;
     pendingAt = origin;
     Scope attempt = scope.child(done);
     cluster.failover.send(origin, request, attempt, response -> attempt.finish(() -> handle(origin, response)));
+  }
+
+  /** Returns true if the request belongs to a session of a cluster that has been replaced. */
+  boolean isObsolete() {
+    return request.identity != null && !request.identity.scope.isOpen();
   }
 
   /** Sends the request on its own, after a batch that did not decide it. */
@@ -71,8 +81,7 @@ final class Call {
   /** Treats the node of the attempt in flight as unreachable, until it responds. */
   void avoidPendingNode() {
     if (pendingAt != null) {
-      nodes.recordFailure(pendingAt, true);
-      cluster.transport.closeIdle(pendingAt);
+      cluster.routes.markSilent(pendingAt);
     }
   }
 
@@ -81,17 +90,14 @@ final class Call {
     return failure;
   }
 
-  static boolean isFinal(Response response) {
-    return response.isOk() || !response.code().isEmpty() && !isTransient(response);
-  }
-
   void handle(String origin, Response response) {
     pendingAt = null;
     isRetried |= response.isRetried;
     if (response.reason().equals("version") && Clock.now() - begun < Math.min(timeoutMs - RETRY_MS, 5_000)) {
       scope.after(RETRY_MS, this::enqueue); // A new cluster rejects newer fields until all members have reported.
-    } else if (isFinal(response)) {
-      nodes.recordResponse(origin);
+    } else if (response.verdict == Verdict.FINAL) {
+      nodes.hasResponded = true;
+      cluster.routes.probeUnusable(Routes.CURRENT_MS);
       if (!request.isDirect) {
         nodes.recordLeader(origin, response.term);
       }
@@ -100,7 +106,7 @@ final class Call {
       }
       response.isRetried = isRetried;
       finish(response);
-    } else if (response.status == 307 && redirects < REDIRECTS_MAX) {
+    } else if (response.verdict == Verdict.REDIRECT && redirects < REDIRECTS_MAX) {
       follow(origin, response);
     } else {
       handleFailure(origin, response);
@@ -115,32 +121,66 @@ final class Call {
     }
   }
 
+  private String nextCandidate() {
+    List<String> candidates = cluster.routes.candidates();
+    if (tried.containsAll(candidates)) {
+      tried.clear();
+    }
+    candidates.removeAll(tried);
+    tried.add(candidates.get(0));
+    return candidates.get(0);
+  }
+
   private void follow(String origin, Response response) {
-    redirect = Nodes.originOf(response.location);
-    if (redirect == null || Nodes.isTls(origin) && !Nodes.isTls(redirect)) {
-      finish(Response.unavailable(origin + " redirects to an invalid address, or to one without TLS", null));
+    redirects++;
+    nodes.hasResponded = true;
+    hasListener = true;
+    String target = Nodes.originOf(response.location);
+    if (target == null || Nodes.isTls(origin) && !Nodes.isTls(target)) {
+      Response invalid = Response.unavailable(origin + " redirects to an invalid address, or to one without TLS", null);
+      if (response.wasPassedOn && response.cluster.isEmpty()) { // Nodes before 0.5.0 do not proxy every route.
+        finish(invalid);
+      } else {
+        detour(origin, response, null, invalid.error());
+      }
       return;
     }
-    redirects++;
-    nodes.recordResponse(origin);
-    nodes.recordLeader(redirect, response.term);
+    cluster.routes.reach(target, scope, unusable -> {
+      if (unusable != null) {
+        detour(origin, response, target, unusable);
+        return;
+      }
+      redirect = target;
+      nodes.recordLeader(target, response.term);
+      enqueue();
+    });
+  }
+
+  /** Asks the node that redirected to proxy the request, unless it has just declined. */
+  private void detour(String origin, Response response, String target, HoldfastException unusable) {
+    cluster.routes.startDetour(target, response.term);
+    if (response.wasPassedOn) {
+      handleFailure(origin, Response.failed(unusable));
+      return;
+    }
+    redirect = origin;
+    request.mustPassOn = true;
+    nodes.recordLeader(origin, response.term);
     enqueue();
   }
 
   private void handleFailure(String origin, Response response) {
-    nodes.recordFailure(origin, response.status == 0);
+    nodes.recordFailure(origin);
+    cluster.routes.probeUnusable(RETRY_MS);
     isRetried = true;
     redirects = 0;
     boolean isPermanent;
-    if (response.status == 0) {
-      cluster.transport.closeIdle(origin);
+    if (response.verdict == Verdict.NO_RESPONSE) {
       failure = response.error();
       isPermanent = Transport.isPermanent(failure);
-    } else if (response.code().isEmpty()) {
-      failure = new UnavailableException(origin + " responded with " + response.status + ", but not as a node", null);
-      isPermanent = !isTransient(response);
     } else {
-      failure = new UnavailableException(origin + ": " + response.body.string("detail"), null);
+      String detail = response.code().isEmpty() ? "status " + response.status : response.body.string("detail");
+      failure = new UnavailableException(origin + ": " + detail, null);
       isPermanent = response.hasCode("tls-required");
     }
     hasListener |= !Transport.isRefused(failure);
@@ -178,7 +218,7 @@ final class Call {
   }
 
   private void giveUp() {
-    String why = pendingAt != null ? Transport.silent(pendingAt) : "no node responded in time";
+    String why = pendingAt != null ? Response.silent(pendingAt).error().getMessage() : "no node responded in time";
     if (failure != null) {
       String advice = "; start a cluster with `holdfast dev`, or list its nodes in HOLDFAST_ENDPOINTS";
       why = failure.getMessage() + (hasListener || Transport.isUnresolved(failure) ? "" : advice);
@@ -189,9 +229,5 @@ final class Call {
 
   private void finish(Response response) {
     scope.finish(() -> then.accept(response));
-  }
-
-  private static boolean isTransient(Response response) {
-    return TRANSIENT_STATUSES.contains(response.status) || response.hasCode("tls-required");
   }
 }

@@ -10,7 +10,7 @@ import java.util.stream.Collectors;
 /**
  * Limits the short requests in flight, and so their threads and connections. Acquires and releases that queue up are
  * sent as one batch, because a request costs both sides more CPU time than an operation does.
- * Retries are never batched. Confined to the loop.
+ * Releases go first, and have reserved capacity. Retries are never batched. Confined to the loop.
  */
 final class CallQueue {
   private static final int CALLS_MAX = 16;
@@ -30,8 +30,11 @@ final class CallQueue {
 
   private final Cluster cluster;
   private final Queue<Call> singles = new ArrayDeque<>();
+  private final Queue<Call> singleReleases = new ArrayDeque<>();
   private final Queue<Call> batchable = new ArrayDeque<>();
+  private final Queue<Call> batchableReleases = new ArrayDeque<>();
   private int singlesInFlight;
+  private int releasesInFlight;
   private int batchesInFlight;
   private boolean isDrainScheduled;
   /** The number of recent concurrent callers, which is the size worth lingering for. */
@@ -45,12 +48,12 @@ final class CallQueue {
   }
 
   void add(Call call) {
-    singles.add(call);
+    (call.request.isRelease() ? singleReleases : singles).add(call);
     scheduleDrain();
   }
 
   void addBatchable(Call call) {
-    batchable.add(call);
+    (call.request.isRelease() ? batchableReleases : batchable).add(call);
     scheduleDrain();
   }
 
@@ -64,15 +67,23 @@ final class CallQueue {
 
   private void drain() {
     isDrainScheduled = false;
-    if (!cluster.nodes.hasReachableLeader()) {
+    if (cluster.nodes.leader == null) {
       singles.addAll(take(batchable, Integer.MAX_VALUE));
+      singleReleases.addAll(take(batchableReleases, Integer.MAX_VALUE));
     }
-    boolean isWorthSending = callers < LINGER_CALLERS_MIN || batchable.size() >= callers;
-    if (batchable.size() >= BATCH_SIZE_MAX || batchesInFlight == 0 && isWorthSending) {
+    boolean isWorthSending = callers < LINGER_CALLERS_MIN || batchableCount() >= callers;
+    if (batchableCount() >= BATCH_SIZE_MAX || batchesInFlight == 0 && isWorthSending) {
       flush();
     }
-    if (!batchable.isEmpty() && flushTimer == null && batchesInFlight < BATCHES_MAX) {
+    if (flushTimer == null && canSendBatch()) {
       flushTimer = cluster.threads.schedule(batchesInFlight == 0 ? LINGER_MS : BEHIND_BATCH_MS, this::flush);
+    }
+    for (Call call : take(singleReleases, CALLS_MAX - releasesInFlight)) {
+      releasesInFlight++;
+      call.attempt(() -> {
+        releasesInFlight--;
+        scheduleDrain();
+      });
     }
     for (Call call : take(singles, CALLS_MAX - singlesInFlight)) {
       singlesInFlight++;
@@ -83,12 +94,26 @@ final class CallQueue {
     }
   }
 
+  private int batchableCount() {
+    return batchable.size() + batchableReleases.size();
+  }
+
+  /** One batch beyond the limit is reserved for releases. */
+  private boolean canSendBatch() {
+    return !batchable.isEmpty() && batchesInFlight < BATCHES_MAX
+        || !batchableReleases.isEmpty() && batchesInFlight <= BATCHES_MAX;
+  }
+
   private void flush() {
     cancelFlushTimer();
-    while (batchesInFlight < BATCHES_MAX && !batchable.isEmpty() && cluster.nodes.hasReachableLeader()) {
-      sendBatch(take(batchable, BATCH_SIZE_MAX));
+    while (canSendBatch() && cluster.nodes.leader != null) {
+      List<Call> calls = take(batchableReleases, BATCH_SIZE_MAX);
+      calls.addAll(take(batchable, batchesInFlight < BATCHES_MAX ? BATCH_SIZE_MAX - calls.size() : 0));
+      calls.stream().filter(Call::isObsolete).forEach(this::add);
+      calls.removeIf(Call::isObsolete);
+      sendBatch(calls);
     }
-    if (!batchable.isEmpty() && !cluster.nodes.hasReachableLeader()) {
+    if (batchableCount() > 0 && cluster.nodes.leader == null) {
       scheduleDrain();
     }
   }
@@ -119,7 +144,7 @@ final class CallQueue {
     batchesInFlight++;
     Runnable done = () -> {
       batchesInFlight--;
-      callers = calls.size() + batchable.size();
+      callers = calls.size() + batchableCount();
       cancelFlushTimer();
       scheduleDrain();
     };
@@ -136,23 +161,26 @@ final class CallQueue {
     });
   }
 
-  private static void distribute(String origin, Response batch, List<Call> calls) {
+  private void distribute(String origin, Response batch, List<Call> calls) {
     List<Json> results = batch.body.list("results");
     for (int i = 0; i < calls.size(); i++) {
       Call call = calls.get(i);
       Json result = i < results.size() ? results.get(i) : Json.EMPTY;
       Response response = new Response((int) result.number("status"), result.get("body"));
+      response.node = batch.node;
       response.term = batch.term;
       response.isRetried = batch.isRetried;
+      response.verdict = Verdict.of(response, cluster.idCheck.current.id, false);
       if (!call.scope.isOpen()) {
         continue;
       }
-      if (!Call.isFinal(batch)) {
+      // A node that has no capacity for the batch still has some for a release.
+      if (batch.verdict != Verdict.FINAL && !(batch.hasCode("overloaded") && call.request.isRelease())) {
         call.handle(origin, batch);
-      } else if (Call.isFinal(response)) {
+      } else if (response.verdict == Verdict.FINAL && !Verdict.needsToken(response)) {
         call.handle(origin, response);
       } else {
-        call.retryAlone();
+        call.retryAlone(); // The transport then replaces a rejected token.
       }
     }
   }

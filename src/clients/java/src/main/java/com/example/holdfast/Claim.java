@@ -78,7 +78,7 @@ final class Claim {
 
   /** Reads the claim, long-polling for up to {@code pollMs} while it is waiting. */
   void fetch(long pollMs, Scope scope, Consumer<Response> then) {
-    Request request = Request.get("/v1/claims/" + id + "?pollMs=" + pollMs).session(session.id).held(pollMs);
+    Request request = Request.get("/v1/claims/" + id + "?pollMs=" + pollMs).session(session).held(pollMs);
     session.cluster.send(request, scope, response -> {
       then.accept(response.hasCode("not-found") ? new Response(200, FORGOTTEN) : response);
     });
@@ -125,7 +125,7 @@ final class Claim {
   }
 
   Request releaseRequest() {
-    return Request.delete("/v1/claims/" + id, null).session(session.id).batchable("release", Map.of("claimId", id));
+    return Request.delete("/v1/claims/" + id, null).session(session).batchable("release", Map.of("claimId", id));
   }
 
   private void sendRelease(Request request, Scope scope, CompletableFuture<HoldfastException> result) {

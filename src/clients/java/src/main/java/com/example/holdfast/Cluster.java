@@ -9,12 +9,15 @@ final class Cluster {
   final Threads threads;
   final Nodes nodes;
   final Transport transport;
+  final Routes routes;
   final ClusterIdCheck idCheck;
   final long timeoutMs;
   /** The application set the timeout, perhaps because the nodes start together with it. */
   final boolean hasOwnTimeout;
   FailoverWatch failover;
   CallQueue queue;
+  /** The lifetime of probes. */
+  Scope background;
 
   /** A timeout of 0 means the default. */
   Cluster(Threads threads, Nodes nodes, Transport transport, long timeoutMs) {
@@ -23,8 +26,10 @@ final class Cluster {
     this.timeoutMs = hasOwnTimeout ? timeoutMs : 10_000;
     this.nodes = nodes;
     this.transport = transport;
-    failover = new FailoverWatch(nodes, transport);
-    idCheck = new ClusterIdCheck(nodes, transport);
+    background = new Scope(threads);
+    routes = new Routes(this);
+    failover = new FailoverWatch(this);
+    idCheck = new ClusterIdCheck(this);
     queue = new CallQueue(this);
     threads.recovery.add(this::reset);
   }
@@ -32,6 +37,8 @@ final class Cluster {
   /** Closes the connections that outlive calls. */
   void close() {
     queue.scope.close();
+    background.close();
+    background = new Scope(threads); // Requests can still be sent.
     transport.close();
   }
 
@@ -71,14 +78,20 @@ final class Cluster {
 
   Call fetchMembers(Scope scope, Consumer<Response> then) {
     return send(Request.cluster("").timeout(2_000), scope, response -> {
-      nodes.adoptMembers(response.body);
+      adoptMembers(response.body);
       then.accept(response);
     });
   }
 
+  void adoptMembers(Json view) {
+    nodes.adoptMembers(view);
+    routes.probeUnusable(Routes.CURRENT_MS);
+  }
+
   private void reset(HoldfastException why) {
     transport.reset();
-    failover = new FailoverWatch(nodes, transport);
+    background.prune();
+    failover = new FailoverWatch(this);
     queue = new CallQueue(this);
     threads.callBack(() -> Threads.log(Level.ERROR, "The Holdfast client ends its session after an error", why));
   }

@@ -1,78 +1,142 @@
 package com.example.holdfast;
 
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 
-/** Detects endpoints of two clusters, with which two processes could hold the same lock. Confined to the loop. */
+/**
+ * Keeps a client in one cluster. Only its configured endpoints can move it to another, as after a restore. Detects
+ * endpoints of two clusters, with which two processes could hold the same lock. Confined to the loop.
+ */
 final class ClusterIdCheck {
   private static final long FIRST_RESPONSE_MS = 2_000;
   /** Short, so that a dead endpoint does not delay the first lock for long. */
   private static final long OTHER_RESPONSES_MS = 300;
 
-  /** Set once the endpoints are known to belong to two clusters. */
-  HoldfastException mismatch;
+  Identity current;
 
+  private final Cluster cluster;
   private final Nodes nodes;
-  private final Transport transport;
-  private final Map<String, String> clusterIds = new LinkedHashMap<>();
+  /** The cluster ID that each configured endpoint reported first. */
+  private Map<String, String> firstIds = new HashMap<>();
+  private HoldfastException mismatch;
+  /** Open while the last survey is in flight. */
+  private Scope surveying;
 
-  ClusterIdCheck(Nodes nodes, Transport transport) {
-    this.nodes = nodes;
-    this.transport = transport;
+  /** One cluster. A session belongs to the one in which it was opened. */
+  static final class Identity {
+    /** Empty until a node reports it. */
+    String id;
+    /** Closes when the client adopts another cluster. */
+    final Scope scope;
+
+    Identity(String id, Threads threads) {
+      this.id = id;
+      scope = new Scope(threads);
+    }
+  }
+
+  ClusterIdCheck(Cluster cluster) {
+    this.cluster = cluster;
+    nodes = cluster.nodes;
+    current = new Identity("", cluster.threads);
+  }
+
+  /** The result of a request of a session whose cluster has been replaced. */
+  static Response replaced() {
+    String detail = "the cluster was replaced, for example by a restore";
+    return new Response(410, Json.of(Map.of("code", "session-expired", "detail", detail)));
+  }
+
+  /** Returns null unless the endpoints are known to belong to two clusters. */
+  HoldfastException mismatch() {
+    if (mismatch != null) {
+      maybeSurvey(); // It may turn out to be a restore in progress.
+    }
+    return mismatch;
   }
 
   /** Returns true if there is more than one endpoint, and none has reported its cluster. */
   boolean isUninformed() {
-    return nodes.given.size() > 1 && clusterIds.isEmpty();
+    return nodes.given.size() > 1 && firstIds.isEmpty();
   }
 
-  /** Queries the unchecked endpoints. A response that arrives after the callback can still set {@link #mismatch}. */
+  /** Compares the endpoints if one is unchecked. A response after the callback can still reveal a mismatch. */
   void run(Scope scope, Runnable done) {
     List<String> given = nodes.given;
-    Runnable then = () -> {
+    if (given.size() == 1 || firstIds.keySet().containsAll(given)) {
+      done.run();
+      return;
+    }
+    Scope waiting = scope.child();
+    Runnable finish = () -> waiting.finish(() -> {
       if (nodes.given == given) {
         done.run();
       } else { // The endpoints have fallen back to plain HTTP.
         run(scope, done);
       }
-    };
-    Set<String> pending = new HashSet<>(nodes.given);
-    pending.removeAll(clusterIds.keySet());
-    if (nodes.given.size() == 1 || pending.isEmpty()) {
-      then.run();
-      return;
+    });
+    waiting.after(isUninformed() ? FIRST_RESPONSE_MS : OTHER_RESPONSES_MS, finish);
+    survey(() -> waiting.after(OTHER_RESPONSES_MS, finish), finish);
+  }
+
+  void maybeSurvey() {
+    if (surveying == null || !surveying.isOpen()) {
+      survey(() -> {}, () -> {});
     }
-    Scope waiting = scope.child();
-    waiting.after(isUninformed() ? FIRST_RESPONSE_MS : OTHER_RESPONSES_MS, () -> waiting.finish(then));
-    for (String origin : List.copyOf(pending)) {
-      transport.send(origin, Request.cluster(""), false, scope, response -> {
-        pending.remove(origin);
-        if (response.body.has("clusterId")) {
-          record(origin, response.body);
-          waiting.after(OTHER_RESPONSES_MS, () -> waiting.finish(then));
+  }
+
+  /** Requests the cluster ID of every configured endpoint, and adopts a new one if all that respond agree on it. */
+  private void survey(Runnable onReport, Runnable done) {
+    Identity before = current;
+    Scope scope = cluster.background.child();
+    surveying = scope;
+    Set<String> pending = new HashSet<>(nodes.given);
+    Map<String, String> ids = new LinkedHashMap<>();
+    for (String address : nodes.given) {
+      cluster.routes.send(address, Request.probe(), scope, response -> {
+        if (!response.reportedCluster().isEmpty() && current == before) {
+          handleReport(ids, address, response);
+          onReport.run();
         }
-        if (pending.isEmpty()) {
-          waiting.finish(then);
+        if (pending.remove(address) && pending.isEmpty()) {
+          if (current == before) {
+            maybeAdopt(ids);
+          }
+          scope.finish(done);
         }
       });
     }
   }
 
-  private void record(String origin, Json view) {
-    String id = view.string("clusterId");
-    if (clusterIds.isEmpty()) {
-      nodes.adoptMembers(view);
+  private void handleReport(Map<String, String> ids, String address, Response view) {
+    ids.put(address, view.reportedCluster());
+    firstIds.putIfAbsent(address, view.reportedCluster());
+    if (!firstIds.entrySet().containsAll(ids.entrySet())) {
+      mismatch = null; // An endpoint that changes its cluster has been restored, and the others will follow.
+    } else if (Set.copyOf(ids.values()).size() > 1) {
+      String message = "The endpoints belong to two clusters: " + ids + ". List the nodes of only one.";
+      mismatch = new HoldfastException("two-clusters", "", message, null);
+    } else if (view.isOk()) {
+      cluster.adoptMembers(view.body);
       if (nodes.leader == null) { // Do not start with an endpoint that may be dead.
-        nodes.recordLeader(origin, view.number("term"));
+        nodes.recordLeader(address, view.body.number("term"));
       }
     }
-    clusterIds.put(origin, id);
-    if (!clusterIds.values().stream().allMatch(id::equals)) {
-      String message = "The endpoints belong to two clusters: " + clusterIds + ". List the nodes of only one.";
-      mismatch = new HoldfastException("two-clusters", "", message, null);
+  }
+
+  private void maybeAdopt(Map<String, String> ids) {
+    Set<String> reported = Set.copyOf(ids.values());
+    Identity old = current;
+    if (reported.size() == 1 && !old.id.isEmpty() && !reported.contains(old.id) && mismatch == null) {
+      current = new Identity(reported.iterator().next(), cluster.threads);
+      firstIds = ids;
+      nodes.forgetMembers();
+      cluster.routes.reset();
+      old.scope.close();
     }
   }
 }

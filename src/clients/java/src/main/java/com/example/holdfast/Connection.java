@@ -14,10 +14,12 @@ import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.util.Collection;
 import java.util.List;
+import javax.net.ssl.SNIServerName;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
+import javax.net.ssl.StandardConstants;
 
 /** One TCP or TLS connection to a node. It has no read timeout: another thread ends a wait by closing it. */
 final class Connection {
@@ -99,6 +101,11 @@ final class Connection {
     boolean canJdkVerify = !name.contains("_");
     SSLParameters parameters = secured.getSSLParameters();
     parameters.setEndpointIdentificationAlgorithm(canJdkVerify ? "HTTPS" : null);
+    if (!Origin.isIpAddress(name)) {
+      // By default, the JDK sends no name without a dot. SNIHostName would reject an underscore.
+      byte[] encoded = name.getBytes(ISO_8859_1);
+      parameters.setServerNames(List.of(new SNIServerName(StandardConstants.SNI_HOST_NAME, encoded) {}));
+    }
     secured.setSSLParameters(parameters);
     try {
       secured.startHandshake();

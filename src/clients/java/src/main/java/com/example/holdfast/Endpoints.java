@@ -4,7 +4,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 
-/** The endpoint list that the application configured. */
+/** The endpoint list that the application configured. Each is an origin, and perhaps a path prefix. */
 final class Endpoints {
   final List<String> origins;
   /** The origins to use if the cluster turns out not to use TLS. Null if the client must not fall back. */
@@ -22,7 +22,7 @@ final class Endpoints {
     for (String address : list.split(",")) {
       Origin origin = Origin.parse(address.strip(), isTlsDefault);
       if (origin != null) {
-        origins.add(origin.toString());
+        origins.add(origin + Origin.prefixOf(address.strip()));
       } else if (!address.isBlank()) {
         throw new IllegalArgumentException(address + " is not a node address; expected one like http://10.0.3.7:7400");
       }

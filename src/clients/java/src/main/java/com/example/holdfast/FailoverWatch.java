@@ -4,7 +4,6 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Objects;
 import java.util.Set;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
@@ -19,8 +18,8 @@ final class FailoverWatch {
   /** From "Redirects and consistency" in the HTTP API reference. */
   private static final long SILENT_FOLLOWER_MS = 2_500;
 
+  private final Cluster cluster;
   private final Nodes nodes;
-  private final Transport transport;
   private final Set<Attempt> slow = new LinkedHashSet<>();
   /** Open while any attempt is slow. */
   private Scope watching;
@@ -33,9 +32,9 @@ final class FailoverWatch {
     Runnable abandon;
   }
 
-  FailoverWatch(Nodes nodes, Transport transport) {
-    this.nodes = nodes;
-    this.transport = transport;
+  FailoverWatch(Cluster cluster) {
+    this.cluster = cluster;
+    nodes = cluster.nodes;
   }
 
   /** Sends the request to one node, and fails it early if that node is found to be dead or deposed. */
@@ -49,8 +48,7 @@ final class FailoverWatch {
     // The leader batches keepalives for up to 250 ms, and idle holders must not all start to poll.
     long slowMs = request.isRenewal ? Math.min(1_000, request.timeoutMs / 4) : SLOW_MS;
     scope.after(slowMs, () -> add(attempt, scope.threads));
-    boolean passOn = request.mustPassOn || request.canPassOn && nodes.needsProxy(origin);
-    transport.send(origin, request, passOn, scope, finish);
+    cluster.routes.send(origin, request, scope, finish);
   }
 
   private void add(Attempt attempt, Threads threads) {
@@ -70,13 +68,14 @@ final class FailoverWatch {
 
   private void poll(Scope scope, long backoffMs) {
     Set<String> slowOrigins = slow.stream().map(attempt -> attempt.origin).collect(Collectors.toSet());
-    List<String> others = nodes.except(slowOrigins);
+    List<String> others = cluster.routes.candidates();
+    others.removeIf(origin -> slowOrigins.stream().anyMatch(each -> nodes.isSameNode(origin, each)));
     if (others.isEmpty()) {
       scope.after(SLOW_MS, () -> poll(scope, backoffMs));
       return;
     }
     String origin = others.get(Math.floorMod(turn++, others.size()));
-    transport.send(origin, nextPoll(slowOrigins), false, scope, response -> {
+    cluster.routes.send(origin, nextPoll(slowOrigins), scope, response -> {
       if (response.hasCode("invalid", "overloaded")) { // The node is too old for the poll, or has too many.
         scope.after(60_000, () -> poll(scope, backoffMs));
       } else if (!response.isOk()) {
@@ -107,7 +106,7 @@ final class FailoverWatch {
     }
     long term = view.number("term");
     boolean hasNews = nodes.members.isEmpty() && !view.list("members").isEmpty() || term > nodes.term;
-    nodes.adoptMembers(view);
+    cluster.adoptMembers(view);
     String leader = view.string("leader");
     Set<String> silent = new HashSet<>();
     for (Json member : view.list("members")) {
@@ -117,7 +116,8 @@ final class FailoverWatch {
     }
     silent.remove(leader);
     // The polled node redirects if the leader's address is not one that the client may use.
-    String next = Objects.requireNonNullElse(nodes.originOfNode(leader), polled);
+    String next =
+        cluster.routes.candidates().stream().filter(each -> nodes.idAt(each).equals(leader)).findFirst().orElse(polled);
     if (term > nodes.term) {
       nodes.recordLeader(next, term);
     }
@@ -125,7 +125,8 @@ final class FailoverWatch {
       String id = nodes.idAt(attempt.origin);
       boolean isDeposed = attempt.term > 0 && term > attempt.term && !id.equals(leader);
       if (isDeposed || silent.contains(id)) {
-        if (nodes.leader == null || nodes.leader.equals(attempt.origin)) {
+        cluster.routes.markSilent(attempt.origin);
+        if (nodes.leader == null) {
           nodes.leader = next;
         }
         attempt.abandon.run();

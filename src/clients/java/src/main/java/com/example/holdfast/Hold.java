@@ -248,7 +248,7 @@ public final class Hold implements AutoCloseable {
 
   /** Sends a request on the claim. Throws if the hold is not valid, or if the response shows that it is lost. */
   Response post(String verb, Map<String, ?> body) {
-    Response response = send(Request.post("/v1/claims/" + claimId() + verb, body).session(claim.session.id));
+    Response response = send(Request.post("/v1/claims/" + claimId() + verb, body).session(claim.session));
     if (response.hasCode("claim-lost", "claim-ended", "session-expired")) {
       claim.lose(response.error().getMessage(), response.error());
       check();

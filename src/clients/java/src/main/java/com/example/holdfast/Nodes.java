@@ -1,18 +1,13 @@
 package com.example.holdfast;
 
-import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 
-/** Tracks the cluster's members, and chooses the node for each attempt. Confined to the loop. */
+/** Tracks the cluster's members and their addresses. Confined to the loop. */
 final class Nodes {
-  /** How long a node that did not respond is avoided, unless it responds again. */
-  private static final long UNREACHABLE_MS = 30_000;
-
   List<String> given;
   /** The given and the discovered addresses. */
   List<String> known;
@@ -24,7 +19,6 @@ final class Nodes {
   long term;
   boolean hasResponded;
 
-  private final Map<String, Long> failedAt = new HashMap<>();
   /** The ID of the node at each origin. One node can have several, such as a forwarded port and its own address. */
   private final Map<String, String> ids = new HashMap<>();
   /** The endpoints to use if the cluster has no TLS. Null once that is ruled out. */
@@ -47,29 +41,9 @@ final class Nodes {
     return origin.startsWith("https:");
   }
 
-  /**
-   * Returns the leader if it is known, and otherwise the next node that the request has not tried. A request that a
-   * follower can proxy avoids an unreachable leader.
-   */
-  String pick(Set<String> tried, boolean canPassOn) {
-    if (leader != null && !(canPassOn && isUnreachable(leader))) {
-      return leader;
-    }
-    if (tried.containsAll(known)) {
-      tried.clear();
-    }
-    List<String> untried = new ArrayList<>(known);
-    untried.removeAll(tried);
-    String origin = sorted(untried).get(0);
-    tried.add(origin);
-    return origin;
-  }
-
-  /** Returns the addresses of the other nodes, starting with the reachable ones. */
-  List<String> except(Set<String> excluded) {
-    List<String> others = new ArrayList<>(known);
-    others.removeIf(origin -> excluded.stream().anyMatch(each -> isSameNode(origin, each)));
-    return sorted(others);
+  static String withoutPrefix(String address) {
+    int slash = address.indexOf('/', "https://".length());
+    return slash < 0 ? address : address.substring(0, slash);
   }
 
   /** Returns an empty string if the ID is not known. */
@@ -77,9 +51,8 @@ final class Nodes {
     return ids.getOrDefault(origin, "");
   }
 
-  /** Returns the best address of a node, or null if the client may use none. */
-  String originOfNode(String id) {
-    return sorted(new ArrayList<>(known)).stream().filter(origin -> idAt(origin).equals(id)).findFirst().orElse(null);
+  void recordId(String origin, String id) {
+    ids.put(origin, id);
   }
 
   /** A cluster without TLS ignores tokens, so an endpoint that only pretends to be one gains nothing. */
@@ -87,11 +60,8 @@ final class Nodes {
     return !hasFallenBack || isTls(origin);
   }
 
-  /** Learns which node is at the origin, and whether the cluster uses TLS. */
+  /** Learns whether the cluster uses TLS. */
   void recordExchange(String origin, Response response) {
-    if (!response.node.isEmpty()) {
-      ids.put(origin, response.node);
-    }
     if (response.status != 0 && isTls(origin)) {
       plainOrigins = null;
     } else if (response.status == 0 && plainOrigins != null && given.contains(origin)
@@ -104,34 +74,23 @@ final class Nodes {
     }
   }
 
-  boolean hasReachableLeader() {
-    return leader != null && !isUnreachable(leader);
-  }
-
-  /** Returns true if the node should forward a request to the leader, because the client may be unable to reach it. */
-  boolean needsProxy(String origin) {
-    return failedAt.keySet().stream().anyMatch(other -> !other.equals(origin) && isUnreachable(other));
-  }
-
-  void recordResponse(String origin) {
-    failedAt.remove(origin);
-    hasResponded = true;
-  }
-
   void recordLeader(String origin, long leaderTerm) {
     leader = origin;
     term = leaderTerm;
   }
 
-  void recordFailure(String origin, boolean isUnreachable) {
+  void recordFailure(String origin) {
     if (origin.equals(leader)) {
       leader = null;
     }
-    if (isUnreachable) {
-      failedAt.put(origin, Clock.now());
-    } else {
-      failedAt.remove(origin);
-    }
+  }
+
+  void forgetMembers() {
+    known = given;
+    members = List.of();
+    configurationIndex = 0;
+    ids.clear();
+    recordLeader(null, 0);
   }
 
   /** Adopts the members in a response of /v1/cluster. Ignores addresses without TLS if all given ones have it. */
@@ -153,19 +112,7 @@ final class Nodes {
     known = List.copyOf(all);
   }
 
-  /** Among addresses that have not failed, those of a node that has failed at another address come last. */
-  private List<String> sorted(List<String> origins) {
-    origins.sort(Comparator.<String>comparingLong(origin -> failedAt.getOrDefault(origin, -1L))
-        .thenComparing(origin -> failedAt.keySet().stream().anyMatch(failed -> isSameNode(origin, failed))));
-    return origins;
-  }
-
-  private boolean isSameNode(String origin, String other) {
+  boolean isSameNode(String origin, String other) {
     return origin.equals(other) || !idAt(origin).isEmpty() && idAt(origin).equals(idAt(other));
-  }
-
-  private boolean isUnreachable(String origin) {
-    Long at = failedAt.get(origin);
-    return at != null && Clock.now() - at < UNREACHABLE_MS;
   }
 }

@@ -7,7 +7,8 @@ import java.util.regex.Pattern;
 /** A node's scheme, host and port. {@link java.net.URI} would reject a host name that contains an underscore. */
 final class Origin {
   private static final Pattern ADDRESS = Pattern.compile(
-      "(?:(https?)://)?(?:[^/?#@]*@)?(\\[[0-9a-f:.]+(?:%[\\w.-]+)?]|\\w[\\w.-]*)(?::(\\d{1,5})?)?(?:[/?#]\\S*)?",
+      "(?:(https?)://)?(?:[^/?#@]*@)?(\\[[0-9a-f:.]+(?:%[\\w.-]+)?]|\\w[\\w.-]*)(?::(\\d{1,5})?)?"
+          + "(/[^?#\\s]*)?(?:[?#]\\S*)?",
       Pattern.CASE_INSENSITIVE);
 
   final boolean isTls;
@@ -35,6 +36,18 @@ final class Origin {
     String host = parts.group(2).startsWith("[") ? parts.group(2) : parts.group(2).toLowerCase(Locale.ROOT);
     Origin origin = new Origin(isTls, host, parts.group(3));
     return origin.port > 65_535 ? null : origin;
+  }
+
+  /** Returns the path of a valid address, percent-encoded and without a trailing "/" or "/v1". */
+  static String prefixOf(String address) {
+    Matcher parts = ADDRESS.matcher(address);
+    String path = parts.matches() && parts.group(4) != null ? parts.group(4) : "";
+    return Pattern.compile("[^!-~]+").matcher(path.replaceFirst("(/v1)?/*$", ""))
+        .replaceAll(match -> Request.escape(match.group()));
+  }
+
+  static boolean isIpAddress(String host) {
+    return host.contains(":") || host.matches("[\\d.]+");
   }
 
   static boolean hasScheme(String address) {

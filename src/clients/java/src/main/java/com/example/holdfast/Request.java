@@ -6,7 +6,7 @@ import java.net.URLEncoder;
 import java.util.HashMap;
 import java.util.Map;
 
-/** An HTTP request, and how to route and retry it. It is not modified once it has been sent. */
+/** An HTTP request, and how to route and retry it. Once it has been sent, only {@link #mustPassOn} changes. */
 final class Request {
   /** How long a node may hold a long poll. It is shorter than the request limits of common proxies. */
   static final long POLL_MS = 10_000;
@@ -15,15 +15,17 @@ final class Request {
   final String path;
   final Map<String, ?> body;
   String sessionId;
+  /** Set for a request of a session, which no other cluster may serve. */
+  ClusterIdCheck.Identity identity;
   long heldMs;
   /** 0 means the client's timeout. */
   long timeoutMs;
   /** Any node serves it, so its response does not identify the leader. */
   boolean isDirect;
   boolean isRenewal;
-  /** A follower can proxy it to the leader. */
-  boolean canPassOn;
-  /** A follower must proxy it, because the leader has not responded. */
+  /** Its connection is not kept. */
+  boolean isProbe;
+  /** A follower must proxy it, because the leader has not responded. Confined to the loop. */
   boolean mustPassOn;
   /** Its form in a batch, or null. */
   Map<String, Object> operation;
@@ -43,8 +45,12 @@ final class Request {
   }
 
   static Request delete(String path, Map<String, ?> body) {
-    Request request = new Request("DELETE", path, body);
-    request.canPassOn = true;
+    return new Request("DELETE", path, body);
+  }
+
+  static Request probe() {
+    Request request = cluster("");
+    request.isProbe = true;
     return request;
   }
 
@@ -60,8 +66,13 @@ final class Request {
     return URLEncoder.encode(text, UTF_8).replace("+", "%20");
   }
 
-  Request session(String id) {
-    sessionId = id;
+  Request session(Session session) {
+    sessionId = session.id;
+    return within(session.identity);
+  }
+
+  Request within(ClusterIdCheck.Identity cluster) {
+    identity = cluster;
     return this;
   }
 
@@ -83,7 +94,6 @@ final class Request {
   Request renewal(boolean isHedge) {
     isRenewal = true;
     mustPassOn = isHedge;
-    canPassOn = true;
     return this;
   }
 
@@ -93,6 +103,11 @@ final class Request {
     operation.put("op", op);
     operation.put("sessionId", sessionId);
     return this;
+  }
+
+  /** Returns true if the request frees something, and so must not queue behind acquires. */
+  boolean isRelease() {
+    return method.equals("DELETE");
   }
 
   /** Returns true if the request counts toward the limits of the {@link CallQueue}. */

@@ -39,7 +39,7 @@ final class Resolver {
 
   /** Returns the addresses in the order in which to try them. */
   List<InetAddress> resolve() throws IOException {
-    if (host.contains(":") || host.matches("[\\d.]+")) {
+    if (Origin.isIpAddress(host)) {
       return List.of(InetAddress.getByName(host));
     }
     try {

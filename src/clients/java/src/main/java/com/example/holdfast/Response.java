@@ -10,7 +10,14 @@ final class Response {
   String location = "";
   /** The ID of the node that responded, or an empty string. */
   String node = "";
+  /** The value of the Holdfast-Cluster header, or an empty string. */
+  String cluster = "";
   long term;
+  Verdict verdict = Verdict.NO_RESPONSE;
+  /** The attempt timed out. */
+  boolean isSilent;
+  /** The request asked a follower to proxy it. */
+  boolean wasPassedOn;
   /** An earlier attempt of the request may have taken effect. */
   boolean isRetried;
 
@@ -29,6 +36,17 @@ final class Response {
 
   static Response unavailable(String why, Throwable cause) {
     return failed(new UnavailableException(why, cause));
+  }
+
+  static Response silent(String address) {
+    Response response = unavailable(address + " did not respond in time", null);
+    response.isSilent = true;
+    return response;
+  }
+
+  /** Returns an empty string if there is none. Nodes before 0.5.0 report it only in the body of /v1/cluster. */
+  String reportedCluster() {
+    return cluster.isEmpty() ? body.string("clusterId") : cluster;
   }
 
   boolean isOk() {

@@ -18,6 +18,7 @@ final class Session {
   final Sessions client;
   final Cluster cluster;
   final String id;
+  final ClusterIdCheck.Identity identity;
   /** Closes when the session ends. */
   final Scope scope;
   final Waiters waiters;
@@ -44,6 +45,7 @@ final class Session {
     this.client = client;
     this.id = id;
     cluster = client.cluster;
+    identity = cluster.idCheck.current;
     scope = client.scope.child();
     waiters = new Waiters(this);
     ref = opened.string("sessionRef");
@@ -53,6 +55,8 @@ final class Session {
   }
 
   void start() {
+    Scope replacement = identity.scope.child(() -> end(ClusterIdCheck.replaced().error()));
+    scope.child(replacement::close);
     deadlineTimer = scope.after(0, this::checkDeadlines);
     scheduleRenewal(renewalSent + renewal.number("renewAfterMs"));
     cluster.discover(scope);
@@ -158,7 +162,7 @@ final class Session {
   private Call renew(long seen, boolean isHedge, Scope caller, Consumer<Response> then) {
     long sent = Clock.now();
     long timeoutMs = Math.max(leaseEnd - sent, 2 * Call.RETRY_MS);
-    Request request = Request.post("/v1/sessions/" + id + ":keepalive", Map.of("seen", seen));
+    Request request = Request.post("/v1/sessions/" + id + ":keepalive", Map.of("seen", seen)).within(identity);
     return cluster.send(request.renewal(isHedge).timeout(timeoutMs), caller, response -> {
       // A late response neither revives the lease nor replaces a newer one.
       if (isLive() && (sent >= renewalSent || response.isSessionOver())) {

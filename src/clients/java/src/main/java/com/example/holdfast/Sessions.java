@@ -41,8 +41,9 @@ final class Sessions implements Recovery.Participant {
 
   /** Calls back with either a live session or a failure, unless the client closes first. */
   void live(BiConsumer<Session, HoldfastException> then) {
-    if (cluster.idCheck.mismatch != null) {
-      then.accept(null, cluster.idCheck.mismatch);
+    HoldfastException mismatch = cluster.idCheck.mismatch();
+    if (mismatch != null) {
+      then.accept(null, mismatch);
     } else if (current != null && current.isLive()) {
       then.accept(current, null);
     } else {
@@ -99,7 +100,8 @@ final class Sessions implements Recovery.Participant {
     if (current == null || named != null) {
       return CompletableFuture.completedFuture(null);
     } else if (deletion == null) {
-      deletion = sendWhileClosing(Request.delete("/v1/sessions/" + current.id, null)).thenAccept(response -> {
+      Request request = Request.delete("/v1/sessions/" + current.id, null).within(current.identity);
+      deletion = sendWhileClosing(request).thenAccept(response -> {
         if (!response.isOk() && !response.isSessionOver()) {
           cluster.threads.warn("Cannot close the session, so its locks stay held until it expires", response.error());
         }
@@ -139,10 +141,11 @@ final class Sessions implements Recovery.Participant {
 
   private void checkClusterId(Runnable then) {
     cluster.idCheck.run(scope, () -> {
-      if (cluster.idCheck.mismatch == null) {
+      HoldfastException mismatch = cluster.idCheck.mismatch();
+      if (mismatch == null) {
         then.run();
       } else {
-        settle(null, cluster.idCheck.mismatch);
+        settle(null, mismatch);
       }
     });
   }
@@ -151,8 +154,11 @@ final class Sessions implements Recovery.Participant {
     Map<String, Object> body = new HashMap<>(fields);
     body.put("sessionId", id);
     long sent = Clock.now();
-    cluster.send(Request.post("/v1/sessions", body), scope, response -> {
-      if (named != null && response.body.get("ended").isTrue("lostHolds")) {
+    Request request = Request.post("/v1/sessions", body).within(cluster.idCheck.current);
+    cluster.send(request, scope, response -> {
+      if (request.identity != cluster.idCheck.current) {
+        open(id, false); // The cluster has been replaced.
+      } else if (named != null && response.body.get("ended").isTrue("lostHolds")) {
         settle(null, named.lostEverything(response));
       } else if (named == null && response.hasCode("session-expired")) {
         open(randomId(), false); // An attempt whose response was lost opened it, and it has ended since.

@@ -16,6 +16,7 @@ import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import javax.net.ssl.SSLContext;
 
 /**
@@ -41,11 +42,12 @@ final class Transport {
     this.tls = tls;
   }
 
-  /** Calls back on the loop. A worker blocks for the response. */
-  void send(String origin, Request request, boolean passOn, Scope scope, Consumer<Response> then) {
+  /** Calls back on the loop. A worker blocks for the response. The cluster ID may be empty. */
+  void send(String address, Request request, boolean passOn, String clusterId, Scope scope, Consumer<Response> then) {
     if (!scope.isOpen()) {
       return;
     }
+    String origin = Nodes.withoutPrefix(address);
     ConnectionPool pool = pools.computeIfAbsent(origin, this::createPool);
     Exchange exchange = new Exchange(pool);
     inFlight.add(exchange);
@@ -54,22 +56,24 @@ final class Transport {
       exchange.cancel();
     });
     boolean sendsToken = nodes.allowsToken(origin);
+    String prefix = address.substring(origin.length());
+    Function<String, byte[]> encoder = secret -> encode(pool.origin, prefix, request, passOn, clusterId, secret);
     threads.workers.execute(() -> {
-      Response response = exchange(exchange, pool.origin, request, passOn, sendsToken);
+      Response response = exchange(exchange, pool.origin, encoder, sendsToken);
       threads.execute(() -> attempt.finish(() -> {
-        nodes.recordExchange(origin, response);
+        nodes.recordExchange(address, response);
         then.accept(response);
       }));
     });
     if (!request.isRenewal) { // However slow, a keepalive is useful until the lease ends, which is its call's timeout.
-      Runnable fail = () -> then.accept(Response.unavailable(silent(origin), null));
+      Runnable fail = () -> then.accept(Response.silent(address));
       attempt.after(ATTEMPT_MS + request.heldMs, () -> attempt.finish(fail));
     }
   }
 
   /** After one connection to a node has failed or hung, the others are likely to do the same. */
-  void closeIdle(String origin) {
-    ConnectionPool pool = pools.get(origin);
+  void closeIdle(String address) {
+    ConnectionPool pool = pools.get(Nodes.withoutPrefix(address));
     if (pool != null) {
       pool.closeIdle();
     }
@@ -88,10 +92,6 @@ final class Transport {
     pools.values().forEach(ConnectionPool::close);
   }
 
-  static String silent(String origin) {
-    return origin + " did not respond in time";
-  }
-
   private ConnectionPool createPool(String origin) {
     ConnectionPool pool = new ConnectionPool(Origin.parse(origin, false), tls, threads.workers);
     if (isClosed) {
@@ -101,17 +101,16 @@ final class Transport {
   }
 
   /** Runs on a worker. If even reporting a failure fails, a timer on the loop ends the attempt. */
-  private Response exchange(Exchange exchange, Origin origin, Request request, boolean passOn, boolean sendsToken) {
+  private Response exchange(Exchange exchange, Origin origin, Function<String, byte[]> encoder, boolean sendsToken) {
     try {
       String secret = sendsToken ? token.get() : null;
-      HttpReader.Message received = exchange.send(encode(origin, request, passOn, secret));
-      if (received.status == 401 && sendsToken) {
+      Response response = decode(exchange.send(encoder.apply(secret)));
+      if (Verdict.needsToken(response) && sendsToken) {
         String fresh = token.refresh(secret);
         if (fresh != null && !fresh.equals(secret)) {
-          received = exchange.send(encode(origin, request, passOn, fresh));
+          response = decode(exchange.send(encoder.apply(fresh)));
         }
       }
-      Response response = decode(received);
       response.isRetried = exchange.isResent;
       return response;
     } catch (IOException | RuntimeException | Error e) {
@@ -119,14 +118,21 @@ final class Transport {
     }
   }
 
-  private static byte[] encode(Origin origin, Request request, boolean passOn, String secret) {
-    StringBuilder text = new StringBuilder(512).append(request.method).append(' ');
+  private static byte[] encode(
+      Origin origin, String prefix, Request request, boolean passOn, String clusterId, String secret) {
+    StringBuilder text = new StringBuilder(512).append(request.method).append(' ').append(prefix);
     text.append(checkWord(request.path)).append(" HTTP/1.1\r\nHost: ").append(origin.authority);
     if (secret != null) {
       text.append("\r\nHoldfast-Token: ").append(secret);
     }
     if (request.sessionId != null) {
       text.append("\r\nHoldfast-Session: ").append(checkWord(request.sessionId));
+    }
+    if (!clusterId.isEmpty()) {
+      text.append("\r\nHoldfast-Cluster: ").append(checkWord(clusterId));
+    }
+    if (request.isProbe) {
+      text.append("\r\nConnection: close");
     }
     if (passOn) {
       text.append("\r\nHoldfast-Pass-On: yes");
@@ -149,6 +155,10 @@ final class Transport {
   }
 
   private static Response decode(HttpReader.Message received) throws ProtocolException {
+    String node = received.headers.getOrDefault("holdfast-node", "");
+    if (node.isEmpty()) {
+      return new Response(received.status, Json.EMPTY);
+    }
     Json body;
     try {
       body = Json.parse(new String(received.body, UTF_8));
@@ -156,11 +166,12 @@ final class Transport {
       if (received.status < 300) {
         throw new ProtocolException("its response is not JSON");
       }
-      body = Json.EMPTY; // A proxy's error page.
+      body = Json.EMPTY; // A proxy has replaced the body with its error page.
     }
     Response response = new Response(received.status, body);
     response.location = received.headers.getOrDefault("location", "");
-    response.node = received.headers.getOrDefault("holdfast-node", body.string("node"));
+    response.node = node;
+    response.cluster = received.headers.getOrDefault("holdfast-cluster", "");
     response.term = Long.parseLong(received.headers.getOrDefault("holdfast-term", "0"));
     return response;
   }

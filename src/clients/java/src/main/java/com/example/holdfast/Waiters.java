@@ -76,7 +76,8 @@ final class Waiters {
 
   private void poll(long since) {
     String path = "/v1/sessions/" + session.id + "/claims?since=" + since + "&pollMs=" + Request.POLL_MS;
-    session.cluster.send(Request.get(path).held(Request.POLL_MS), session.scope, response -> {
+    Request request = Request.get(path).held(Request.POLL_MS).within(session.identity);
+    session.cluster.send(request, session.scope, response -> {
       if (response.hasCode("session-expired")) {
         session.end(response.error());
       } else if (response.isOk()) {

@@ -60,7 +60,7 @@ final class Watch {
       Scope scope = clientScope.child(() -> result.complete(HoldfastException.closed()));
       ended.thenRun(() -> cluster.threads.execute(scope::close));
       cluster.idCheck.run(scope, () -> {
-        result.complete(cluster.idCheck.mismatch);
+        result.complete(cluster.idCheck.mismatch());
         cluster.discover(scope);
       });
     });

@@ -1,0 +1,45 @@
+package com.example.holdfast;
+
+import java.util.Set;
+
+/** What a response, or one result in a batch, means for routing. Nothing else interprets a response for that. */
+enum Verdict {
+  NO_RESPONSE,
+  /** A proxy's own response, for example. The request's outcome is unknown. */
+  NOT_NODE,
+  /** The request had no effect. */
+  OTHER_CLUSTER,
+  /** The node does not serve the endpoint's path prefix. */
+  NO_ROUTE,
+  REDIRECT,
+  RETRYABLE,
+  FINAL;
+
+  /** These statuses say nothing about the request. 502 and 504 come from a proxy without a live node. */
+  static final Set<Integer> TRANSIENT_STATUSES = Set.of(408, 502, 503, 504);
+
+  /** The cluster ID is empty while it is unknown. */
+  static Verdict of(Response response, String clusterId, boolean hasPrefix) {
+    int status = response.status;
+    String reported = response.reportedCluster();
+    if (status == 0) {
+      return NO_RESPONSE;
+    } else if (response.node.isEmpty()) {
+      return NOT_NODE;
+    } else if (response.hasCode("wrong-cluster")
+        || !clusterId.isEmpty() && !reported.isEmpty() && !reported.equals(clusterId)) {
+      return OTHER_CLUSTER;
+    } else if (hasPrefix && (status == 405 || status == 404 && !response.body.has("missing"))) {
+      return NO_ROUTE;
+    } else if (status == 307) {
+      return REDIRECT;
+    }
+    boolean isTransient = TRANSIENT_STATUSES.contains(status) || response.hasCode("", "tls-required");
+    return !response.isOk() && isTransient ? RETRYABLE : FINAL;
+  }
+
+  /** Returns true if another token may succeed, also at an authenticating proxy. */
+  static boolean needsToken(Response response) {
+    return response.status == 401;
+  }
+}
