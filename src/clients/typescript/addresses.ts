@@ -108,7 +108,7 @@ export class Addresses {
   /** Sends the request to one address. Throws the abort reason if `request.signal` is aborted. */
   async send(origin: string, request: ApiRequest, limits: SendLimits): Promise<Attempt> {
     const isConfigured = this.#isConfigured(origin);
-    const { needsProof = !isConfigured } = limits;
+    const { timeoutMs, passOn, onQueued, slow, needsProof = !isConfigured } = limits;
     const started =
       needsProof && this.#stateOf(origin) !== "up"
         ? (giveUp: () => void) => this.#reachability.requireProof(origin, giveUp)
@@ -116,7 +116,14 @@ export class Addresses {
     const cluster = this.#cluster;
     const sentId = cluster.id;
     const base = this.baseOf(origin);
-    const result = await attempt(this.host, base, request, { ...limits, cluster, started });
+    const result = await attempt(this.host, base, request, {
+      timeoutMs,
+      passOn,
+      onQueued,
+      slow,
+      cluster,
+      started,
+    });
     const isOtherCluster = result.kind === "failure" && result.failure.code === otherClusterCode;
     // A response from before a replacement says nothing about the address today.
     if (sentId === undefined || sentId === cluster.id)

@@ -124,9 +124,9 @@ const slowKeepAliveMs = 1_000;
 export interface AttemptLimits {
   readonly timeoutMs: number;
   /** Whether to ask a follower to proxy the request to the leader. Default: false. */
-  readonly passOn?: boolean;
+  readonly passOn?: boolean | undefined;
   /** Called if a node queued the request but the attempt ended before the claim was granted or denied. */
-  readonly onQueued?: () => void;
+  readonly onQueued?: (() => void) | undefined;
   /** The cluster that must respond. Its ID may become known or change during the attempt. Default: any. */
   readonly cluster?: { readonly id: string | undefined };
   /** Like `slow`, but called when the attempt starts. */
@@ -135,7 +135,7 @@ export interface AttemptLimits {
    * Called when the attempt becomes slow. `giveUp` aborts the attempt. Returns a cleanup function, which is
    * called when the attempt ends.
    */
-  readonly slow?: (giveUp: () => void) => () => void;
+  readonly slow?: ((giveUp: () => void) => () => void) | undefined;
 }
 
 /** Sends the request to one node. Throws the abort reason if `request.signal` is aborted. */

@@ -76,7 +76,7 @@ class Connections {
     if (isOverHttp || request.isDirect === true) return this.#sendOverHttp(url, request);
     const connection = this.#to(origin, request);
     const response = await connection.send(url.slice(origin.length), request);
-    if (!connection.hasOutdatedHandshake(request, response)) return response;
+    if (response.status < 300 || !connection.hasOutdatedHandshake(request, response)) return response;
     connection.retire();
     return this.#isClosed ? response : this.#to(origin, request).send(url.slice(origin.length), request);
   }
