@@ -221,6 +221,13 @@ export const errorCatalog = {
     cause: "The `Host` header names a host that is not in the cluster file.",
     remedy: "Add the host to `security.hosts`.",
   },
+  "wrong-cluster": {
+    status: 421,
+    title: "Node of another cluster",
+    retryable: false,
+    cause: "The `Holdfast-Cluster` header names another cluster. A restore also changes the cluster ID.",
+    remedy: "Try a configured endpoint. If that has the new ID too, treat all holds as lost and adopt it.",
+  },
   invalid: {
     status: 422,
     title: "Validation failed",
@@ -333,4 +340,9 @@ export function errorEntry(code: ErrorCode): ErrorEntry {
 /** Returns the `type` URN of a problem document with this code. */
 export function errorType(code: ErrorCode): string {
   return `urn:holdfast:error:${code}`;
+}
+
+/** Returns false for a code that only a newer release knows. */
+export function isErrorCode(code: unknown): code is ErrorCode {
+  return typeof code === "string" && Object.hasOwn(errorCatalog, code);
 }

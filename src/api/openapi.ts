@@ -192,6 +192,7 @@ const headers: OpenApiDocument["components"]["headers"] = {
     description: "Request ID. Also the `instance` of a problem document.",
     schema: { type: "string" },
   },
+  Cluster: { description: "Cluster ID, if the node is a cluster member.", schema: { type: "string" } },
   Term: { description: "Current Raft term, if the node is a cluster member.", schema: { type: "integer" } },
   Revision: {
     description: "Index of the last log entry that the node has applied.",
@@ -268,6 +269,7 @@ function headersOf(id: RouteId, status: number): Response["headers"] {
   const named: [string, string][] = [
     ["Holdfast-Node", "Node"],
     ["Holdfast-Request-Id", "RequestId"],
+    ["Holdfast-Cluster", "Cluster"],
     ["Holdfast-Term", "Term"],
     ["Holdfast-Revision", "Revision"],
   ];

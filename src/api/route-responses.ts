@@ -195,7 +195,8 @@ export function codesOf(id: RouteId): readonly ErrorCode[] {
   if (body !== undefined) found.add("too-large").add("unsupported-media-type");
   // Health checks respond to every caller, even during shutdown.
   if (routeOf(id).needs !== "none") found.add("unauthenticated").add("forbidden");
-  if (id !== "livez" && id !== "readyz") found.add("unknown-host").add("foreign-origin").add("shutting-down");
+  if (id !== "livez" && id !== "readyz")
+    found.add("unknown-host").add("wrong-cluster").add("foreign-origin").add("shutting-down");
   if (by !== "process") found.add("no-leader").add("overloaded");
   if (by === "read" || by === "write") found.add("not-leader");
   if (by === "write") found.add("indeterminate");

@@ -70,7 +70,18 @@ export interface Route {
    * `operate` routes without a name in the path.
    */
   readonly isOfAll?: true;
+  /** The capacity that the request uses. A `lookup` is `ordinary`, unless it precedes a revoke or a kill. */
+  readonly admission: RequestClass | "lookup";
 }
+
+/**
+ * Each class has its own capacity in every limit, so that load in one class cannot exhaust another.
+ * - `probe`: a health check. A supervisor must not kill a node that is merely overloaded.
+ * - `renewal`: keeps something.
+ * - `release`: frees something.
+ * - `batch`: a batch whose body has not been read, so that the classes of its operations are unknown.
+ */
+export type RequestClass = "probe" | "renewal" | "release" | "batch" | "ordinary";
 
 export type RouteId = keyof typeof routes;
 
@@ -78,6 +89,7 @@ export const routes = {
   "open-session": {
     method: "POST",
     needs: "acquire",
+    admission: "ordinary",
     path: "/v1/sessions",
     query: noQuery,
     body: openSessionBody,
@@ -86,6 +98,7 @@ export const routes = {
   "list-sessions": {
     method: "GET",
     needs: "read",
+    admission: "ordinary",
     isOfAll: true,
     path: "/v1/sessions",
     query: sessionListQuery,
@@ -94,6 +107,7 @@ export const routes = {
   "get-session": {
     method: "GET",
     needs: "read",
+    admission: "lookup",
     path: "/v1/sessions/{id}",
     query: readQuery,
     summary: "Get a session by ID or ref",
@@ -101,6 +115,7 @@ export const routes = {
   "keep-alive": {
     method: "POST",
     needs: "acquire",
+    admission: "renewal",
     path: "/v1/sessions/{id}",
     verb: "keepalive",
     query: noQuery,
@@ -110,6 +125,7 @@ export const routes = {
   "close-session": {
     method: "DELETE",
     needs: "acquire",
+    admission: "release",
     path: "/v1/sessions/{id}",
     query: noQuery,
     body: closeSessionBody,
@@ -118,6 +134,7 @@ export const routes = {
   "kill-session": {
     method: "POST",
     needs: "operate",
+    admission: "release",
     path: "/v1/sessions/{id}",
     verb: "kill",
     query: noQuery,
@@ -127,6 +144,7 @@ export const routes = {
   "get-session-claims": {
     method: "GET",
     needs: "acquire",
+    admission: "ordinary",
     path: "/v1/sessions/{id}/claims",
     query: sessionClaimsQuery,
     summary: "Long-poll for changes to a session's claims since a given revision",
@@ -134,6 +152,7 @@ export const routes = {
   "acquire-lock": {
     method: "POST",
     needs: "acquire",
+    admission: "ordinary",
     path: "/v1/locks/{name}",
     verb: "acquire",
     query: noQuery,
@@ -143,6 +162,7 @@ export const routes = {
   "list-locks": {
     method: "GET",
     needs: "read",
+    admission: "ordinary",
     path: "/v1/locks",
     query: lockListQuery,
     summary: "List locks that have state, ordered by name",
@@ -150,6 +170,7 @@ export const routes = {
   "get-lock": {
     method: "GET",
     needs: "read",
+    admission: "lookup",
     path: "/v1/locks/{name}",
     query: readQuery,
     summary: "Get a lock's state, holders and queue",
@@ -157,6 +178,7 @@ export const routes = {
   "get-oldest": {
     method: "GET",
     needs: "read",
+    admission: "ordinary",
     path: "/v1/oldest",
     query: oldestQuery,
     summary: "List the longest holds, the longest waits, and resources in lock-delay or hand-back",
@@ -164,6 +186,7 @@ export const routes = {
   "get-changes": {
     method: "GET",
     needs: "read",
+    admission: "ordinary",
     path: "/v1/changes",
     query: changesQuery,
     summary: "Watch for changes to locks and semaphores (served by any node)",
@@ -171,6 +194,7 @@ export const routes = {
   "get-history": {
     method: "GET",
     needs: "read",
+    admission: "ordinary",
     path: "/v1/history",
     query: historyQuery,
     summary: "List finished claims, newest first (served by any node)",
@@ -178,6 +202,7 @@ export const routes = {
   "acquire-semaphore": {
     method: "POST",
     needs: "acquire",
+    admission: "ordinary",
     path: "/v1/semaphores/{name}",
     verb: "acquire",
     query: noQuery,
@@ -187,6 +212,7 @@ export const routes = {
   "list-semaphores": {
     method: "GET",
     needs: "read",
+    admission: "ordinary",
     path: "/v1/semaphores",
     query: semaphoreListQuery,
     summary: "List semaphores, ordered by name",
@@ -194,6 +220,7 @@ export const routes = {
   "get-semaphore": {
     method: "GET",
     needs: "read",
+    admission: "lookup",
     path: "/v1/semaphores/{name}",
     query: readQuery,
     summary: "Get a semaphore's capacity, available permits, holders and queue",
@@ -201,6 +228,7 @@ export const routes = {
   "set-semaphore": {
     method: "PUT",
     needs: "operate",
+    admission: "ordinary",
     path: "/v1/semaphores/{name}",
     query: noQuery,
     body: setSemaphoreBody,
@@ -209,6 +237,7 @@ export const routes = {
   "delete-semaphore": {
     method: "DELETE",
     needs: "operate",
+    admission: "ordinary",
     path: "/v1/semaphores/{name}",
     query: noQuery,
     body: noBody,
@@ -217,6 +246,7 @@ export const routes = {
   claim: {
     method: "POST",
     needs: "acquire",
+    admission: "ordinary",
     path: "/v1/claims",
     query: noQuery,
     body: claimBody,
@@ -225,6 +255,7 @@ export const routes = {
   "get-claim": {
     method: "GET",
     needs: "read",
+    admission: "ordinary",
     path: "/v1/claims/{id}",
     query: pollQuery,
     summary: "Get a claim, long-polling while it waits",
@@ -232,6 +263,7 @@ export const routes = {
   "release-claim": {
     method: "DELETE",
     needs: "acquire",
+    admission: "release",
     path: "/v1/claims/{id}",
     query: noQuery,
     body: releaseBody,
@@ -240,6 +272,7 @@ export const routes = {
   "shrink-claim": {
     method: "POST",
     needs: "acquire",
+    admission: "release",
     path: "/v1/claims/{id}",
     verb: "shrink",
     query: noQuery,
@@ -249,6 +282,7 @@ export const routes = {
   "write-note": {
     method: "POST",
     needs: "acquire",
+    admission: "ordinary",
     path: "/v1/claims/{id}",
     verb: "note",
     query: noQuery,
@@ -258,6 +292,7 @@ export const routes = {
   "reserve-note": {
     method: "POST",
     needs: "acquire",
+    admission: "ordinary",
     path: "/v1/claims/{id}",
     verb: "reserve-note",
     query: noQuery,
@@ -267,6 +302,7 @@ export const routes = {
   "list-notes": {
     method: "GET",
     needs: "read",
+    admission: "ordinary",
     isOfAll: true,
     path: "/v1/notes",
     query: noteListQuery,
@@ -275,6 +311,7 @@ export const routes = {
   "remove-notes": {
     method: "POST",
     needs: "operate",
+    admission: "ordinary",
     path: "/v1/notes",
     verb: "remove",
     query: noQuery,
@@ -284,6 +321,7 @@ export const routes = {
   "revoke-claim": {
     method: "POST",
     needs: "operate",
+    admission: "release",
     path: "/v1/claims/{id}",
     verb: "revoke",
     query: noQuery,
@@ -293,6 +331,7 @@ export const routes = {
   "sign-claim": {
     method: "POST",
     needs: "acquire",
+    admission: "ordinary",
     path: "/v1/claims/{id}",
     verb: "sign",
     query: noQuery,
@@ -302,6 +341,7 @@ export const routes = {
   "check-sequencers": {
     method: "POST",
     needs: "read",
+    admission: "ordinary",
     path: "/v1/sequencers",
     verb: "check",
     query: noQuery,
@@ -311,6 +351,7 @@ export const routes = {
   batch: {
     method: "POST",
     needs: "monitor",
+    admission: "batch",
     path: "/v1/batch",
     query: noQuery,
     body: batchBody,
@@ -319,6 +360,7 @@ export const routes = {
   connect: {
     method: "GET",
     needs: "monitor",
+    admission: "ordinary",
     path: "/v1/connect",
     query: noQuery,
     summary: "Open a WebSocket that multiplexes requests, one per frame",
@@ -326,6 +368,7 @@ export const routes = {
   "get-cluster": {
     method: "GET",
     needs: "monitor",
+    admission: "ordinary",
     path: "/v1/cluster",
     query: clusterQuery,
     summary: "Get this node's view of the members, leader, settings and counts",
@@ -333,6 +376,7 @@ export const routes = {
   "post-members": {
     method: "POST",
     needs: "admin",
+    admission: "ordinary",
     path: "/v1/cluster/members",
     query: noQuery,
     body: membersBody,
@@ -341,6 +385,7 @@ export const routes = {
   "delete-member": {
     method: "DELETE",
     needs: "admin",
+    admission: "ordinary",
     path: "/v1/cluster/members/{id}",
     query: noQuery,
     body: removeMemberBody,
@@ -349,6 +394,7 @@ export const routes = {
   "transfer-leadership": {
     method: "POST",
     needs: "admin",
+    admission: "ordinary",
     path: "/v1/cluster",
     verb: "transfer-leadership",
     query: noQuery,
@@ -358,6 +404,7 @@ export const routes = {
   "make-snapshot": {
     method: "POST",
     needs: "admin",
+    admission: "ordinary",
     path: "/v1/cluster",
     verb: "snapshot",
     query: noQuery,
@@ -367,6 +414,7 @@ export const routes = {
   "get-backup": {
     method: "GET",
     needs: "backup",
+    admission: "ordinary",
     isOfAll: true,
     path: "/v1/cluster/backup",
     query: readQuery,
@@ -375,6 +423,7 @@ export const routes = {
   "get-settings": {
     method: "GET",
     needs: "monitor",
+    admission: "ordinary",
     path: "/v1/cluster/settings",
     query: readQuery,
     summary: "Get the replicated settings",
@@ -382,6 +431,7 @@ export const routes = {
   "put-settings": {
     method: "PUT",
     needs: "admin",
+    admission: "ordinary",
     path: "/v1/cluster/settings",
     query: noQuery,
     body: settingsBody,
@@ -390,6 +440,7 @@ export const routes = {
   "list-tokens": {
     method: "GET",
     needs: "admin",
+    admission: "ordinary",
     path: "/v1/tokens",
     query: noQuery,
     summary: "List tokens and their permissions, ordered by name",
@@ -397,6 +448,7 @@ export const routes = {
   "set-token": {
     method: "PUT",
     needs: "admin",
+    admission: "ordinary",
     path: "/v1/tokens/{name}",
     query: noQuery,
     body: setTokenBody,
@@ -405,6 +457,7 @@ export const routes = {
   "delete-token": {
     method: "DELETE",
     needs: "admin",
+    admission: "ordinary",
     path: "/v1/tokens/{name}",
     query: noQuery,
     body: noBody,
@@ -413,6 +466,7 @@ export const routes = {
   "end-token-sessions": {
     method: "POST",
     needs: "admin",
+    admission: "release",
     path: "/v1/tokens/{name}",
     verb: "end-sessions",
     query: noQuery,
@@ -422,6 +476,7 @@ export const routes = {
   livez: {
     method: "GET",
     needs: "none",
+    admission: "probe",
     path: "/livez",
     query: anyQuery,
     summary: "Liveness check: 200 while the process is running",
@@ -429,6 +484,7 @@ export const routes = {
   readyz: {
     method: "GET",
     needs: "none",
+    admission: "probe",
     path: "/readyz",
     query: anyQuery,
     summary: "Readiness check: 200 once this node knows a leader and has caught up",
@@ -436,6 +492,7 @@ export const routes = {
   "get-metrics": {
     method: "GET",
     needs: "monitor",
+    admission: "ordinary",
     path: "/metrics",
     query: noQuery,
     summary: "Get this node's metrics in Prometheus text format",
@@ -443,6 +500,7 @@ export const routes = {
   whoami: {
     method: "GET",
     needs: "monitor",
+    admission: "ordinary",
     path: "/v1/whoami",
     query: noQuery,
     summary: "Get the caller's permissions",
@@ -450,6 +508,7 @@ export const routes = {
   "get-openapi": {
     method: "GET",
     needs: "monitor",
+    admission: "ordinary",
     path: "/openapi.json",
     query: noQuery,
     summary: "Get this API's OpenAPI 3.1 document",
@@ -457,6 +516,7 @@ export const routes = {
   "get-page": {
     method: "GET",
     needs: "none",
+    admission: "ordinary",
     path: "/",
     query: noQuery,
     summary: "Get the status page, limited to what the caller may read",
@@ -464,6 +524,7 @@ export const routes = {
   "get-page-file": {
     method: "GET",
     needs: "none",
+    admission: "ordinary",
     path: "/page/{id}",
     query: noQuery,
     summary: "Get the script, stylesheet or icon of the status page",

@@ -214,6 +214,7 @@ const layers: Readonly<Record<string, Layer>> = {
     imports: [
       "api/access.ts",
       "api/names.ts",
+      "api/routes.ts",
       "base",
       "server/certs/client-context.ts",
       "server/frontend/listener",

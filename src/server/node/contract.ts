@@ -165,6 +165,7 @@ export interface MemberStatus {
 export interface HoldfastNode {
   /** This node's current term. Every HTTP response includes it, so reading it must be cheap. */
   readonly term: number;
+  readonly clusterId: string;
   /**
    * True if this node is the leader, the cluster is bootstrapped, and all entries committed in earlier terms
    * are applied.

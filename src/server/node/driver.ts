@@ -675,6 +675,10 @@ class Driver implements NodeDriver {
     return this.#raft.currentTerm;
   }
 
+  get clusterId(): string {
+    return this.#options.clusterId;
+  }
+
   get configurationIndex(): number {
     return this.#raft.status().configuration.index;
   }

@@ -62,11 +62,8 @@ const batchBytesMax = 4 * 1024 * 1024;
 /** The shortest interval between entries that only record cluster time. */
 const timeLogIntervalMsMin = 250;
 
-/**
- * The commands that are accepted while the log is full. The log regains capacity when claims and sessions
- * end.
- */
-const allowedWhenFull: ReadonlySet<Proposal["kind"]> = new Set([
+/** The commands that only free something. The log regains capacity when claims and sessions end. */
+const releaseKinds: ReadonlySet<Proposal["kind"]> = new Set([
   "release",
   "shrink",
   "cancel",
@@ -75,6 +72,14 @@ const allowedWhenFull: ReadonlySet<Proposal["kind"]> = new Set([
   "kill-gone-session",
   "revoke",
 ]);
+
+/**
+ * Returns true for a proposal that only keeps or frees something. It is accepted while the log is full, and
+ * may exceed the queue's limit by as much again.
+ */
+function isReserved(proposal: Proposal): boolean {
+  return releaseKinds.has(proposal.kind) || (proposal.kind === "change-keys" && !addsClaims(proposal));
+}
 
 export class LeaderTerm {
   readonly term: number;
@@ -144,10 +149,11 @@ export class LeaderTerm {
 
   propose(proposal: Proposal, reply: (reply: Reply<Outcome>) => void): void {
     const fullness = this.#deps.logFullness();
-    if (fullness === "exhausted" || (fullness === "full" && !allowedWhenFull.has(proposal.kind))) {
+    const usesReserve = isReserved(proposal);
+    if (fullness === "exhausted" || (fullness === "full" && !usesReserve)) {
       return reply({ kind: "overloaded", reason: "log-full" });
     }
-    if (this.#queue.size >= this.#options.limits.queuedProposals) {
+    if (this.#queue.size >= (usesReserve ? 2 : 1) * this.#options.limits.queuedProposals) {
       return reply({ kind: "overloaded", reason: "queue" });
     }
     const textLength = commandTextLength(proposal);

@@ -958,6 +958,20 @@ describe("driver limits", () => {
     expect(fixture.sessions()).toBe(3);
   });
 
+  it("a full proposal queue accepts as many proposals again that free something", () => {
+    const fixture = new DriverFixture({ queuedProposals: 2 }).lead();
+    fixture.isDiskSlow = true;
+    fixture.open("s");
+    fixture.settle();
+    fixture.open("t");
+    fixture.open("u");
+
+    const closes = ["s", "t", "u"].map((sessionId) => fixture.propose({ kind: "close-session", sessionId }));
+    fixture.resumeDisk();
+
+    expect(closes.map(({ reply }) => reply?.kind)).toEqual(["applied", "applied", "overloaded"]);
+  });
+
   it("labels and metadata over the memory budget are rejected, while requests without them succeed", () => {
     const fixture = new DriverFixture({ textLength: 1_000 }).lead();
     fixture.isDiskSlow = true;

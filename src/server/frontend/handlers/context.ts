@@ -7,8 +7,14 @@ import { FairShare } from "../listener/fair-share.ts";
 import { defaultLimits, type ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
 import type { HttpContext, HttpHost } from "./exchange.ts";
+import { Admission } from "./load-shedding/admission.ts";
 import { RequestQueue } from "./load-shedding/request-queue.ts";
+import { SliceScheduler } from "./load-shedding/slice-scheduler.ts";
 import { FailoverPolls } from "./watch/failover-polls.ts";
+import { createWatchers, type Watchers } from "./watch/watchers.ts";
+
+/** Each search holds up to a page of results in memory. */
+const historySearchesMax = 32;
 
 const realHost: HttpHost = {
   after: (ms, run) => {
@@ -22,18 +28,26 @@ export function createContext(
   options: HttpServerOptions,
   limits: ListenerLimits = defaultLimits,
   host: HttpHost = realHost,
-  requestQueue: HttpContext["requestQueue"] = new RequestQueue(),
+  requestQueue: HttpContext["requestQueue"] = new RequestQueue(limits.queuedBytes),
 ): HttpContext {
+  const after: HttpHost["after"] = (ms, run) => host.after(ms, run);
+  let watchers: Watchers | undefined;
   const context: HttpContext = {
     options,
     limits,
     host,
     requestQueue,
     inFlight: new LinkedList(),
-    requestSlots: new FairShare(limits.requests),
-    failoverPolls: new FailoverPolls((ms, run) => host.after(ms, run), options.connections),
+    admission: new Admission(limits),
+    failoverPolls: new FailoverPolls(after, options.connections),
+    scans: new SliceScheduler(() => performance.now(), after),
+    // A search spends much of its time waiting for a file, so it pauses less.
+    historySearches: new SliceScheduler(() => performance.now(), after, 0.5),
+    historySlots: new FairShare(historySearchesMax),
+    oldestCache: new Map(),
+    watchersOf: (node) => (watchers ??= createWatchers(node, after)),
+    countWatchers: () => watchers?.size ?? 0,
     connections: new WeakMap(),
-    bodyBytes: 0,
     isClosing: false,
   };
   if (options.tls === undefined) return context;

@@ -3,20 +3,22 @@
  * cluster members. Each transport finds the route (`targets.ts`) and identifies the caller (`authorize`). The
  * remaining steps are the same for all transports:
  *
- *     authorized? ─▶ body and query valid? ─▶ node started? ─▶ within capacity? ─▶ route handler ─▶ `respond`
+ *     this cluster? ─▶ authorized? ─▶ valid? ─▶ node started? ─▶ admitted? ─▶ route handler ─▶ `respond`
  */
 import { type RouteId, routeOf } from "../../../api/routes.ts";
 import { ownerOf } from "../listener/fair-share.ts";
 import { Exchange, type HttpRequest } from "./exchange.ts";
 import type { Dispatch } from "./handler-request.ts";
-import { notStarted, type Problem, tooManyRequests } from "./render/problems.ts";
+import { classOf } from "./load-shedding/admission.ts";
+import { notStarted, type Problem, wrongClusterProblem } from "./render/problems.ts";
 import { rejectAfterConfirmedRead } from "./request/authorize.ts";
 import { handlers } from "./routes/table.ts";
 
 export const dispatch: Dispatch = (context, incoming) => {
-  const { options } = context;
-  const { request, match, target, authorization, identify } = incoming;
-  const { problem, needsConfirmedRead } = authorization;
+  const { options, admission } = context;
+  const { request, match, target, authorization, identify, connection, handler } = incoming;
+  const { needsConfirmedRead } = authorization;
+  const problem = wrongClusterProblem(options, request.headers) ?? authorization.problem;
   if (problem !== undefined) return problem;
   const validationError = needsConfirmedRead ? undefined : validateForRoute(match.id, request);
   if (validationError !== undefined) return validationError;
@@ -26,11 +28,14 @@ export const dispatch: Dispatch = (context, incoming) => {
     const detail = notStarted(options, request.caller);
     return { code: "no-leader", detail, fields: { reason: "not-started" } };
   }
-  const caller = ownerOf(request.caller);
-  if (!context.requestSlots.take(caller)) return tooManyRequests;
-  const exchange = new Exchange(context, incoming, { node, target, param: match.param });
-  exchange.onEnd(() => context.requestSlots.release(caller));
-  if (needsConfirmedRead) rejectAfterConfirmedRead(exchange, identify, match);
+  const owner = ownerOf(request.caller);
+  const requestClass = classOf(match.id, request);
+  const rejection = admission.takeSlot(requestClass, owner, connection);
+  if (rejection !== undefined) return rejection;
+  const exchange = new Exchange(context, incoming, { node, target, param: match.param, requestClass });
+  exchange.onEnd(() => admission.releaseSlot(requestClass, owner, connection));
+  if (handler !== undefined) exchange.guard(() => handler(exchange));
+  else if (needsConfirmedRead) rejectAfterConfirmedRead(exchange, identify, match);
   else exchange.guard(() => handlers[match.id](exchange, dispatch, incoming));
   return undefined;
 };

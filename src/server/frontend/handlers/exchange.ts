@@ -5,16 +5,20 @@
  */
 import type { Readable } from "node:stream";
 import { type Caller, hasRole } from "../../../api/access.ts";
+import type { RequestClass } from "../../../api/routes.ts";
+import type { OldestView } from "../../../api/types.ts";
 import { InvariantError } from "../../../base/assert.ts";
 import { LinkedList, type ListNode } from "../../../base/linked-list.ts";
 import type { Outcome } from "../../../core/locks/outcomes.ts";
 import type { Settings } from "../../../core/locks/settings.ts";
 import type { HoldfastNode, NotLeading, Proposal, View } from "../../node/contract.ts";
-import { type FairShare, ownerOf } from "../listener/fair-share.ts";
+import { type FairShare, ownerOf, perClass } from "../listener/fair-share.ts";
 import type { ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
+import { type Admission, unreadBytesMax } from "./load-shedding/admission.ts";
 import type { RequestQueue } from "./load-shedding/request-queue.ts";
 import { ResponseBudget } from "./load-shedding/response-budget.ts";
+import type { SliceScheduler } from "./load-shedding/slice-scheduler.ts";
 import { leaderUrl, type Unapplied, unappliedProblem } from "./render/outcomes.ts";
 import {
   commonHeaders,
@@ -31,6 +35,7 @@ import {
   unreadProblem,
 } from "./render/problems.ts";
 import type { FailoverPolls } from "./watch/failover-polls.ts";
+import type { Watchers } from "./watch/watchers.ts";
 
 /** Timers and randomness for handlers. The simulator supplies its own implementation. */
 export interface HttpHost {
@@ -87,6 +92,13 @@ export type Respond = (
   body: string | Readable,
 ) => void;
 
+/** Takes over a request that would otherwise be redirected to the leader (`leader-proxy.ts`). */
+export interface RequestProxy {
+  isAvailable(): boolean;
+  /** Responds in place of the exchange, which has ended. */
+  takeOver(): void;
+}
+
 /** Shared by all requests of one server. */
 export interface HttpContext {
   readonly options: HttpServerOptions;
@@ -95,16 +107,22 @@ export interface HttpContext {
   /** Schedules incoming requests, as well as the responses to confirmed reads. */
   readonly requestQueue: Pick<RequestQueue, "submit">;
   readonly inFlight: LinkedList<Exchange>;
-  /** Slots for in-flight requests, shared fairly between callers. */
-  readonly requestSlots: FairShare;
+  readonly admission: Admission;
   readonly failoverPolls: FailoverPolls;
+  readonly scans: SliceScheduler;
+  readonly historySearches: SliceScheduler;
+  readonly historySlots: FairShare;
+  /** Responses to `GET /v1/oldest`, keyed by the caller's permissions and the list length. */
+  readonly oldestCache: Map<string, { readonly atMs: number; readonly response: OldestView }>;
+  /** Creates the watchers on first use, because the server starts before its node. */
+  watchersOf(node: HoldfastNode): Watchers;
+  /** Returns the number of pending watch requests. */
+  countWatchers(): number;
   /**
    * In-flight requests by connection. When a connection closes, all of its requests are treated as abandoned
    * by the client.
    */
   readonly connections: WeakMap<object, ClientConnection>;
-  /** Total body size of the large requests that are being received or are awaiting a response. */
-  bodyBytes: number;
   isClosing: boolean;
   /**
    * Context for plain-HTTP clients of a node that also serves TLS. These clients are redirected to http URLs.
@@ -115,14 +133,18 @@ export interface HttpContext {
 /** The in-flight requests of one connection. */
 export class ClientConnection extends LinkedList<Exchange> {
   readonly #unsent: () => number;
+  /** The number of pending requests by class, and its limit. */
+  readonly pending = perClass(() => 0);
+  readonly requestsMax: number;
   /** Size of the batch results that are buffered until their batch completes. */
   heldBytes = 0;
-  /** Number of full scans of locks or sessions that this connection has queued (`scan-scheduler.ts`). */
+  /** Number of full scans of locks or sessions that this connection has queued (`scans.ts`). */
   searches = 0;
 
   /** `unsent` returns the size of the completed responses that the client has not read yet. */
-  constructor(unsent: () => number = () => 0) {
+  constructor(unsent: () => number = () => 0, requestsMax = Infinity) {
     super();
+    this.requestsMax = requestsMax;
     this.#unsent = unsent;
   }
 
@@ -150,6 +172,8 @@ export class Exchange {
   /** The raw path and query (`target`), and the undecoded `{name}` or `{id}` (`param`). */
   readonly target: string;
   readonly param: string;
+  readonly requestClass: RequestClass;
+  readonly #proxy: RequestProxy | undefined;
   #isOver = false;
   #hasHungUp = false;
   /** True while the outcome of a write is unknown. */
@@ -181,8 +205,14 @@ export class Exchange {
       readonly request: HttpRequest;
       readonly respond: Respond;
       readonly connection: ClientConnection;
+      readonly proxy?: RequestProxy | undefined;
     },
-    route: { readonly node: HoldfastNode; readonly target: string; readonly param: string },
+    route: {
+      readonly node: HoldfastNode;
+      readonly target: string;
+      readonly param: string;
+      readonly requestClass?: RequestClass;
+    },
   ) {
     this.context = context;
     this.request = from.request;
@@ -191,6 +221,8 @@ export class Exchange {
     this.node = route.node;
     this.target = route.target;
     this.param = route.param;
+    this.requestClass = route.requestClass ?? "ordinary";
+    this.#proxy = from.proxy;
     this.#links = [context.inFlight.add(this), this.connection.add(this)];
   }
 
@@ -312,7 +344,7 @@ export class Exchange {
         else if (notLeading !== undefined) this.sendToLeader(notLeading);
         else render(confirmed ?? node.leaderView() ?? node.staleView());
       };
-      context.requestQueue.submit(false, {
+      context.requestQueue.submit(this.requestClass, {
         owner: () => ownerOf(this.request.caller),
         handle: () => this.guard(finishRead),
         reject: () => this.problem(tooManyRequests),
@@ -405,6 +437,20 @@ export class Exchange {
     this.#write(status, jsonType, json);
   }
 
+  /** Sends the leader's response to a proxied request. */
+  relay(status: number, json: string): void {
+    if (!this.#end()) return;
+    // Omit this node's revision, because it may not yet have applied the entry that the response reflects.
+    const { "holdfast-revision": _, ...headers } = commonHeaders(this.context.options, this.requestId);
+    Object.assign(headers, this.#headers, { "content-type": status < 400 ? jsonType : problemType });
+    this.#writeResponse(status, headers, json);
+  }
+
+  /** Ends the request without a response, so that it can be dispatched again. Returns false if it has ended. */
+  withdraw(): boolean {
+    return this.#end();
+  }
+
   /**
    * Streams the response. `bytes` is sent as the content length, so that the client can detect truncation.
    */
@@ -432,11 +478,15 @@ export class Exchange {
   }
 
   /**
-   * Redirects the client to the leader; the request has had no effect here. Responds with 503 if no leader is
-   * known.
+   * Redirects the client to the leader, or proxies the request; it has had no effect here. Responds with 503 if
+   * no leader is known.
    */
   sendToLeader(reply: NotLeading): void {
     const url = leaderUrl(this.context.options, reply);
+    if (url !== undefined && this.#proxy?.isAvailable() === true) {
+      if (this.withdraw()) this.#proxy.takeOver();
+      return;
+    }
     if (url !== undefined) {
       this.setHeader("location", url + this.target);
       this.setHeader("holdfast-leader", url);
@@ -467,7 +517,7 @@ export class Exchange {
    * the client has too many unread responses, sends a short error instead of running `work`.
    */
   guard(work: () => void): void {
-    if (!this.#isOver && this.connection.unread >= this.context.limits.responseBytes)
+    if (!this.#isOver && this.connection.unread >= unreadBytesMax(this.context.limits, this.requestClass))
       return this.problem(unreadProblem(this.#generatedIds));
     try {
       work();

@@ -7,18 +7,19 @@
  *
  * This module is independent of the transport, which is implemented in `websockets.ts`.
  */
-import { parse as parseJson } from "secure-json-parse";
 import { errorEntry } from "../../../api/errors.ts";
 import { movedCode, queuedStatus } from "../../../api/frames.ts";
-import { batchMax, type RequestFrame, requestFrame } from "../../../api/schemas.ts";
-import type { Identified } from "../listener/authenticate.ts";
+import { LinkedList } from "../../../base/linked-list.ts";
+import { callerOf } from "../listener/authenticate.ts";
+import { ownerOf } from "../listener/fair-share.ts";
 import { dispatch } from "./dispatch.ts";
 import { ClientConnection, type HttpContext } from "./exchange.ts";
-import type { HandlerRequest, NodeRoute } from "./handler-request.ts";
-import { type Problem, problemBody, tooManyPending, tooManyRequests } from "./render/problems.ts";
+import type { NodeRoute } from "./handler-request.ts";
+import type { RequestOrder } from "./load-shedding/request-queue.ts";
+import { type FrameCaller, type FramedRequest, parseFrame, type ValidRequest } from "./parse-frame.ts";
+import { type Problem, problemBody, runGuarded, tooManyRequests } from "./render/problems.ts";
 import { audit } from "./request/audit.ts";
 import { authorize } from "./request/authorize.ts";
-import { routeOfTarget } from "./request/targets.ts";
 import { validateRequest } from "./request/validate.ts";
 
 export interface FrameCarrier {
@@ -30,13 +31,6 @@ export interface FrameCarrier {
   /** Returns the number of response bytes that the client has not read yet. */
   unread(): number;
   close(code: number, reason: string): void;
-}
-
-/** The client that opened the connection. */
-export interface FrameCaller {
-  /** Called for every request, because the token may have lost permissions or been deleted. */
-  readonly identify: () => Identified;
-  readonly address: string;
 }
 
 /**
@@ -53,12 +47,8 @@ const frameCharacters = 1 << 18;
 /** Maximum length of a close reason (RFC 6455 §5.5). */
 const reasonBytesMax = 123;
 
-const renewal = /^\{"n":-?\d+,"method":"POST","path":"\/v1\/sessions\/[^"/]+:keepalive"/;
-
-/** Returns true if the frame is a single session renewal, serialized the way our clients serialize it. */
-export function isRenewal(frame: string): boolean {
-  return renewal.test(frame);
-}
+/** RFC 6455 close code for an internal server error. */
+const internalErrorCode = 1011;
 
 export class Frames {
   readonly #context: HttpContext;
@@ -66,7 +56,8 @@ export class Frames {
   readonly #from: FrameCaller;
   /** Prefix of this connection's request IDs. */
   readonly #id: string;
-  readonly #inFlight = new ClientConnection(() => this.#carrier.unread() + this.#characters);
+  readonly #inFlight: ClientConnection;
+  readonly #order: RequestOrder = new LinkedList();
   readonly #pending = new Set<number>();
   /** Responses buffered during the current event loop iteration. */
   #responses: string[] = [];
@@ -81,6 +72,10 @@ export class Frames {
     this.#context = context;
     this.#carrier = carrier;
     this.#id = id;
+    this.#inFlight = new ClientConnection(
+      () => carrier.unread() + this.#characters,
+      context.limits.pendingFrames,
+    );
   }
 
   /** True if no request is pending and all responses have been sent. */
@@ -88,25 +83,23 @@ export class Frames {
     return this.#pending.size === 0 && this.#responses.length === 0;
   }
 
+  /** Handles one frame, which holds a request or an array of requests. Each is queued by its own class. */
+  handleFrame(text: string): void {
+    this.#guard(() => {
+      const { requests, error } = parseFrame(text, this.#from, this.#context.limits.urlCharacters);
+      if (error !== undefined) return this.#close(unreadableCode, error);
+      for (const each of requests) this.#submit(each, Math.ceil(text.length / requests.length));
+    });
+  }
+
   /**
-   * Handles one frame, which holds a request or an array of requests. If `isOverloaded` is set, rejects each
-   * request.
+   * Runs work for this connection. An error outside a request closes only this connection. Otherwise one client
+   * could crash each new leader in turn.
    */
-  handleFrame(text: string, isOverloaded = false): void {
-    let parsed: unknown;
-    try {
-      parsed = parseJson(text);
-    } catch {
-      return this.#close(unreadableCode, "a frame must be JSON: a request or an array of requests");
-    }
-    const list: readonly unknown[] = Array.isArray(parsed) ? parsed : [parsed];
-    if (list.length > batchMax)
-      return this.#close(unreadableCode, `a frame may contain at most ${batchMax} requests`);
-    for (const each of list) {
-      // Clients assume that no request is executed after the connection has closed.
-      if (this.#isClosed) return;
-      this.#handleRequest(each, isOverloaded);
-    }
+  #guard(run: () => void): void {
+    // Clients assume that no request is executed after the connection has closed.
+    if (this.#isClosed || runGuarded(this.#context.options, "connection", run)) return;
+    this.#close(internalErrorCode, "internal server error");
   }
 
   /** Handles a client disconnect by abandoning all pending requests. */
@@ -124,27 +117,25 @@ export class Frames {
     for (const exchange of this.#inFlight) exchange.sendShuttingDown();
   }
 
-  #handleRequest(parsed: unknown, isOverloaded: boolean): void {
-    const { n } = (parsed ?? {}) as Partial<RequestFrame>;
-    if (typeof n !== "number" || !Number.isSafeInteger(n) || this.#pending.has(n)) {
+  #submit(framed: FramedRequest, bytes: number): void {
+    if (framed.n === undefined || this.#pending.has(framed.n)) {
       const reason = "each request needs an integer n that is unique among the connection's pending requests";
       return this.#close(unreadableCode, reason);
     }
+    const { n, requestClass } = framed;
     this.#pending.add(n);
-    if (isOverloaded) return this.#reject(n, tooManyRequests);
-    const validationError = validateRequest(parsed, requestFrame);
-    if (validationError !== undefined) return this.#reject(n, validationError);
-    const request = parsed as RequestFrame;
-    const found = routeOfTarget(request.method, request.path, this.#context.limits.urlCharacters);
-    if ("problem" in found) this.#reject(n, found.problem);
-    else this.#handle(request, found.match, found.query);
+    this.#context.requestQueue.submit(requestClass, {
+      owner: () => ownerOf(callerOf(this.#from.identify())),
+      bytes,
+      order: this.#order,
+      handle: () =>
+        this.#guard(() => ("problem" in framed ? this.#reject(n, framed.problem) : this.#handle(framed))),
+      reject: () => this.#guard(() => this.#reject(n, tooManyRequests)),
+    });
   }
 
-  #handle(
-    { n, path: target, session, body = {} }: RequestFrame,
-    match: HandlerRequest["match"],
-    query: object,
-  ): void {
+  #handle({ n, request, match, query }: ValidRequest): void {
+    const { path: target, session, body = {} } = request;
     const { options } = this.#context;
     const { identify, address: from } = this.#from;
     const { id } = match;
@@ -154,31 +145,28 @@ export class Frames {
     if (rejection !== undefined)
       audit(this.#context, match, { caller, from, status: errorEntry(rejection.code).status, requestId });
     const startedMs = this.#carrier.nowMs();
-    const isFull = this.#inFlight.size >= this.#context.limits.pendingFrames;
-    const problem = isFull
-      ? tooManyPending
-      : dispatch(this.#context, {
-          request: {
-            id: requestId,
-            headers: session === undefined ? {} : { "holdfast-session": session },
-            query,
-            body,
-            caller,
-            queued: () => this.#enqueue(`{"n":${n},"status":${queuedStatus}}`),
-            validateRequest,
-          },
-          match,
-          target,
-          authorization,
-          identify,
-          connection: this.#inFlight,
-          respond: (status, headers, text) => {
-            this.#leaderUrl = status === 307 ? headers["holdfast-leader"] : undefined;
-            this.#respond(n, status, String(text), headers["location"]);
-            options.onResponse?.(id, status, this.#carrier.nowMs() - startedMs);
-            audit(this.#context, match, { caller, from, status, requestId });
-          },
-        });
+    const problem = dispatch(this.#context, {
+      request: {
+        id: requestId,
+        headers: { ...this.#from.headers, "holdfast-session": session },
+        query,
+        body,
+        caller,
+        queued: () => this.#enqueue(`{"n":${n},"status":${queuedStatus}}`),
+        validateRequest,
+      },
+      match,
+      target,
+      authorization,
+      identify,
+      connection: this.#inFlight,
+      respond: (status, headers, text) => {
+        this.#leaderUrl = status === 307 ? headers["holdfast-leader"] : undefined;
+        this.#respond(n, status, String(text), headers);
+        options.onResponse?.(id, status, this.#carrier.nowMs() - startedMs);
+        audit(this.#context, match, { caller, from, status, requestId });
+      },
+    });
     if (problem !== undefined) this.#reject(n, problem, id);
   }
 
@@ -193,10 +181,12 @@ export class Frames {
     this.#respond(n, body.status, JSON.stringify(body));
   }
 
-  #respond(n: number, status: number, body: string, location?: string): void {
+  #respond(n: number, status: number, body: string, headers: Readonly<Record<string, string>> = {}): void {
     this.#pending.delete(n);
+    const { location, "holdfast-staleness-ms": staleness } = headers;
     const at = location === undefined ? "" : `,"location":${JSON.stringify(location)}`;
-    this.#enqueue(`{"n":${n},"status":${status}${at},"body":${body}}`);
+    const age = staleness === undefined ? "" : `,"stalenessMs":${staleness}`;
+    this.#enqueue(`{"n":${n},"status":${status}${at}${age},"body":${body}}`);
   }
 
   /**
@@ -207,7 +197,7 @@ export class Frames {
     this.#responses.push(text);
     this.#characters += text.length;
     if (this.#characters > frameCharacters) this.#flush();
-    else if (this.#responses.length === 1) this.#carrier.afterTurn(() => this.#flush());
+    else if (this.#responses.length === 1) this.#carrier.afterTurn(() => this.#guard(() => this.#flush()));
   }
 
   #flush(): void {

@@ -1,7 +1,14 @@
 /** The request that `dispatch.ts` passes to a handler. A batch creates one per operation. */
 import type { RouteId, RouteMatch } from "../../../api/routes.ts";
 import type { Identified } from "../listener/authenticate.ts";
-import type { ClientConnection, HttpContext, HttpRequest, Respond } from "./exchange.ts";
+import type {
+  ClientConnection,
+  Exchange,
+  HttpContext,
+  HttpRequest,
+  RequestProxy,
+  Respond,
+} from "./exchange.ts";
 import type { Problem } from "./render/problems.ts";
 import type { Authorization } from "./request/authorize.ts";
 
@@ -23,6 +30,10 @@ export interface HandlerRequest {
   /** The in-flight requests of the same connection. */
   readonly connection: ClientConnection;
   readonly respond: Respond;
+  /** Set if a follower should proxy this request instead of redirecting it. */
+  readonly proxy?: RequestProxy | undefined;
+  /** Replaces the route's handler. */
+  readonly handler?: (exchange: Exchange) => void;
 }
 
 /**

@@ -18,20 +18,19 @@ import {
   type FastifyRequest,
   fastify,
 } from "fastify";
-import { originRejectionOf } from "../../../api/cross-origin.ts";
 import {
   matchRoute,
   methodsOf,
+  type RequestClass,
   type RouteId,
-  type RouteMatch,
   routeIds,
   routeOf,
 } from "../../../api/routes.ts";
 import { contextFor } from "../handlers/context.ts";
-import type { HttpServerOptions } from "../handlers/contract.ts";
-import { dispatch, shuttingDown, validateForRoute } from "../handlers/dispatch.ts";
+import { dispatch, validateForRoute } from "../handlers/dispatch.ts";
 import { ClientConnection, type HttpContext, type HttpRequest } from "../handlers/exchange.ts";
 import type { HandlerRequest, NodeRoute } from "../handlers/handler-request.ts";
+import { classOf } from "../handlers/load-shedding/admission.ts";
 import {
   commonHeaders,
   headersFor,
@@ -40,31 +39,27 @@ import {
   problemBody,
   problemType,
   reportBug,
-  tooManyPending,
   tooManyRequests,
 } from "../handlers/render/problems.ts";
 import { audit } from "../handlers/request/audit.ts";
-import { type Authorization, authorize } from "../handlers/request/authorize.ts";
-import { unmatched, validateTarget } from "../handlers/request/targets.ts";
+import type { Authorization } from "../handlers/request/authorize.ts";
 import { compileAhead, validateRequest } from "../handlers/request/validate.ts";
 import { handlers } from "../handlers/routes/table.ts";
-import { identifyCaller, identifyWithoutSlot, isSecure, ownerOfSender } from "../listener/authenticate.ts";
+import { identifyCaller, peekCaller } from "../listener/authenticate.ts";
 import { wasDeniedSlot } from "../listener/connection-slots.ts";
+import { ownerOf } from "../listener/fair-share.ts";
 import { handleClientError, heldBytes, recordRequest } from "./client-error.ts";
-import { type LeaderProxy, proxyToLeader } from "./leader-proxy.ts";
+import {
+  checkBrowserRequest,
+  checkRequest,
+  isWebSocketUpgrade,
+  type Target,
+  tooManyClients,
+} from "./gate.ts";
+import type { LeaderProxy } from "./leader-proxy.ts";
 import { loadPage, servePage, servePageFile } from "./page.ts";
 import { serveHealth, serveMetrics, serveOpenApi } from "./probes.ts";
 import { problemOfError } from "./request-errors.ts";
-
-/** A request's route match, kept until its handler runs. */
-interface Target {
-  readonly target: string;
-  /** Host and port of an absolute-form target, which override the `Host` header (RFC 9112 §3.2.2). */
-  readonly authority?: string;
-  readonly match: RouteMatch;
-  /** The client's address, saved here because the socket no longer reports it after a disconnect. */
-  readonly address?: string | undefined;
-}
 
 const targetKey = Symbol("target");
 const authorizationKey = Symbol("authorization");
@@ -108,16 +103,23 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
   app.addHook("onRequest", (request, reply, done) => {
     recordRequest(request.raw, reply.raw);
     maybePrecompile(context);
-    const { match } = targetOf(request);
-    // Health checks have priority, so that a supervisor does not time out and kill a node that is merely
-    // overloaded.
-    const isUrgent = isHealthCheck(match) || (match.kind === "route" && match.id === "keep-alive");
-    context.requestQueue.submit(isUrgent, {
-      owner: () => ownerOfSender(context.options, request.raw),
+    const message: Message = request.raw;
+    const target = targetOf(request);
+    const requestClass = classOf(target.match.kind === "route" ? target.match.id : undefined, {
+      headers: message.headers,
+      body: undefined,
+      get caller() {
+        return peekCaller(options, message);
+      },
+    });
+    context.requestQueue.submit(requestClass, {
+      owner: () => ownerOf(peekCaller(options, message)),
       // Fastify reads the body asynchronously, so the handler runs after `handle` has returned.
-      deferredMs: isUrgent || request.method === "GET" ? 0 : 0.25,
+      deferredMs: requestClass === "renewal" || request.method === "GET" ? 0 : 0.25,
       handle() {
-        const problem = problemBeforeBody(context, request) ?? reserveBody(context, request, reply);
+        const authorization = checkRequest(context, message, target, requestClass);
+        message[authorizationKey] = authorization;
+        const problem = authorization.problem ?? reserveBody(context, requestClass, request, reply);
         if (problem === undefined) done();
         else sendProblem(context, problem, request, reply);
       },
@@ -178,35 +180,6 @@ function authorizationOf(request: FastifyRequest): Authorization {
   return (request.raw as Message)[authorizationKey] ?? anonymous;
 }
 
-/** Runs the checks that do not need the request body. */
-function problemBeforeBody(context: HttpContext, request: FastifyRequest): Problem | undefined {
-  const { isClosing, limits } = context;
-  const { target, match } = targetOf(request);
-  const message: Message = request.raw;
-  const identified = (isHealthCheck(match) ? identifyWithoutSlot : identifyCaller)(context.options, message);
-  if ("problem" in identified && identified.problem.code === "tls-required") return identified.problem;
-  if (!hasOneHost(message))
-    return { code: "bad-request", detail: "An HTTP/1.1 request must have exactly one Host header." };
-  if ("caller" in identified)
-    message[authorizationKey] = { caller: identified.caller, problem: undefined, needsConfirmedRead: false };
-  if (!isHealthCheck(match)) {
-    if ("problem" in identified) return identified.problem;
-    const error = identified.caller.id === undefined ? checkBrowserRequest(context, request.raw) : undefined;
-    if (error !== undefined && !(error.code === "foreign-origin" && isOpenToOtherSites(match, message)))
-      return error;
-  }
-  if (wasDeniedSlot(message.socket) && !isHealthCheck(match)) return tooManyClients(context.options);
-  const targetError = validateTarget(target, limits.urlCharacters);
-  if (targetError !== undefined) return targetError;
-  if (match.kind !== "route") return unmatched(match, request.method);
-  if ("caller" in identified) {
-    const authorization = authorize(identified, match);
-    if (authorization.problem !== undefined) return authorization.problem;
-    message[authorizationKey] = authorization;
-  }
-  return isClosing && !isHealthCheck(match) ? shuttingDown : undefined;
-}
-
 /** Smaller bodies do not count toward the memory limit. */
 const largeBodyBytes = 16_384;
 
@@ -215,7 +188,8 @@ const largeBodyBytes = 16_384;
  * would be exceeded.
  */
 function reserveBody(
-  context: HttpContext,
+  { admission }: HttpContext,
+  requestClass: RequestClass,
   request: FastifyRequest,
   { raw }: FastifyReply,
 ): Problem | undefined {
@@ -225,21 +199,10 @@ function reserveBody(
   if (!(bytes > largeBodyBytes)) return undefined;
   const { caller, needsConfirmedRead } = authorizationOf(request);
   if (needsConfirmedRead && caller.name === undefined) return notKnownYet;
-  if (context.bodyBytes + bytes > context.limits.keptBytes) return tooManyBytes;
-  context.bodyBytes += bytes;
-  raw.once("close", () => {
-    context.bodyBytes -= bytes;
-  });
-  return undefined;
-}
-
-function tooManyClients({ connections }: HttpServerOptions): Problem {
-  const detail = `This node has reached its limit of ${connections} client connections. Try another node, or raise node.connections.`;
-  return {
-    code: "overloaded",
-    detail,
-    fields: { reason: "connections", limit: "node.connections", max: connections },
-  };
+  const owner = ownerOf(caller);
+  const problem = admission.takeBody(requestClass, owner, bytes);
+  if (problem === undefined) raw.once("close", () => admission.releaseBody(requestClass, owner, bytes));
+  return problem;
 }
 
 const notKnownYet: Problem = {
@@ -248,101 +211,18 @@ const notKnownYet: Problem = {
     "This node does not recognize the token, possibly because it was just created. Send a request with a small body first so that the node can verify the token, then retry.",
 };
 
-const tooManyBytes: Problem = {
-  code: "overloaded",
-  detail: "This node has reached its memory limit for in-flight request bodies. Back off and retry.",
-  fields: { reason: "memory" },
-};
-
-/**
- * Returns true if the request should open a WebSocket on this node. It must be a valid upgrade request for
- * `GET /v1/connect`, and either this node is the leader or `mayStay` allows the client to connect through a
- * follower. `mayStay` is called only after the other checks have passed.
- */
-export function isConnecting(
-  context: HttpContext,
-  request: IncomingMessage,
-  mayStay: () => boolean,
-): boolean {
-  if (!isWebSocketUpgrade(request)) return false;
-  const node = context.options.node();
-  if (context.isClosing || node === undefined) return false;
-  maybePrecompile(context);
-  if (!hasOneHost(request)) return false;
-  const identified = identifyCaller(context.options, request);
-  const { caller, problem, needsConfirmedRead } = authorize(identified, {
-    kind: "route",
-    id: "connect",
-    param: "",
-  });
-  if (wasDeniedSlot(request.socket)) return false;
-  if (problem !== undefined || needsConfirmedRead) return false;
-  if (caller.id === undefined && checkBrowserRequest(context, request) !== undefined) return false;
-  if (node.notLeading() === undefined) return true;
-  // Always redirect a plain-HTTP client of a TLS node, so that it learns the https URL.
-  return (context.options.tls === undefined || isSecure(request.socket)) && mayStay();
-}
-
-const pathOfConnect = routeOf("connect").path;
-
-/**
- * Returns true for a WebSocket upgrade request. It must have no body, because the first frame starts right
- * after the headers.
- */
-function isWebSocketUpgrade({ method, url, headers }: IncomingMessage): boolean {
-  const hasBody = Number(headers["content-length"] ?? 0) !== 0 || headers["transfer-encoding"] !== undefined;
-  return method === "GET" && url === pathOfConnect && /^websocket$/i.test(headers.upgrade ?? "") && !hasBody;
-}
-
 /**
  * Since Node.js 24.9, this option makes the server treat non-WebSocket upgrade requests as plain requests.
  * Older versions pass them to `websockets.ts`. The option is missing from the Node.js 20 types.
  */
 const upgrades = { shouldUpgradeCallback: isWebSocketUpgrade };
 
-/** Health checks are served to every caller, until the process exits. */
-function isHealthCheck(match: RouteMatch): boolean {
-  return match.kind === "route" && (match.id === "livez" || match.id === "readyz");
-}
-
-/**
- * Returns true for a link to the status page: the other site cannot read the tab that it opens. Also returns
- * true for the page's static files, which any origin may load because they contain no data. That
- * exemption is needed behind a proxy that rewrites `Host`: browsers send `Origin` for module scripts,
- * and it would not match the rewritten header.
- */
-function isOpenToOtherSites(match: RouteMatch, { headers }: Message): boolean {
-  const isLink = headers["sec-fetch-mode"] === "navigate" && headers["sec-fetch-dest"] === "document";
-  return match.kind === "route" && (match.id === "get-page-file" || (match.id === "get-page" && isLink));
-}
-
-/** Returns an error if a browser may have sent the request on behalf of another site. */
-function checkBrowserRequest({ options }: HttpContext, request: Message): Problem | undefined {
-  const { host, origin, "sec-fetch-site": fetchSite } = request.headers;
-  const { authority = host } = request[targetKey] ?? {};
-  const caller = { authority, origin, fetchSite: fetchSite?.toString() };
-  return originRejectionOf(caller, (name) => options.isKnownHost?.(name) === true);
-}
-
-/**
- * Returns false if the request has multiple `Host` headers, or is an HTTP/1.1 request without one. In either
- * case, a proxy in front of this server may have assumed a different host (RFC 9112 §3.2).
- */
-function hasOneHost({ httpVersion, rawHeaders }: IncomingMessage): boolean {
-  let count = 0;
-  for (let i = 0; i < rawHeaders.length; i += 2) {
-    const name = rawHeaders[i] as string;
-    if (name.length === 4 && name.toLowerCase() === "host") count++;
-  }
-  return count === 1 || (count === 0 && httpVersion !== "1.1");
-}
-
 function unused(): never {
   throw new Error("unreachable: no route registers a schema with Fastify");
 }
 
 /** Starts schema precompilation on the first request after the node has started. */
-function maybePrecompile({ options, host }: HttpContext): void {
+export function maybePrecompile({ options, host }: HttpContext): void {
   if (options.node() !== undefined) compileAhead(host.after);
 }
 
@@ -384,7 +264,7 @@ function serveProcessRoute(
   else if (id === "get-metrics") serveMetrics(context, request, reply, failed);
   else if (id === "get-page") servePage(context, authorizationOf(request).caller, request, reply, failed);
   else if (id === "livez" || id === "readyz") {
-    const isForeign = checkBrowserRequest(context, request.raw) !== undefined;
+    const isForeign = checkBrowserRequest(context, request.raw, targetOf(request)) !== undefined;
     serveHealth(context, { id, isForeign }, request, reply);
   } else if (match.kind !== "route" || !servePageFile(context, match.param, request, reply))
     sendProblem(context, { code: "not-found", detail: "The status page has no such file." }, request, reply);
@@ -410,16 +290,17 @@ function serveNodeRoute(
 ): void {
   const { socket } = request.raw;
   const connection = connectionOf(context, socket);
-  // Check the limit here rather than in a hook, because all pipelined requests in a packet pass through the
-  // hooks before the first one is handled.
-  if (connection.size >= context.limits.requestsPerConnection)
-    return sendProblem(context, tooManyPending, request, reply);
+  const httpRequest = requestOf(request, id);
+  if (wasDeniedSlot(socket)) {
+    // The connection has a reserved slot, for this request only. A batch's class is known only now.
+    if (classOf(id, httpRequest) === "ordinary")
+      return sendProblem(context, tooManyClients(context.options), request, reply);
+    reply.header("connection", "close");
+  }
   const isLong = longRoutes.has(id);
   if (isLong) setIdleTimeout(socket, 0);
   const { target, match, address = "?" } = targetOf(request);
-  const httpRequest = requestOf(request, id);
-  const proxied = { id, method: request.method, target, request: httpRequest, address };
-  const problem = dispatch(contextFor(context, socket), {
+  const incoming: HandlerRequest = {
     request: httpRequest,
     match: match as HandlerRequest["match"],
     target,
@@ -429,12 +310,16 @@ function serveNodeRoute(
     respond: (status, headers, text) => {
       // Leave the idle timeout disabled while another request is in flight on this connection.
       if (isLong && connection.size === 0) setIdleTimeout(socket, context.limits.stalledMs);
-      if (status === 307 && proxy?.canProxy(proxied) === true)
-        return proxyToLeader(proxy, proxied, reply, { status, headers, text: String(text) });
       reply.code(status).headers(headers).send(text);
     },
-  });
-  if (problem !== undefined) sendProblem(context, problem, request, reply);
+  };
+  const own = contextFor(context, socket);
+  const reject = (problem: Problem): void => sendProblem(context, problem, request, reply);
+  const problem = dispatch(
+    own,
+    proxy?.isWanted(request.headers) === true ? proxy.attach(own, incoming, { address, reject }) : incoming,
+  );
+  if (problem !== undefined) reject(problem);
   if (socket.destroyed) for (const exchange of connection) exchange.handleHangUp();
 }
 
@@ -457,10 +342,13 @@ function requestOf(request: FastifyRequest, route: RouteId): HttpRequest {
  * Returns the connection's in-flight requests. The requests share one close listener on the socket, because
  * Node.js does not emit `close` on a queued pipelined response.
  */
-function connectionOf({ connections }: HttpContext, socket: Socket): ClientConnection {
+function connectionOf({ connections, limits }: HttpContext, socket: Socket): ClientConnection {
   const known = connections.get(socket);
   if (known !== undefined) return known;
-  const exchanges = new ClientConnection(() => heldBytes(socket) + socket.writableLength);
+  const exchanges = new ClientConnection(
+    () => heldBytes(socket) + socket.writableLength,
+    limits.requestsPerConnection,
+  );
   connections.set(socket, exchanges);
   socket.once("close", () => {
     for (const exchange of exchanges) exchange.handleHangUp();

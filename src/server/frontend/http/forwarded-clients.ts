@@ -5,21 +5,16 @@
 
 import type { OtherMembers } from "../handlers/contract.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
-import { type FrameCarrier, Frames, isRenewal } from "../handlers/frames.ts";
-import { runGuarded } from "../handlers/render/problems.ts";
-import { identifyCaller, ownerOfSender, VouchedFor } from "../listener/authenticate.ts";
+import { type FrameCarrier, Frames } from "../handlers/frames.ts";
+import { frameCaller } from "../handlers/parse-frame.ts";
+import { VouchedFor } from "../listener/authenticate.ts";
 import type { ForwardedCaller, ForwardedFrames, ForwardedResponses } from "./forwarding.ts";
 import type { SocketsParts } from "./websockets.ts";
-
-/** RFC 6455 close code for an internal server error. */
-const internalErrorCode = 1011;
 
 type ForwardedResponse = ForwardedResponses["answers"][number];
 
 interface RemoteClient {
   readonly frames: Frames;
-  /** The fairness key. It never changes, so that the client's frames stay in order. */
-  readonly owner: string;
   /** Number of frames received from this client. */
   received: number;
   /** Responses that have not been sent yet. */
@@ -122,15 +117,8 @@ class LinkFrom {
         this.#forget(client);
         continue;
       }
-      const take = (isOverloaded: boolean): void => {
-        client.received++;
-        this.#guard(id, () => client.frames.handleFrame(text, isOverloaded));
-      };
-      this.#context.requestQueue.submit(isRenewal(text), {
-        owner: () => client.owner,
-        handle: () => take(false),
-        reject: () => take(true),
-      });
+      client.received++;
+      client.frames.handleFrame(text);
     }
   }
 
@@ -147,33 +135,34 @@ class LinkFrom {
   }
 
   #add(id: number, { headers, address }: ForwardedCaller): RemoteClient {
-    const socket = new VouchedFor(address);
     const carrier: FrameCarrier = {
       nowMs: () => performance.now(),
       afterTurn: (run) => {
-        this.#turn.push(() => this.#guard(id, run));
+        this.#turn.push(run);
         this.#endTurnSoon();
       },
       unread: () => this.#unread(client),
       send: (text) => this.#enqueue(client, [id, text, client.frames.isIdle ? client.received : 0]),
       close: (code, reason) => this.#close(id, client, code, reason),
     };
-    const identify = () => identifyCaller(this.#context.options, { headers, socket });
-    const frames = new Frames(this.#context, carrier, this.#newId(), { identify, address });
-    const owner = ownerOfSender(this.#context.options, { headers, socket });
-    const client: RemoteClient = { frames, owner, received: 0, responses: [], produced: 0, read: 0 };
+    const from = frameCaller(this.#context.options, { headers, socket: new VouchedFor(address) });
+    const frames = new Frames(this.#context, carrier, this.#newId(), from);
+    const client: RemoteClient = { frames, received: 0, responses: [], produced: 0, read: 0 };
     this.#clients.set(id, client);
     return client;
   }
 
   /**
    * Returns the total size of the client's unread responses. If the member that forwards for this client has
-   * itself stopped reading, returns Infinity, so that all of its clients are throttled.
+   * itself stopped reading, returns at least the limit, so that the ordinary requests of all its clients are
+   * throttled.
    */
   #unread({ responses, produced, read }: RemoteClient): number {
-    if (this.#characters > 2 * this.#context.limits.responseBytes) return Infinity;
-    if (this.#reportsRead) return produced - read;
-    return responses.reduce((sum, [, text]) => sum + (text?.length ?? 0), 0);
+    const { responseBytes } = this.#context.limits;
+    const own = this.#reportsRead
+      ? produced - read
+      : responses.reduce((sum, [, text]) => sum + (text?.length ?? 0), 0);
+    return this.#characters > 2 * responseBytes ? Math.max(own, responseBytes) : own;
   }
 
   #enqueue(client: RemoteClient, response: ForwardedResponse): void {
@@ -240,14 +229,5 @@ class LinkFrom {
   #close(id: number, client: RemoteClient, code: number, reason: string): void {
     this.#clients.delete(id);
     this.#enqueue(client, [id, null, code, reason]);
-  }
-
-  /** Runs per-client work so that an error outside a request closes only that client's connection. */
-  #guard(id: number, run: () => void): void {
-    if (runGuarded(this.#context.options, "connection", run)) return;
-    const client = this.#clients.get(id);
-    if (client === undefined) return;
-    client.frames.handleClose();
-    this.#close(id, client, internalErrorCode, "internal error on the leader");
   }
 }

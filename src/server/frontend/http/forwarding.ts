@@ -1,5 +1,5 @@
 /**
- * Lets clients of `GET /v1/connect` stay connected to a follower. The follower forwards their frames to the
+ * Lets clients of `GET /v1/connect` stay connected to a follower, and carries proxied HTTP requests too. The follower forwards their frames to the
  * leader over a single connection and relays the responses, so most clients do not notice a leader change.
  * The leader's side is in `forwarded-clients.ts`.
  *
@@ -9,14 +9,33 @@
  * A direct connection to the leader has lower latency. As long as the connection rate is low, new WebSocket
  * clients are therefore redirected to the leader, just as HTTP requests are.
  */
+
+import { urgentHeader } from "../../../api/frames.ts";
+import type { RequestClass } from "../../../api/routes.ts";
+import type { RequestFrame } from "../../../api/schemas.ts";
 import type { OtherMembers } from "../handlers/contract.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
-import { isRenewal } from "../handlers/frames.ts";
 
 /** The client details that a forwarding member sends to the leader. */
 export interface ForwardedCaller {
   readonly address: string;
-  readonly headers: { readonly authorization?: string; readonly "holdfast-token"?: string };
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+const forwardedHeaders = ["authorization", "holdfast-token", urgentHeader];
+
+export function forwardedCaller(
+  address: string,
+  headers: Readonly<Record<string, unknown>>,
+): ForwardedCaller {
+  const present = forwardedHeaders.filter((name) => headers[name] !== undefined);
+  return { address, headers: Object.fromEntries(present.map((name) => [name, String(headers[name])])) };
+}
+
+/** A frame to forward, with the classes of its requests. */
+export interface ClientFrame {
+  readonly text: string;
+  readonly requests: readonly { readonly requestClass: RequestClass; readonly request?: RequestFrame }[];
 }
 
 /**
@@ -62,13 +81,13 @@ export interface ConnectedClient {
   /** Terminates the connection, leaving the outcome of its pending requests unknown. */
   terminate(): void;
   /** Stops forwarding and serves the client locally, starting with these frames. */
-  serveLocally(frames: readonly string[]): void;
+  serveLocally(frames: readonly ClientFrame[]): void;
 }
 
 /** Forwards one client's frames. */
 export interface Forwarder {
   /** Handles a frame from the client. */
-  take(text: string): void;
+  take(frame: ClientFrame): void;
   /** Handles the client's disconnect. */
   end(): void;
 }
@@ -81,6 +100,9 @@ const leaderWaitMs = 1_500;
 const redirectWindowMs = 10_000;
 /** Approximate maximum size of one message to the leader. */
 const charactersMax = 1 << 18;
+
+/** While the leader is not reading, frames that keep or free something are still queued, up to this size. */
+const reservedCharactersMax = 1 << 22;
 
 /** Read progress is reported to the leader each time a client has read this many characters. */
 const readCharacters = 1 << 17;
@@ -97,6 +119,13 @@ interface Link {
   readonly member: string;
   readonly term: number;
 }
+
+/**
+ * - `deferrable`: a renewal that can wait for the next poll or for other frames.
+ * - `reserved`: keeps or frees something, so it is not held back behind other clients' frames.
+ * - `disconnect`: never held back, because it is not sent again.
+ */
+type FrameKind = "ordinary" | "deferrable" | "reserved" | "disconnect";
 
 type Frame = ForwardedFrames["frames"][number];
 
@@ -161,6 +190,24 @@ export class Forwarding {
     return this.#serving === "none" || (this.#serving !== "here" && (requiresProxy || !this.#takeRedirect()));
   }
 
+  /** False if this node proxies every request. */
+  get redirects(): boolean {
+    return this.#members.redirectedClients > 0;
+  }
+
+  /** Returns true if a request can be forwarded now, or held until a leader is elected. */
+  canForward(): boolean {
+    const serving = this.#findServingNode();
+    if (serving === "here") return false;
+    if (!this.#isLinkedTo(serving)) this.#poll();
+    return true;
+  }
+
+  #isLinkedTo(serving: ServingNode): boolean {
+    const link = this.#link;
+    return typeof serving === "object" && serving.member === link?.member && serving.term === link.term;
+  }
+
   /** Counts a new client, and returns true if it is within the current window's redirect quota. */
   #takeRedirect(): boolean {
     const nowMs = performance.now();
@@ -171,11 +218,11 @@ export class Forwarding {
     return ++this.#redirected <= this.#members.redirectedClients;
   }
 
-  /** Starts forwarding a client for which `mayStay` returned true. */
+  /** Starts forwarding a client for which `mayStay` or `canForward` returned true. */
   add(connected: ConnectedClient): Forwarder {
     const id = ++this.#lastId;
-    const client = new ForwardedClient(connected, (text, caller, isDeferrable) =>
-      this.#send(caller === undefined ? [id, text] : [id, text, caller], isDeferrable),
+    const client = new ForwardedClient(connected, (text, caller, kind) =>
+      this.#send(caller === undefined ? [id, text] : [id, text, caller], kind),
     );
     this.#clients.set(id, client);
     if (this.#clients.size === 1) this.#pollAfter(pollEveryMs);
@@ -183,9 +230,9 @@ export class Forwarding {
     // serve the client locally.
     if (this.#link === undefined) setImmediate(() => this.#poll());
     return {
-      take: (text) => client.take(text),
+      take: (frame) => client.take(frame),
       end: () => {
-        if (this.#clients.delete(id) && client.isKnown) this.#send([id, null]);
+        if (this.#clients.delete(id) && client.isKnown) this.#send([id, null], "disconnect");
       },
     };
   }
@@ -207,9 +254,7 @@ export class Forwarding {
     const serving = this.#findServingNode();
     this.#serving = serving;
     this.#polledMs = performance.now();
-    const link = this.#link;
-    if (typeof serving === "object" && serving.member === link?.member && serving.term === link.term)
-      return this.#resume();
+    if (this.#isLinkedTo(serving)) return this.#resume();
     this.#unlink();
     if (serving === "none") return;
     if (serving !== "here") this.#link = { number: ++this.#lastLink, ...serving };
@@ -258,19 +303,19 @@ export class Forwarding {
     }
   }
 
-  /**
-   * Queues a frame for the leader. Returns false if the frame must be held back for now. If `isDeferrable` is
-   * set, no flush is scheduled: the frame goes out with the next poll or with other frames.
-   */
-  #send(frame: Frame, isDeferrable = false): boolean {
-    if (this.#link === undefined || this.#isStuck) return false;
-    if (!isDeferrable && !this.#isFlushDue) {
+  /** Queues a frame for the leader. Returns false if the frame must be held back for now. */
+  #send(frame: Frame, kind: FrameKind): boolean {
+    if (this.#link === undefined) return false;
+    if (this.#isStuck) {
+      if (kind === "ordinary" || (kind !== "disconnect" && this.#characters > reservedCharactersMax))
+        return false;
+    } else if (kind !== "deferrable" && !this.#isFlushDue) {
       this.#isFlushDue = true;
       setImmediate(() => this.#flush());
     }
     this.#outbox.push(frame);
     this.#characters += frame[1]?.length ?? 0;
-    if (this.#characters > charactersMax) this.#flush();
+    if (!this.#isStuck && this.#characters > charactersMax) this.#flush();
     return true;
   }
 
@@ -305,7 +350,19 @@ export class Forwarding {
   }
 }
 
-type Send = (text: string, caller: ForwardedCaller | undefined, isDeferrable: boolean) => boolean;
+type Send = (text: string, caller: ForwardedCaller | undefined, kind: FrameKind) => boolean;
+
+function isRenewal({ requests }: ClientFrame): boolean {
+  return requests.length === 1 && requests[0]?.requestClass === "renewal";
+}
+
+function kindOf(frame: ClientFrame): FrameKind {
+  const { requests } = frame;
+  // A renewal can wait for the next poll, because the leader delays renewals for longer than that to batch
+  // them. A renewal that acknowledges a notification (`seen`) may free a lock, so it is sent immediately.
+  if (isRenewal(frame) && requests[0]?.request?.body?.["seen"] === undefined) return "deferrable";
+  return requests.every(({ requestClass }) => requestClass !== "ordinary") ? "reserved" : "ordinary";
+}
 
 /** A client whose frames are forwarded to the leader. */
 class ForwardedClient {
@@ -316,14 +373,14 @@ class ForwardedClient {
   /** True until the client's first frame has been forwarded. */
   isNew = true;
   /** Frames that have not been sent yet. */
-  #waiting: string[] = [];
+  #waiting: ClientFrame[] = [];
   /** Number of frames sent over this link. */
   #sent = 0;
   /** Number of response characters received over this link, and the number reported to the leader as read. */
   #received = 0;
   #reported = 0;
   /** Pending frames, if all of them are safe to resend. Otherwise undefined. */
-  #resendable: string[] | undefined = [];
+  #resendable: ClientFrame[] | undefined = [];
 
   constructor(connected: ConnectedClient, send: Send) {
     this.#connected = connected;
@@ -338,25 +395,23 @@ class ForwardedClient {
     return this.#connected.requiresProxy === true;
   }
 
-  take(text: string): void {
-    if (this.isWaiting || !this.#forward(text)) {
-      this.#waiting.push(text);
+  take(frame: ClientFrame): void {
+    if (this.isWaiting || !this.#forward(frame)) {
+      this.#waiting.push(frame);
       this.#connected.pause();
     }
   }
 
-  #forward(text: string): boolean {
-    const isResendable = isRenewal(text);
-    // A renewal can wait for the next poll, because the leader delays renewals for longer than that to batch
-    // them. A renewal that acknowledges a notification (`seen`) may free a lock, so it is sent immediately.
-    const isDeferrable = isResendable && !text.includes('"seen"');
-    if (!this.#send(text, this.isKnown ? undefined : this.#connected.caller, isDeferrable)) return false;
+  #forward(frame: ClientFrame): boolean {
+    const isResendable = isRenewal(frame);
+    if (!this.#send(frame.text, this.isKnown ? undefined : this.#connected.caller, kindOf(frame)))
+      return false;
     this.isKnown = true;
     this.isNew = false;
     this.#sent++;
     // Limit the list's size, in case a client keeps sending without waiting for responses.
     if (isResendable && this.#resendable !== undefined && this.#resendable.length < resendableMax)
-      this.#resendable.push(text);
+      this.#resendable.push(frame);
     else this.#resendable = undefined;
     return true;
   }
@@ -390,7 +445,7 @@ class ForwardedClient {
     const waiting = this.#waiting;
     this.#waiting = [];
     this.#connected.resume();
-    for (const text of waiting) this.take(text);
+    for (const frame of waiting) this.take(frame);
   }
 
   /**

@@ -1,138 +1,189 @@
 /**
- * Proxies requests to the leader for clients that cannot follow a redirect, such as a web page restricted to
- * its own origin, or a holder that is partitioned from the leader. These clients send the `Holdfast-Pass-On`
- * header. Only operator routes and routes that keep or release a lock are proxied, and none of them
- * long-polls.
+ * Proxies an HTTP request that this follower would otherwise redirect, for a client that cannot reach the
+ * leader. The request becomes one frame of its own forwarded client (`forwarding.ts`), so the leader sees the
+ * caller's token and address, and applies its permissions and limits. On this node it stays an exchange, so it is
+ * admitted, disconnected and shut down like any other request.
  */
-import type { FastifyReply } from "fastify";
-import { passOnHeader } from "../../../api/frames.ts";
+import type { IncomingHttpHeaders } from "node:http";
+import { stringify } from "node:querystring";
+import { isErrorCode } from "../../../api/errors.ts";
+import { passOnHeader, queuedStatus } from "../../../api/frames.ts";
+import { isSessionId, pollMsMax } from "../../../api/names.ts";
 import { routeOf } from "../../../api/routes.ts";
 import type { RequestFrame } from "../../../api/schemas.ts";
-import type { HttpServerOptions } from "../handlers/contract.ts";
-import type { HttpRequest } from "../handlers/exchange.ts";
-import type { NodeRoute } from "../handlers/handler-request.ts";
-import { jsonType, problemBody, problemType } from "../handlers/render/problems.ts";
-import type { ForwardedCaller, Forwarding } from "./forwarding.ts";
+import { dispatch } from "../handlers/dispatch.ts";
+import type { Exchange, HttpContext } from "../handlers/exchange.ts";
+import type { HandlerRequest } from "../handlers/handler-request.ts";
+import { headersFor, type Problem, type ProblemFields } from "../handlers/render/problems.ts";
+import { authorize } from "../handlers/request/authorize.ts";
+import { sendBackupFrom } from "../handlers/routes/backup.ts";
+import { generateClaimId } from "../handlers/routes/claims.ts";
+import { upgradeRequired } from "../handlers/routes/connect.ts";
+import { type Forwarding, forwardedCaller } from "./forwarding.ts";
 
-/** Maximum number of concurrent proxied requests. Further requests are redirected. */
-const proxiedMax = 64;
-
-const holderRoutes: ReadonlySet<NodeRoute> = new Set(["keep-alive", "release-claim", "close-session"]);
-
-export interface ProxiedRequest {
-  readonly id: NodeRoute;
-  readonly method: string;
-  readonly target: string;
-  readonly request: Pick<HttpRequest, "id" | "headers" | "body">;
+interface ProxiedClient {
   readonly address: string;
+  /** Responds to a request that was rejected before it became an exchange. */
+  reject(problem: Problem): void;
 }
 
-/** The leader's response. The body is JSON. */
-interface ProxiedResponse {
+interface ResponseFrame {
   readonly status: number;
-  readonly body: string;
-}
-
-/**
- * Relays the leader's response to the client, or responds with `redirect` if the request did not reach a
- * leader.
- */
-export function proxyToLeader(
-  proxy: LeaderProxy,
-  proxied: ProxiedRequest,
-  reply: FastifyReply,
-  redirect: { readonly status: number; readonly headers: Record<string, string>; readonly text: string },
-): void {
-  // Omit this node's revision header, because this node may not yet have applied the entry that the leader's
-  // response reflects.
-  const { location: _, "holdfast-leader": __, "holdfast-revision": ___, ...headers } = redirect.headers;
-  const onDisconnect = proxy.take(proxied, (response) => {
-    const type = (response?.status ?? 0) < 400 ? jsonType : problemType;
-    if (response === undefined) reply.code(redirect.status).headers(redirect.headers).send(redirect.text);
-    else reply.code(response.status).headers(headers).type(type).send(response.body);
-  });
-  reply.raw.once("close", onDisconnect);
+  readonly location?: string;
+  readonly stalenessMs?: number;
+  readonly body: { readonly code?: unknown; readonly revision?: number };
 }
 
 export class LeaderProxy {
-  readonly #options: HttpServerOptions;
   readonly #forwarding: Forwarding;
-  #inFlight = 0;
 
-  constructor(options: HttpServerOptions, forwarding: Forwarding) {
-    this.#options = options;
+  constructor(forwarding: Forwarding) {
     this.#forwarding = forwarding;
   }
 
-  canProxy({ id, request }: Pick<ProxiedRequest, "id" | "request">): boolean {
-    const isProxied = routeOf(id).needs === "operate" || holderRoutes.has(id);
-    return request.headers[passOnHeader] !== undefined && isProxied && this.#inFlight < proxiedMax;
+  isWanted(headers: IncomingHttpHeaders): boolean {
+    return headers[passOnHeader] !== undefined || !this.#forwarding.redirects;
+  }
+
+  /** Returns the request, changed so that it is proxied instead of redirected. */
+  attach(context: HttpContext, incoming: HandlerRequest, client: ProxiedClient): HandlerRequest {
+    const forwarding = this.#forwarding;
+    const arrivedMs = performance.now();
+    const redispatch = (request: HandlerRequest): void => {
+      const problem = dispatch(context, request);
+      if (problem !== undefined) client.reject(problem);
+    };
+    // This node has become the leader, or it cannot reach the leader and redirects after all.
+    const serveLocally = (): void => {
+      const authorization = authorize(incoming.identify(), incoming.match);
+      redispatch({
+        ...incoming,
+        authorization,
+        request: { ...incoming.request, caller: authorization.caller },
+      });
+    };
+    const handler = (exchange: Exchange): void =>
+      new ProxiedRequest(exchange, incoming, { forwarding, address: client.address, serveLocally }).start(
+        Math.floor(performance.now() - arrivedMs),
+      );
+    const takeOver = (): void => redispatch({ ...incoming, handler });
+    return { ...incoming, proxy: { isAvailable: () => forwarding.canForward(), takeOver } };
+  }
+}
+
+interface ProxiedRequestDeps {
+  readonly forwarding: Forwarding;
+  readonly address: string;
+  serveLocally(): void;
+}
+
+class ProxiedRequest {
+  readonly #exchange: Exchange;
+  readonly #incoming: HandlerRequest;
+  readonly #deps: ProxiedRequestDeps;
+  /** Set if this node chose the claim ID, which the client then needs in order to retry. */
+  #generatedIds: ProblemFields | undefined;
+
+  constructor(exchange: Exchange, incoming: HandlerRequest, deps: ProxiedRequestDeps) {
+    this.#exchange = exchange;
+    this.#incoming = incoming;
+    this.#deps = deps;
+  }
+
+  /** `elapsedMs` is the time that the request has already spent on this node, which shortens its long poll. */
+  start(elapsedMs: number): void {
+    const { id } = this.#incoming.match;
+    if (id === "connect") this.#exchange.problem(upgradeRequired);
+    else if (id === "get-backup") this.#backUp();
+    else this.#forward(this.#frameOf(elapsedMs), (response) => this.#relay(response));
   }
 
   /**
-   * Proxies the request and calls `done` once with the response, or with undefined if the request did not
-   * reach a leader. Returns a function to call if the client disconnects.
+   * A backup is too large for the link to the leader. Instead, a linearizable read fetches the leader's revision,
+   * and this node serves its own state once it has caught up (Raft §6.4).
    */
-  take(proxied: ProxiedRequest, done: (response: ProxiedResponse | undefined) => void): () => void {
-    this.#inFlight++;
-    let hasEnded = false;
-    const end = (then: () => void): void => {
-      if (hasEnded) return;
-      hasEnded = true;
-      this.#inFlight--;
-      forwarder.end();
-      then();
-    };
-    const lose = (): void => end(() => done(this.#lost(proxied)));
-    const forwarder = this.#forwarding.add({
-      caller: callerOf(proxied),
+  #backUp(): void {
+    this.#forward({ n: 1, method: "GET", path: routeOf("get-settings").path }, (response) => {
+      const { revision } = response.body;
+      if (response.status !== 200 || revision === undefined) this.#relay(response);
+      else sendBackupFrom(this.#exchange, this.#incoming, revision);
+    });
+  }
+
+  #frameOf(elapsedMs: number): RequestFrame {
+    const { match, target, request } = this.#incoming;
+    const route = routeOf(match.id);
+    const { method } = route;
+    const session = request.headers["holdfast-session"];
+    // A GET ignores a malformed session ID over HTTP, but not in a frame.
+    const hasSession = typeof session === "string" && (method !== "GET" || isSessionId(session));
+    const frame = { n: 1, method, path: target, ...(hasSession && { session }) };
+    if (method !== "GET") return { ...frame, body: this.#bodyOf(elapsedMs) };
+    const query = request.query as Readonly<Record<string, string>>;
+    const { pollMs = match.id === "get-changes" ? 0 : pollMsMax } = query;
+    if (route.query.properties?.["pollMs"] === undefined || !(Number(pollMs) <= pollMsMax)) return frame;
+    const left = Math.max(0, Number(pollMs) - elapsedMs);
+    return { ...frame, path: `${target.split("?", 1)[0]}?${stringify({ ...query, pollMs: left })}` };
+  }
+
+  /** In a frame, an acquire without `pollMs` would wait until it is decided. */
+  #bodyOf(elapsedMs: number): Record<string, unknown> {
+    const body = this.#incoming.request.body as Readonly<Record<string, unknown>>;
+    if (routeOf(this.#incoming.match.id).body?.properties?.["pollMs"] === undefined) return body;
+    const { pollMs = pollMsMax, claimId } = body ?? {};
+    if (claimId === undefined) this.#generatedIds = { claimId: generateClaimId(this.#exchange) };
+    return { ...body, ...this.#generatedIds, pollMs: Math.max(0, Number(pollMs) - elapsedMs) };
+  }
+
+  #forward(frame: RequestFrame, onResponse: (response: ResponseFrame) => void): void {
+    const exchange = this.#exchange;
+    const { forwarding, address, serveLocally } = this.#deps;
+    const isWrite = frame.method !== "GET";
+    const lose = (): void => exchange.problem(isWrite ? this.#unknownOutcome() : leaderChanged);
+    const forwarder = forwarding.add({
+      caller: forwardedCaller(address, exchange.request.headers),
       requiresProxy: true,
-      send: (text) => end(() => done(parseResponse(text))),
+      send: (text) => {
+        const response = [JSON.parse(text) as ResponseFrame | ResponseFrame[]].flat().at(-1);
+        if (response === undefined || response.status === queuedStatus) return;
+        forwarder.end();
+        exchange.guard(() => onResponse(response));
+      },
       isReading: () => true,
       close: lose,
       terminate: lose,
-      serveLocally: () => end(() => done(undefined)),
+      serveLocally: () => exchange.withdraw() && serveLocally(),
       pause: () => undefined,
       resume: () => undefined,
     });
-    forwarder.take(frameOf(proxied));
-    return () => end(() => undefined);
+    // At shutdown the client retries elsewhere. The leader must not cancel its wait as it does after a disconnect.
+    exchange.onEnd(() => exchange.context.isClosing || forwarder.end());
+    if (isWrite) exchange.beginWrite(this.#generatedIds);
+    forwarder.take({
+      text: JSON.stringify(frame),
+      requests: [{ requestClass: exchange.requestClass, request: frame }],
+    });
   }
 
-  #lost({ request }: ProxiedRequest): ProxiedResponse {
+  #relay({ status, location, stalenessMs, body }: ResponseFrame): void {
+    const exchange = this.#exchange;
+    // The leader has just stepped down. It may have queued the claim first.
+    if (status === 307) return exchange.problem(this.#generatedIds ? this.#unknownOutcome() : leaderChanged);
+    if (location !== undefined) exchange.setHeader("location", location);
+    if (stalenessMs !== undefined) exchange.setHeader("holdfast-staleness-ms", String(stalenessMs));
+    if (status >= 400 && isErrorCode(body.code))
+      for (const [name, value] of Object.entries(headersFor(body.code))) exchange.setHeader(name, value);
+    exchange.relay(status, JSON.stringify(body));
+  }
+
+  #unknownOutcome(): Problem {
     const detail =
       "The connection to the leader was lost mid-request, so the outcome is unknown. Retry the request.";
-    const body = problemBody({ code: "indeterminate", detail }, request.id, this.#options);
-    return { status: body.status, body: JSON.stringify(body) };
+    return { code: "indeterminate", detail, ...(this.#generatedIds && { fields: this.#generatedIds }) };
   }
 }
 
-function callerOf({ address, request }: ProxiedRequest): ForwardedCaller {
-  const { authorization, "holdfast-token": token } = request.headers;
-  return {
-    address,
-    headers: {
-      ...(typeof authorization === "string" && { authorization }),
-      ...(typeof token === "string" && { "holdfast-token": token }),
-    },
-  };
-}
-
-function frameOf({ method, target, request }: ProxiedRequest): string {
-  const session = request.headers["holdfast-session"];
-  const body = request.body as Record<string, unknown>;
-  const frame: RequestFrame = {
-    n: 1,
-    method,
-    path: target,
-    ...(typeof session === "string" && { session }),
-    body,
-  };
-  return JSON.stringify(frame);
-}
-
-function parseResponse(text: string): ProxiedResponse | undefined {
-  const { status, body } = JSON.parse(text) as { readonly status: number; readonly body: unknown };
-  // The leader has just changed.
-  return status === 307 ? undefined : { status, body: JSON.stringify(body) };
-}
+const leaderChanged: Problem = {
+  code: "no-leader",
+  detail: "The leader changed while this node was proxying the request. Retry the request.",
+};

@@ -8,7 +8,6 @@ import type { HttpServer, HttpServerOptions } from "../handlers/contract.ts";
 import type { HttpContext, HttpHost } from "../handlers/exchange.ts";
 import { RequestQueue } from "../handlers/load-shedding/request-queue.ts";
 import { runGuarded } from "../handlers/render/problems.ts";
-import { countWatchers } from "../handlers/watch/watchers.ts";
 import { type ListenerLimits, limitsFor } from "../listener/limits.ts";
 import { createListener, type Listener } from "../listener/listener.ts";
 import { createApp } from "./app.ts";
@@ -38,7 +37,7 @@ export async function createHttpServer(
   options: HttpServerOptions,
   limits: ListenerLimits = limitsFor(),
 ): Promise<HttpServer> {
-  const requestQueue = new RequestQueue();
+  const requestQueue = new RequestQueue(limits.queuedBytes);
   const context = createContext(options, limits, undefined, requestQueue);
   const parts = { newId: idsOf(context.host) };
   const { otherMembers } = options;
@@ -46,7 +45,7 @@ export async function createHttpServer(
     outbound: new Forwarding(context, otherMembers),
     inbound: new ForwardedClients(context, otherMembers, parts),
   };
-  const app = createApp(context, forwarding && new LeaderProxy(options, forwarding.outbound));
+  const app = createApp(context, forwarding && new LeaderProxy(forwarding.outbound));
   await app.ready();
   const listener = createListener(app.server, options, limits, heldBytes);
   listener.server.on("connection", () => requestQueue.recordAccepted());
@@ -144,7 +143,7 @@ class RunningServer implements HttpServer {
   }
 
   get watchers(): number {
-    return countWatchers(this.#context);
+    return this.#context.countWatchers();
   }
 
   handlePeerMessage(member: string, json: string): void {

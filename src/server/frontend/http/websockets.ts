@@ -1,5 +1,5 @@
 /**
- * Accepts WebSockets on `GET /v1/connect` and closes them at shutdown. `websocket-client.ts` serves each
+ * Accepts WebSockets on `GET /v1/connect` and closes them at shutdown. `websocket-connection.ts` serves each
  * connection.
  */
 import type { IncomingMessage, Server } from "node:http";
@@ -9,13 +9,15 @@ import { type WebSocket, WebSocketServer } from "ws";
 import { frameProtocol, passOnHeader } from "../../../api/frames.ts";
 import { contextFor } from "../handlers/context.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
-import type { FrameCaller } from "../handlers/frames.ts";
-import { type Identified, identifyCaller, isAwaitingKey, ownerOfSender } from "../listener/authenticate.ts";
-import { isConnecting } from "./app.ts";
+import { type FrameCaller, frameCaller } from "../handlers/parse-frame.ts";
+import { commonHeaders } from "../handlers/render/problems.ts";
+import { type Identified, isAwaitingKey, isSecure } from "../listener/authenticate.ts";
+import { maybePrecompile } from "./app.ts";
 import { afterPendingResponses } from "./client-error.ts";
 import type { Forwarding } from "./forwarding.ts";
+import { checkRequest, isWebSocketUpgrade, type Target } from "./gate.ts";
 import { Pings } from "./pings.ts";
-import { serveWebSocket } from "./websocket-client.ts";
+import { WebSocketConnection } from "./websocket-connection.ts";
 
 export interface Sockets {
   /** Starts a graceful close of all connections. */
@@ -51,27 +53,19 @@ export function serveSockets(
   });
   const callers = new WeakMap<WebSocket, FrameCaller>();
   const upgrade = (request: IncomingMessage, socket: Socket, head: Buffer): void => {
-    const mayStay = (): boolean => forwarding?.mayStay(request.headers[passOnHeader] !== undefined) === true;
-    if (!isConnecting(context, request, mayStay)) return ignoreUpgrade(server, request, socket, head);
+    if (!mayConnect(context, request, forwarding)) return ignoreUpgrade(server, request, socket, head);
     sockets.handleUpgrade(request, socket, head, (opened) => {
-      const from = {
-        identify: () => identifyCaller(context.options, request),
-        // Computed lazily, because getting the address requires a system call and few requests need it.
-        get address() {
-          return socket.remoteAddress ?? "?";
-        },
-      };
+      const { headers } = request;
+      const from = frameCaller(context.options, request);
       callers.set(opened, from);
-      serveWebSocket(contextFor(context, socket), opened, {
-        from,
-        headers: request.headers,
-        id: newId(),
-        owner: ownerOfSender(context.options, request),
-        pings,
-        forwarding,
-      });
+      const parts = { from, headers, id: newId(), pings, forwarding };
+      new WebSocketConnection(contextFor(context, socket), opened, parts).start();
     });
   };
+  sockets.on("headers", (lines) => {
+    const { "holdfast-request-id": _, ...headers } = commonHeaders(context.options, "");
+    for (const [name, value] of Object.entries(headers)) lines.push(`${name}: ${value}`);
+  });
   server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) =>
     afterPendingResponses(socket as Socket, () => upgrade(request, socket as Socket, head)),
   );
@@ -89,6 +83,29 @@ export function serveSockets(
       for (const socket of sockets.clients) socket.terminate();
     },
   };
+}
+
+const connectTarget: Target = { target: "/v1/connect", match: { kind: "route", id: "connect", param: "" } };
+
+/**
+ * Returns true if the request should open a WebSocket on this node: it passes every check, and this node is the
+ * leader or forwards the client.
+ */
+function mayConnect(
+  context: HttpContext,
+  request: IncomingMessage,
+  forwarding: Forwarding | undefined,
+): boolean {
+  const { options } = context;
+  const node = options.node();
+  if (!isWebSocketUpgrade(request) || node === undefined) return false;
+  maybePrecompile(context);
+  const { problem, needsConfirmedRead } = checkRequest(context, request, connectTarget, "ordinary");
+  if (problem !== undefined || needsConfirmedRead) return false;
+  if (node.notLeading() === undefined) return true;
+  // Always redirect a plain-HTTP client of a TLS node, so that it learns the https URL.
+  if (options.tls !== undefined && !isSecure(request.socket)) return false;
+  return forwarding?.mayStay(request.headers[passOnHeader] !== undefined) === true;
 }
 
 /** Returns true if the connection's token has been deleted, or the connection now requires TLS. */

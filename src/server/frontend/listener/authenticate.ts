@@ -20,7 +20,6 @@ import type { PortTls } from "../../certs/reloader.ts";
 import type { JwtVerifier } from "../../identity/contract.ts";
 import type { HoldfastNode } from "../../node/contract.ts";
 import { recordRequestOf } from "./connection-slots.ts";
-import { ownerOf } from "./fair-share.ts";
 
 /** This node's access control configuration. */
 export interface AccessOptions {
@@ -127,12 +126,16 @@ export function identifyWithoutSlot(options: GateOptions, sender: Sender): Ident
 }
 
 /**
- * Returns the sender's fairness key before its request is handled. Rejected senders share the key of
+ * Returns the caller, or one without permissions for a rejected sender. That caller has the fairness key of
  * anonymous callers, so that inventing tokens gains no share.
  */
-export function ownerOfSender(options: GateOptions, sender: Sender): string {
-  const identified = identifyCached(options, sender);
-  return "caller" in identified ? ownerOf(identified.caller) : "";
+export function callerOf(identified: Identified): Caller {
+  return "caller" in identified ? identified.caller : { grants: [] };
+}
+
+/** Returns the caller before its request is handled. Has no effect on the connection's slot. */
+export function peekCaller(options: GateOptions, sender: Sender): Caller {
+  return callerOf(identifyCached(options, sender));
 }
 
 /**

@@ -2,12 +2,15 @@
  * The connection slots of one port. A client takes a slot with its first authorized request, and keeps the
  * slot until the connection closes. All other connections, including those in a TLS handshake, count as
  * unauthenticated and use no slot. When there are too many unauthenticated connections, the longest-idle one
- * is evicted. This order gives a new client time to present its token.
+ * is evicted. This order gives a new client time to present its token. When all slots are taken, a request that
+ * keeps or frees something can still use a reserved slot, for that one request.
  */
 import type { Socket } from "node:net";
+import { FairShare } from "./fair-share.ts";
 
 /** Number of unauthenticated connections allowed even when all slots are taken. */
 const unauthenticatedMin = 256;
+const reservedMax = 1_024;
 
 export interface AcceptedConnection {
   /** The raw TCP socket, beneath any TLS. */
@@ -38,9 +41,17 @@ export function wasDeniedSlot(socket: object): boolean {
   return bySocket.get(socket)?.wasDenied === true;
 }
 
+/** Gives a connection that was denied a slot a reserved one. Returns false if the caller has used its share. */
+export function takeReservedSlot(socket: object, owner: string): boolean {
+  const connection = bySocket.get(socket);
+  return connection?.slots.takeReserved(connection, owner) === true;
+}
+
 export class ConnectionSlots {
   readonly #max: number;
   readonly #taken = new Set<AcceptedConnection>();
+  readonly #reserved = new Set<AcceptedConnection>();
+  readonly #reserve = new FairShare(reservedMax);
   /** Ordered from least to most recently active. */
   readonly #unauthenticated = new Set<AcceptedConnection>();
   /**
@@ -55,7 +66,7 @@ export class ConnectionSlots {
 
   /** Number of open connections. */
   get open(): number {
-    return this.#taken.size + this.#unauthenticated.size;
+    return this.#taken.size + this.#reserved.size + this.#unauthenticated.size;
   }
 
   get isFull(): boolean {
@@ -65,7 +76,7 @@ export class ConnectionSlots {
   /** Admits a new connection, evicting the longest-idle unauthenticated one if necessary. */
   add(socket: Socket): AcceptedConnection {
     const [idle] = this.#unauthenticated;
-    if (idle !== undefined && this.open >= this.#max + unauthenticatedMin) {
+    if (idle !== undefined && this.open - this.#reserved.size >= this.#max + unauthenticatedMin) {
       this.#unauthenticated.delete(idle);
       idle.socket.destroy();
     }
@@ -84,6 +95,17 @@ export class ConnectionSlots {
     if (this.#taken.has(connection)) return true;
     if (this.isFull || !this.#unauthenticated.delete(connection)) return false;
     this.#taken.add(connection);
+    return true;
+  }
+
+  takeReserved(connection: AcceptedConnection, owner: string): boolean {
+    if (!this.#unauthenticated.has(connection) || !this.#reserve.take(owner)) return false;
+    this.#unauthenticated.delete(connection);
+    this.#reserved.add(connection);
+    connection.socket.once("close", () => {
+      this.#reserved.delete(connection);
+      this.#reserve.release(owner);
+    });
     return true;
   }
 

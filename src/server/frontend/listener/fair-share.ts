@@ -1,5 +1,6 @@
 /** Fair sharing of capacity and time, so that no single caller can monopolize either. */
 import type { Caller } from "../../../api/access.ts";
+import type { RequestClass } from "../../../api/routes.ts";
 
 /**
  * Returns the caller's fairness key. All requests with the same token share one key, as do all requests
@@ -37,6 +38,21 @@ export class FairShare {
     else this.#taken.delete(caller);
     this.#size -= amount;
   }
+}
+
+export function perClass<T>(create: (requestClass: RequestClass) => T): Record<RequestClass, T> {
+  return {
+    probe: create("probe"),
+    renewal: create("renewal"),
+    release: create("release"),
+    batch: create("batch"),
+    ordinary: create("ordinary"),
+  };
+}
+
+/** Returns a memory budget per class. Requests that keep or free something are small, and need less. */
+export function byteShares(bytesMax: number): Readonly<Record<RequestClass, FairShare>> {
+  return perClass((each) => new FairShare(each === "ordinary" || each === "batch" ? bytesMax : bytesMax / 4));
 }
 
 /** A queue that serves callers round-robin, so that one caller's backlog does not delay the others. */

@@ -37,10 +37,10 @@ export interface ListenerLimits {
   readonly headerBytes: number;
   /** Maximum length of the path and query. */
   readonly urlCharacters: number;
-  /** Maximum number of pending requests per connection, so that pipelining cannot create unbounded work. */
+  /** Maximum number of pending requests per connection and class, so that pipelining is bounded. */
   readonly requestsPerConnection: number;
   /**
-   * Maximum number of pending requests per WebSocket (`GET /v1/connect`). On a WebSocket, each waiting claim
+   * Maximum number of pending requests per WebSocket (`GET /v1/connect`) and class. On a WebSocket, each waiting claim
    * counts as a pending request.
    */
   readonly pendingFrames: number;
@@ -62,8 +62,10 @@ export interface ListenerLimits {
    * bodies have a separate budget of the same size.
    */
   readonly keptBytes: number;
-  /** Maximum number of pending requests across all connections. */
+  /** Maximum number of pending requests of one class, across all connections. */
   readonly requests: number;
+  /** Maximum size of the requests of one class that wait for their turn (`request-queue.ts`). */
+  readonly queuedBytes: number;
   /** How long `close` waits for in-flight writes to complete. */
   readonly closeGraceMs: number;
 }
@@ -84,6 +86,7 @@ export const defaultLimits: ListenerLimits = {
   pingMs: 25_000,
   keptBytes: 1 << 28,
   requests: 1 << 17,
+  queuedBytes: 1 << 27,
   closeGraceMs: 500,
 };
 
@@ -96,11 +99,12 @@ const responseBytesMin = 1 << 22;
 /** Returns the limits, scaled down if the heap is small. The defaults assume a 4 GB heap. */
 export function limitsFor(heapBytes = getHeapStatistics().heap_size_limit): ListenerLimits {
   const share = Math.min(1, heapBytes / 2 ** 32);
-  const { keptBytes, requests, responseBytes } = defaultLimits;
+  const { keptBytes, requests, queuedBytes, responseBytes } = defaultLimits;
   return {
     ...defaultLimits,
     keptBytes: share * keptBytes,
     requests: share * requests,
+    queuedBytes: share * queuedBytes,
     responseBytes: Math.max(responseBytesMin, share * responseBytes),
   };
 }

@@ -101,10 +101,8 @@ export class RedisConnection {
   /** Number of bytes received since the queue of pending replies was last empty. */
   #bytes = 0;
   #session = new RedisSession();
-  /**
-   * The connection's fairness key. To keep requests in order, the key changes only when no reply is pending.
-   */
-  #owner = "";
+  /** The connection's turn in `Keys`. To keep requests in order, it changes only when no reply is pending. */
+  #queueKey = "";
   #isClosing = false;
   /**
    * The client's identity, cached while one chunk of input is processed. Processing is synchronous, so the
@@ -185,12 +183,17 @@ export class RedisConnection {
     };
     const caller =
       this.#identified !== undefined && "caller" in this.#identified ? this.#identified.caller : {};
-    if (this.#pending.length === 0) this.#owner = ownerOf(caller);
+    const owner = ownerOf(caller);
+    const requestClass =
+      typeof result === "function" ? this.#host.keys.classOf(request, database) : "ordinary";
+    if (this.#pending.length === 0) this.#queueKey = `${requestClass} ${owner}`;
     this.#pending.push(pending);
     if (typeof result !== "function") return setReply(result);
     const values = valuesIn(request);
     this.#host.keys.submit({
-      caller: this.#owner,
+      caller: owner,
+      requestClass,
+      queueKey: this.#queueKey,
       bytes: bytesOf(request),
       decide: (space) => {
         this.#pendingBytes -= pending.bytes;

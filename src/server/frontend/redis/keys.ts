@@ -4,16 +4,22 @@
  * If the batch changes anything, the new key state is proposed as one log entry. Otherwise a quorum confirms
  * that the state is current. While a batch is in flight, new requests accumulate for the next one.
  */
+
+import type { RequestClass } from "../../../api/routes.ts";
 import { InvariantError } from "../../../base/assert.ts";
 import type { KeyChange } from "../../../core/locks/commands.ts";
 import type { HoldfastNode, View } from "../../node/contract.ts";
-import { FairShare, RoundRobinQueue } from "../listener/fair-share.ts";
+import { byteShares, type FairShare, RoundRobinQueue } from "../listener/fair-share.ts";
 import { ErrorReply, type RedisReply } from "./reply.ts";
-import { BatchKeySpace } from "./space.ts";
+import { classOfCommand } from "./request-class.ts";
+import { BatchKeySpace, isOwnedBy } from "./space.ts";
 
 export interface KeysRequest {
-  /** The fairness key for scheduling and memory accounting. */
+  /** The fairness key for memory accounting. */
   readonly caller: string;
+  readonly requestClass: RequestClass;
+  /** Requests with the same key are executed in order, and take turns with those of other keys. */
+  readonly queueKey: string;
   /**
    * Computes the reply. May be called again on newer state, in which case only the last call counts. May
    * throw NeedsCommit.
@@ -35,7 +41,7 @@ export class NeedsCommit extends Error {}
 export interface KeysHost {
   node(): HoldfastNode | undefined;
   wallMs(): number;
-  /** Memory limit for all pending requests, shared fairly between callers. */
+  /** Memory limit for the pending requests of one class, shared fairly between callers. */
   readonly bytesMax: number;
   /** With a delay of 0, `run` is called after all currently pending events. */
   after(ms: number, run: () => void): void;
@@ -72,7 +78,7 @@ export class Keys {
   /** Requests that must be evaluated again. They take priority over queued requests. */
   #retries: KeysRequest[] = [];
   /** Memory used by all pending requests. */
-  readonly #bytes: FairShare;
+  readonly #bytes: Readonly<Record<RequestClass, FairShare>>;
   /** The next batch starts when this many requests are queued. Infinity while a batch is in flight. */
   #startThreshold = 1;
   /** Maximum size of the next batch. Reduced after an entry is rejected. */
@@ -80,17 +86,25 @@ export class Keys {
 
   constructor(host: KeysHost) {
     this.#host = host;
-    this.#bytes = new FairShare(host.bytesMax);
+    this.#bytes = byteShares(host.bytesMax);
   }
 
   get #size(): number {
     return this.#retries.length + this.#waiting.size;
   }
 
+  classOf(request: readonly string[], database: number): RequestClass {
+    const view = this.#host.node()?.staleView();
+    return classOfCommand(
+      request,
+      (key, values) => view !== undefined && isOwnedBy(view, key, { database, values }),
+    );
+  }
+
   submit(request: KeysRequest): void {
-    const { caller, bytes } = request;
-    if (!this.#bytes.take(caller, bytes)) return request.onReply(tooMany);
-    this.#waiting.add(caller, request);
+    const { caller, bytes, requestClass, queueKey } = request;
+    if (!this.#bytes[requestClass].take(caller, bytes)) return request.onReply(tooMany);
+    this.#waiting.add(queueKey, request);
     if (this.#size >= this.#startThreshold) this.#begin();
   }
 
@@ -163,7 +177,7 @@ export class Keys {
     const { requests, replies, changes: keys = [] } = decided;
     node.propose({ kind: "change-keys", keys }, (reply) => {
       if (reply.kind === "overloaded" && (reply.reason === "queue" || reply.reason === "log-full"))
-        return this.#finish(requests, new ErrorReply(`TRYAGAIN overloaded (${reply.reason})`));
+        return this.#shed(requests, new ErrorReply(`TRYAGAIN overloaded (${reply.reason})`));
       if (reply.kind === "not-leader" || reply.kind === "indeterminate") return this.#finish(requests);
       const outcome = reply.kind === "applied" ? reply.outcome.kind : reply.kind;
       if (outcome === "keys-changed") return this.#finish(requests, replies);
@@ -183,12 +197,20 @@ export class Keys {
     });
   }
 
+  /** Rejects a batch's ordinary requests. Without them, the others may fit into the leader's reserve. */
+  #shed(requests: readonly KeysRequest[], error: ErrorReply): void {
+    const ordinary = requests.filter(({ requestClass }) => requestClass === "ordinary");
+    if (ordinary.length === 0) return this.#finish(requests, error);
+    this.#retries.unshift(...requests.filter(({ requestClass }) => requestClass !== "ordinary"));
+    this.#finish(ordinary, error);
+  }
+
   /**
    * Completes a batch. `replies` is either a single error that applies to all requests, or one reply per
    * request. `replies` is undefined if the outcome is unknown or this node is not the leader.
    */
   #finish(requests: readonly KeysRequest[], replies?: ErrorReply | readonly RedisReply[]): void {
-    for (const { caller, bytes } of requests) this.#bytes.release(caller, bytes);
+    for (const { caller, bytes, requestClass } of requests) this.#bytes[requestClass].release(caller, bytes);
     this.#batchMax = Math.min(requestsMax, 2 * this.#batchMax);
     this.#startThreshold = Math.min(this.#batchMax, this.#size + requests.length);
     if (this.#startThreshold > 1) this.#host.after(gatherMs, () => this.#begin());

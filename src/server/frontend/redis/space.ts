@@ -11,7 +11,7 @@ import type { View } from "../../node/contract.ts";
 import { accessDenialOf, hasExpired } from "../listener/authenticate.ts";
 import type { KeyEntry, KeySpace, RedisValue } from "./commands.ts";
 import { lockNameOf, storedNameOf } from "./names.ts";
-import { ErrorReply } from "./reply.ts";
+import { ErrorReply, replyOf } from "./reply.ts";
 
 interface AccessedKey {
   readonly resource: Resource | undefined;
@@ -132,7 +132,7 @@ export class BatchKeySpace implements KeySpace {
     const stored = storedNameOf(name, this.#view.state);
     const accessed = this.#accessed.get(stored) ?? this.#load(stored);
     const { value } = accessed.entry;
-    if (value !== undefined && hasExpired(caller) && !stringsIn(value).some((text) => values.includes(text)))
+    if (value !== undefined && hasExpired(caller) && !provesOwnership(values, value))
       throw new ErrorReply(expired);
     return accessed;
   }
@@ -163,6 +163,22 @@ export class BatchKeySpace implements KeySpace {
 
 const expired =
   "NOPERM the token has expired: it can only renew or release a key, and the request must include the key's current value";
+
+/** Returns true if the key's current value is among the requester's values. */
+export function isOwnedBy(
+  { state, clusterTimeMs }: View,
+  key: string,
+  requester: Omit<RedisRequester, "caller">,
+): boolean {
+  const name = replyOf(() => storedNameOf(lockNameOf(key, requester.database), state));
+  const resource = typeof name === "string" ? state.resources.get(name) : undefined;
+  const { kind, value } = entryOf(resource, clusterTimeMs);
+  return kind === "key" && value !== undefined && provesOwnership(requester.values, value);
+}
+
+function provesOwnership(values: readonly string[], value: RedisValue): boolean {
+  return stringsIn(value).some((text) => values.includes(text));
+}
 
 /** Returns the strings that prove ownership of a key: its value, or the members of its sorted set. */
 function stringsIn(value: RedisValue): readonly string[] {

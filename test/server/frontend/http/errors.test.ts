@@ -177,6 +177,7 @@ const triggers: Readonly<Record<ErrorCode, () => Promise<ApiTestResponse>>> = {
       "GET",
       "/v1/locks/a",
     ]),
+  "wrong-cluster": () => server.request("GET", "/v1/locks/a", undefined, { "holdfast-cluster": "another" }),
   "upgrade-required": () => send("GET", "/v1/connect"),
   "tls-required": async () => {
     const tls = { certificates: new Files(issued("n1")), isPlainAllowed: () => false };

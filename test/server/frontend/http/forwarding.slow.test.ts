@@ -18,6 +18,8 @@ let takesClients: boolean;
 let redirectedClients: number;
 /** Messages to these members are dropped. */
 let unreachable: Set<Name>;
+/** If true, the transport accepts no messages. */
+let isCongested: boolean;
 /** Length of the longest peer message, and the total length of all peer messages. */
 let longest: number;
 let total: number;
@@ -25,7 +27,7 @@ const clients: FrameClient[] = [];
 
 beforeEach(async () => {
   [leader, term, takesClients, redirectedClients, unreachable] = ["a", 1, true, 0, new Set()];
-  [longest, total] = [0, 0];
+  [longest, total, isCongested] = [0, 0, false];
   const started = await Promise.all(names.map(async (name) => [name, await start(name)] as const));
   nodes = Object.fromEntries(started) as Record<Name, ServerFixture>;
   await leaderChecked();
@@ -56,6 +58,7 @@ function start(name: Name): Promise<ServerFixture> {
         leader: () =>
           leader === undefined || leader === name ? undefined : { member: leader, takesClients },
         send: (to, message) => {
+          if (isCongested) return false;
           longest = Math.max(longest, message.length);
           total += message.length;
           setImmediate(() => {
@@ -289,7 +292,8 @@ describe("a client that cannot follow a redirect", () => {
     await nodes.a.request("POST", "/v1/claims", { claimId, sessionId, lock: claimId });
   }
 
-  it("can use Holdfast-Pass-On to have an operator request forwarded to the leader, but not a request to open a session", async () => {
+  it("can use Holdfast-Pass-On to have any request proxied to the leader", async () => {
+    redirectedClients = 100;
     await hold("held-at-a");
     const revoke = (headers: Record<string, string>) =>
       nodes.b.request("POST", "/v1/claims/held-at-a:revoke", { reason: "hotfix", inMs: 60_000 }, headers);
@@ -298,7 +302,7 @@ describe("a client that cannot follow a redirect", () => {
     const unknown = await nodes.b.request("POST", "/v1/claims/nobodys:revoke", { reason: "x" }, passOnHeader);
     const opened = await nodes.b.request("POST", "/v1/sessions", {}, passOnHeader);
 
-    expect([redirected, done, unknown, opened].map(({ status }) => status)).toEqual([307, 200, 404, 307]);
+    expect([redirected, done, unknown, opened].map(({ status }) => status)).toEqual([307, 200, 404, 201]);
     expect(done.body).toMatchObject({ claimId: "held-at-a", revoke: { reason: "hotfix" } });
     expect(done.headers["holdfast-node"]).toBe(redirected.headers["holdfast-node"]);
     expect(done.headers).not.toHaveProperty("location");
@@ -329,6 +333,58 @@ describe("a client that cannot follow a redirect", () => {
     client.socket.send(renewal(1, "session-of-kept-open"));
 
     expect(await client.responseTo(1)).toMatchObject({ status: 200 });
+  });
+
+  it("learns the generated claim ID if the outcome of its acquire is unknown", async () => {
+    await hold("contended");
+    const sessionId = await nodes.a.openSession();
+    const pending = nodes.b.request("POST", "/v1/locks/contended:acquire", { sessionId, waitMs: 60_000 });
+    const { state } = nodes.a.node.staleView();
+    await until(() => state.waitingCount === 1);
+
+    nodes.b.server.handlePeerDisconnect("a");
+
+    const { body } = await pending;
+    expect(body["code"]).toBe("indeterminate");
+    expect(state.claims.get(String(body["claimId"]))?.state).toBe("waiting");
+  });
+
+  it("is served locally if the follower becomes the leader while the request waits for one", async () => {
+    await openEverywhere("session-of-a-holder");
+    unreachable.add("a");
+    const pending = nodes.b.request("POST", "/v1/sessions/session-of-a-holder:keepalive", {});
+    await until(() => total > 0);
+
+    elect("b");
+
+    expect((await pending).status).toBe(200);
+  });
+
+  it("is redirected if the leader runs a release that takes no forwarded clients", async () => {
+    takesClients = false;
+
+    expect((await nodes.b.request("POST", "/v1/sessions", {}, passOnHeader)).status).toBe(307);
+  });
+
+  it("has its renewal and its disconnect forwarded after the link to the leader was congested", async () => {
+    await hold("contended");
+    const waiter = await connectTo("b");
+    const body = { sessionId: await nodes.a.openSession(), waitMs: 600_000 };
+    waiter.send({ n: 1, method: "POST", path: "/v1/locks/contended:acquire", body });
+    const { state } = nodes.a.node.staleView();
+    await until(() => state.waitingCount === 1);
+    isCongested = true;
+    const read = nodes.b.request("GET", "/v1/locks/contended");
+    await leaderChecked();
+
+    waiter.socket.terminate();
+    const renewed = nodes.b.request("POST", "/v1/sessions/session-of-contended:keepalive", {});
+    await leaderChecked();
+    isCongested = false;
+
+    expect([(await renewed).status, (await read).status]).toEqual([200, 200]);
+    await nodes.b.request("GET", "/v1/locks/contended");
+    expect((await nodes.b.request("GET", "/v1/locks/contended")).body["queueLength"]).toBe(0);
   });
 
   it("gets an `indeterminate` error if the outcome of its forwarded request is unknown", async () => {

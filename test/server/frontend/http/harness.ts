@@ -103,6 +103,7 @@ export function delegate(node: HoldfastNode, overrides: Partial<HoldfastNode>): 
     get configurationIndex() {
       return node.configurationIndex;
     },
+    clusterId: node.clusterId,
     changes: node.changes,
     notLeading: () => node.notLeading(),
     propose: (proposal, reply) => node.propose(proposal, reply),
@@ -186,6 +187,7 @@ export function stubNode(
     term: 7,
     isServing: true,
     configurationIndex: 0,
+    clusterId: "test-cluster",
     changes: new Changes(0),
     // Acts as the leader by default, so that tests can send it proposals.
     notLeading: () => undefined,

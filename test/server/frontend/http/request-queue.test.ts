@@ -1,6 +1,8 @@
 /** Tests how the request queue queues and prioritizes a burst of requests. */
 import { setImmediate } from "node:timers/promises";
 import { afterEach, describe, expect, it, vi } from "vitest";
+import type { RequestClass } from "../../../../src/api/routes.ts";
+import { LinkedList } from "../../../../src/base/linked-list.ts";
 import {
   type IncomingRequest,
   RequestQueue,
@@ -18,7 +20,7 @@ function unexpected(): never {
 /** Exhausts the time budget of the current event loop turn. */
 function exhaustBudget(queue: RequestQueue): void {
   queue.submit(
-    false,
+    "ordinary",
     arrival(() => busyFor(15)),
   );
 }
@@ -29,15 +31,15 @@ function busyFor(ms: number): void {
 }
 
 it("the request queue handles a request immediately if the current event loop turn has time budget left", () => {
-  const queue = new RequestQueue();
+  const queue = new RequestQueue(Infinity);
   const handled: string[] = [];
 
   queue.submit(
-    false,
+    "ordinary",
     arrival(() => handled.push("lock")),
   );
   queue.submit(
-    true,
+    "renewal",
     arrival(() => handled.push("renewal")),
   );
 
@@ -45,13 +47,13 @@ it("the request queue handles a request immediately if the current event loop tu
 });
 
 it("a request queue over its time budget queues requests in order, with renewals first", async () => {
-  const queue = new RequestQueue();
+  const queue = new RequestQueue(Infinity);
   const handled: string[] = [];
   exhaustBudget(queue);
 
   for (const name of ["lock 1", "renewal 1", "lock 2", "renewal 2"])
     queue.submit(
-      name.startsWith("renewal"),
+      name.startsWith("renewal") ? "renewal" : "ordinary",
       arrival(() => handled.push(name)),
     );
   const handledImmediately = handled.length;
@@ -62,7 +64,7 @@ it("a request queue over its time budget queues requests in order, with renewals
 });
 
 it("a backlogged request queue yields to timers and handles at least one non-renewal request per event loop turn", async () => {
-  const queue = new RequestQueue();
+  const queue = new RequestQueue(Infinity);
   const done: string[] = [];
   exhaustBudget(queue);
   for (let i = 0; i < 3; i++) {
@@ -70,9 +72,9 @@ it("a backlogged request queue yields to timers and handles at least one non-ren
       busyFor(15);
       done.push("renewal");
     };
-    queue.submit(true, arrival(renewal));
+    queue.submit("renewal", arrival(renewal));
     queue.submit(
-      false,
+      "ordinary",
       arrival(() => done.push("lock")),
     );
   }
@@ -89,26 +91,26 @@ it("a backlogged request queue yields to timers and handles at least one non-ren
 });
 
 it("the request queue sheds new requests when the queue delay is too long, but never sheds renewals", async () => {
-  const queue = new RequestQueue();
+  const queue = new RequestQueue(Infinity);
   const done: string[] = [];
   exhaustBudget(queue);
   queue.submit(
-    false,
+    "ordinary",
     arrival(() => done.push("first")),
   );
   busyFor(1_010);
 
   queue.submit(
-    false,
+    "ordinary",
     arrival(unexpected, () => done.push("refused")),
   );
   queue.submit(
-    true,
+    "renewal",
     arrival(() => done.push("renewal")),
   );
   await until(() => done.length === 3);
   queue.submit(
-    false,
+    "ordinary",
     arrival(() => done.push("later")),
   );
 
@@ -116,11 +118,11 @@ it("the request queue sheds new requests when the queue delay is too long, but n
 });
 
 it("the request queue serves callers round-robin, and sheds only the caller whose requests waited too long", async () => {
-  const queue = new RequestQueue();
+  const queue = new RequestQueue(Infinity);
   const done: string[] = [];
   const submit = (owner: string) =>
     queue.submit(
-      false,
+      "ordinary",
       arrival(
         () => done.push(owner),
         () => done.push(`${owner} rejected`),
@@ -144,15 +146,15 @@ describe("while connections arrive in every event loop iteration, the request qu
   it("runs only renewals for one time slice, and then serves the other requests", async () => {
     let nowMs = 0;
     vi.spyOn(performance, "now").mockImplementation(() => nowMs);
-    const queue = new RequestQueue();
+    const queue = new RequestQueue(Infinity);
     const done: string[] = [];
     queue.recordAccepted();
     queue.submit(
-      false,
+      "ordinary",
       arrival(() => done.push(`lock at ${nowMs}`)),
     );
     queue.submit(
-      true,
+      "renewal",
       arrival(() => done.push(`renewal at ${nowMs}`)),
     );
 
@@ -168,11 +170,69 @@ describe("while connections arrive in every event loop iteration, the request qu
 
 it("the request queue counts a request's deferred work against the time slice", () => {
   const clock = vi.spyOn(performance, "now").mockReturnValue(0);
-  const queue = new RequestQueue();
+  const queue = new RequestQueue(Infinity);
   let handled = 0;
 
-  for (let i = 0; i < 100; i++) queue.submit(false, { ...arrival(() => handled++), deferredMs: 0.25 });
+  for (let i = 0; i < 100; i++) queue.submit("ordinary", { ...arrival(() => handled++), deferredMs: 0.25 });
   clock.mockRestore();
 
   expect(handled).toBe(40);
+});
+
+describe("a backlogged request queue", () => {
+  /** Every request uses up a time slice. */
+  function createBacklogged(bytesMax = Infinity) {
+    const turns: (() => void)[] = [];
+    const done: string[] = [];
+    let nowMs = 0;
+    const queue = new RequestQueue(bytesMax, { nowMs: () => nowMs, afterTurn: (run) => turns.push(run) });
+    const submit = (requestClass: RequestClass, name: string, more: Partial<IncomingRequest> = {}) => {
+      const handle = () => {
+        nowMs += 10;
+        done.push(name);
+      };
+      queue.submit(requestClass, { ...arrival(handle, () => done.push(`${name} rejected`)), ...more });
+    };
+    submit("ordinary", "first");
+    const drain = () => {
+      while (turns.length > 0) turns.shift()?.();
+      return done.slice(1);
+    };
+    return { submit, drain, pass: (ms: number) => (nowMs += ms) };
+  }
+
+  it("gives releases their own turn, and does not shed them for the wait of other requests", () => {
+    const { submit, drain, pass } = createBacklogged();
+    for (const name of ["a", "b", "c"]) submit("ordinary", name);
+    pass(2_000);
+
+    submit("ordinary", "d");
+    submit("release", "release");
+
+    expect(drain()).toEqual(["d rejected", "a", "release", "b", "c"]);
+  });
+
+  it("keeps one connection's acquires and releases in order, but not its renewals", () => {
+    const { submit, drain } = createBacklogged();
+    const order = new LinkedList<IncomingRequest>();
+    submit("ordinary", "other");
+
+    submit("ordinary", "acquire", { order });
+    submit("release", "cancel", { order });
+    submit("ordinary", "acquire again", { order });
+    submit("renewal", "renewal", { order });
+
+    expect(drain()).toEqual(["renewal", "other", "acquire", "cancel", "acquire again"]);
+  });
+
+  it("bounds the reserve, and shares it between callers", () => {
+    const { submit, drain } = createBacklogged(100_000);
+
+    for (let i = 0; i < 100; i++) submit("renewal", "loud", { owner: () => "loud" });
+    submit("renewal", "quiet", { owner: () => "quiet" });
+
+    const done = drain();
+    expect(done).toContain("loud rejected");
+    expect(done.filter((name) => !name.endsWith("rejected")).slice(0, 2)).toEqual(["loud", "quiet"]);
+  });
 });

@@ -29,7 +29,10 @@ function connect(
   let output = "";
   const connection: RedisConnection = new RedisConnection(
     {
-      keys: { submit: (request) => void queued.push(request) } as Keys,
+      keys: {
+        submit: (request) => void queued.push(request),
+        classOf: (_request, _database) => "ordinary",
+      } as Keys,
       scripts: new Scripts(() => undefined),
       identify(token) {
         const isKnown = tokens === undefined || (token !== undefined && tokens.includes(token));

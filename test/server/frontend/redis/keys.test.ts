@@ -47,8 +47,11 @@ async function start(
     caller = "",
   ) =>
     new Promise<RedisReply | undefined>((resolve) => {
+      const requestClass = keys.classOf(args, 0);
       keys.submit({
         caller,
+        requestClass,
+        queueKey: caller,
         bytes,
         decide: (space) => {
           space.begin(adminContext);
@@ -62,7 +65,7 @@ async function start(
   const send = (text: string) => decide(() => null, text.split(" "));
   const sendSized = (bytes: number, text: string, caller?: string) =>
     decide(() => null, text.split(" "), bytes, caller);
-  return { node: member.node, failures, decide, send, sendSized };
+  return { node: member.node, keys, failures, decide, send, sendSized };
 }
 
 const firstWord = (reply: RedisReply | undefined): unknown =>
@@ -213,4 +216,58 @@ it("one Redis caller cannot use up the whole memory budget", async () => {
 
   expect((await Promise.all(busy)).filter((reply) => reply !== ok).length).toBeGreaterThan(50);
   expect(await other).toBe(ok);
+});
+
+describe("a Redis holder", () => {
+  it("is recognized by the command, or by its key's current value", async () => {
+    const { keys, send } = await start();
+    await Promise.all(["SET a mine", "ZADD z 1 mine"].map(send));
+    const classes = {
+      "pexpire a 100": "renewal",
+      "DEL a": "release",
+      "EVALSHA 0 1 a mine 100": "renewal",
+      "EVAL x 1 z 3 mine": "renewal",
+      "EVALSHA 0 1 a other 100": "ordinary",
+      "EVALSHA 0 1 free mine": "ordinary",
+      "SET a other NX": "ordinary",
+      [`GET ${"k".repeat(600)}`]: "ordinary",
+      EXEC: "ordinary",
+    };
+
+    const found = Object.keys(classes).map((text) => keys.classOf(text.split(" "), 0));
+
+    expect(found).toEqual(Object.values(classes));
+  });
+
+  it("renews and releases while other requests use up the memory budget", async () => {
+    const { send, sendSized } = await start();
+    await send("SET a mine");
+
+    const load = Array.from({ length: 100 }, (_, i) => sendSized(1_000, `SET k${i} 1 NX`));
+    const replies = await Promise.all(
+      ["PEXPIRE a 60000", "DELIFEQ a mine"].map((text) => sendSized(1_000, text)),
+    );
+
+    expect((await Promise.all(load)).map(firstWord)).toContain("TRYAGAIN");
+    expect(replies).toEqual([1, 1]);
+  });
+
+  it("renews in a batch whose new keys the leader rejects", async () => {
+    let isFull = false;
+    const { node, send } = await start(
+      {},
+      {
+        propose: (proposal, reply) =>
+          isFull && proposal.kind === "change-keys" && proposal.keys.some(({ fate }) => fate === "new")
+            ? reply({ kind: "overloaded", reason: "log-full" })
+            : node.propose(proposal, reply),
+      },
+    );
+    await send("SET a mine");
+    isFull = true;
+
+    const replies = await Promise.all(["SET b 1 NX", "PEXPIRE a 60000", "SET c 1 NX"].map(send));
+
+    expect(replies.map(firstWord)).toEqual(["TRYAGAIN", 1, "TRYAGAIN"]);
+  });
 });

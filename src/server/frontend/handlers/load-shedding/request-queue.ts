@@ -1,40 +1,66 @@
 /**
  * Queues requests under load. Each event loop iteration handles requests for only a few milliseconds. That
  * leaves time for peer messages, disk writes and timers. A leader that spent a full second on client requests
- * would lose leadership. Renewals have priority, so a burst of acquire requests cannot make a holder lose its
- * lock. Other requests are served round-robin by caller, and a caller's new requests are rejected once its
- * oldest one has waited too long.
+ * would lose leadership. Renewals and health checks go first. Callers and classes take turns, and a caller's
+ * new ordinary requests are rejected once its oldest one has waited too long.
  */
+import type { RequestClass } from "../../../../api/routes.ts";
+import { present } from "../../../../base/assert.ts";
 import { LinkedList } from "../../../../base/linked-list.ts";
+import { byteShares, type FairShare } from "../../listener/fair-share.ts";
 
 const sliceMs = 10;
 /** Accepting a connection and serving its first request takes up to a millisecond. */
 const acceptSliceMs = 50;
 /** Clients time out and retry after a few seconds, so a later response would be wasted work. */
 const waitMsMax = 1_000;
+/** Approximate memory used by a queued request, apart from its text. */
+const overheadBytes = 512;
 
-/** Exactly one of `handle` and `reject` is called, immediately or later. No method may throw. */
+/** Exactly one of `handle` and `reject` is called. `reject` is called immediately. No method may throw. */
 export interface IncomingRequest {
   /** Returns the caller's fairness key (`ownerOf`). Called only if the request has to wait. */
   owner(): string;
+  /** The size of the request's text, if it has been read. */
+  readonly bytes?: number;
   /** The estimated time for work that `handle` only starts, such as reading a body. */
   readonly deferredMs?: number;
+  /**
+   * Requests that share this list are handled in the order of their arrival, apart from renewals. A release
+   * thus never overtakes the acquire that it cancels: it passes its turn to the oldest request in the list.
+   */
+  readonly order?: RequestOrder;
   handle(): void;
   /** Called if the node is overloaded. */
   reject(): void;
 }
 
-/** One caller's queued requests. Invariant: not empty. */
+export type RequestOrder = LinkedList<IncomingRequest>;
+
+/** The simulator supplies its own implementation. */
+export interface EventLoop {
+  /** Monotonic time. */
+  nowMs(): number;
+  /** Runs `run` at the end of the current event loop iteration. */
+  afterTurn(run: () => void): void;
+}
+
+const realLoop: EventLoop = { nowMs: () => performance.now(), afterTurn: (run) => void setImmediate(run) };
+
+/** One caller's queued requests of one class. Invariant: not empty. */
 interface Backlog {
+  readonly requestClass: RequestClass;
   readonly owner: string;
   readonly requests: LinkedList<{ readonly request: IncomingRequest; readonly sinceMs: number }>;
 }
 
 export class RequestQueue {
-  readonly #renewals = new LinkedList<IncomingRequest>();
+  readonly #loop: EventLoop;
+  readonly #bytes: Readonly<Record<RequestClass, FairShare>>;
   readonly #backlogs = new Map<string, Backlog>();
   /** The values of `#backlogs`, in the order in which they are served. */
-  readonly #rotation = new LinkedList<Backlog>();
+  readonly #urgent = new LinkedList<Backlog>();
+  readonly #others = new LinkedList<Backlog>();
   #sliceSinceMs = Number.NEGATIVE_INFINITY;
   /** The start of the time slice that is reserved for accepting connections, while there is one. */
   #acceptingSinceMs: number | undefined;
@@ -45,35 +71,40 @@ export class RequestQueue {
    */
   #isScheduled = false;
 
-  submit(isRenewal: boolean, request: IncomingRequest): void {
-    const mayOthersRun = this.#rotation.size === 0 && this.#acceptingSinceMs === undefined;
-    const isFirst = this.#renewals.size === 0 && (isRenewal || mayOthersRun);
-    const nowMs = performance.now();
+  constructor(bytesMax: number, loop = realLoop) {
+    this.#bytes = byteShares(bytesMax);
+    this.#loop = loop;
+  }
+
+  submit(requestClass: RequestClass, request: IncomingRequest): void {
+    const mayOthersRun = this.#others.size === 0 && this.#acceptingSinceMs === undefined;
+    const isFirst = this.#urgent.size === 0 && (isUrgent(requestClass) || mayOthersRun);
+    const nowMs = this.#loop.nowMs();
     if (isFirst && this.#hasTime(nowMs)) return this.#handle(request);
-    if (isRenewal) return void this.#renewals.add(request);
-    const { requests } = this.#backlogOf(request.owner());
-    if (nowMs - (requests.oldest?.sinceMs ?? nowMs) > waitMsMax) return request.reject();
-    requests.add({ request, sinceMs: nowMs });
+    const owner = request.owner();
+    const backlog = this.#backlogs.get(keyOf(requestClass, owner));
+    const waitedMs = nowMs - (backlog?.requests.oldest?.sinceMs ?? nowMs);
+    const isLate = requestClass === "ordinary" && waitedMs > waitMsMax;
+    if (isLate || !this.#bytes[requestClass].take(owner, bytesOf(request))) return request.reject();
+    (backlog ?? this.#addBacklog(requestClass, owner)).requests.add({ request, sinceMs: nowMs });
+    if (!isUrgent(requestClass)) request.order?.add(request);
   }
 
   /**
    * Must be called for each new connection. Node.js accepts one connection per event loop iteration, so with
    * a full time slice in each, a hundred new clients would wait for a second. While connections arrive, every
-   * other slice therefore runs no requests except renewals, which makes its iterations short.
+   * other slice therefore runs only urgent requests, which makes its iterations short.
    */
   recordAccepted(): void {
     this.#hasAccepted = true;
-    this.#acceptingSinceMs ??= performance.now();
+    this.#acceptingSinceMs ??= this.#loop.nowMs();
     this.#schedule();
   }
 
-  #backlogOf(owner: string): Backlog {
-    let backlog = this.#backlogs.get(owner);
-    if (backlog === undefined) {
-      backlog = { owner, requests: new LinkedList() };
-      this.#backlogs.set(owner, backlog);
-      this.#rotation.add(backlog);
-    }
+  #addBacklog(requestClass: RequestClass, owner: string): Backlog {
+    const backlog: Backlog = { requestClass, owner, requests: new LinkedList() };
+    this.#backlogs.set(keyOf(requestClass, owner), backlog);
+    (isUrgent(requestClass) ? this.#urgent : this.#others).add(backlog);
     return backlog;
   }
 
@@ -81,7 +112,7 @@ export class RequestQueue {
    * Returns false if this event loop iteration has used up its time slice for requests. A slice can span
    * several iterations, because resetting it on every iteration would add overhead to all requests.
    */
-  #hasTime(nowMs: number): boolean {
+  #hasTime(nowMs = this.#loop.nowMs()): boolean {
     if (nowMs - this.#sliceSinceMs < sliceMs) return true;
     if (this.#isScheduled) return false;
     this.#sliceSinceMs = nowMs;
@@ -92,40 +123,35 @@ export class RequestQueue {
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    setImmediate(() => this.#next());
+    this.#loop.afterTurn(() => this.#next());
   }
 
   #next(): void {
-    const nowMs = performance.now();
+    const nowMs = this.#loop.nowMs();
     const isAccepting = this.#hasAccepted && nowMs - (this.#acceptingSinceMs ?? nowMs) < acceptSliceMs;
     if (!isAccepting) this.#acceptingSinceMs = undefined;
     this.#hasAccepted = false;
     this.#isScheduled = false;
-    if (!isAccepting && this.#renewals.size === 0 && this.#rotation.size === 0) return;
+    if (!isAccepting && this.#backlogs.size === 0) return;
     this.#sliceSinceMs = nowMs;
     this.#schedule();
-    while (this.#renewals.size > 0 && this.#hasTime(performance.now())) this.#handleRenewal();
+    while (this.#urgent.size > 0 && this.#hasTime()) this.#handleNextOf(this.#urgent);
     if (isAccepting) return;
-    // Always handle at least one non-renewal request: it may be a release that unblocks a waiter.
-    do this.#handleNextCaller();
-    while (this.#rotation.size > 0 && this.#hasTime(performance.now()));
+    // Always handle at least one other request: it may be a release that unblocks a waiter.
+    do this.#handleNextOf(this.#others);
+    while (this.#others.size > 0 && this.#hasTime());
   }
 
-  #handleRenewal(): void {
-    const { oldest } = this.#renewals;
-    this.#renewals.removeOldest();
-    if (oldest !== undefined) this.#handle(oldest);
-  }
-
-  #handleNextCaller(): void {
-    const backlog = this.#rotation.oldest;
-    if (backlog === undefined) return;
-    this.#rotation.removeOldest();
-    const { oldest } = backlog.requests;
-    backlog.requests.removeOldest();
-    if (backlog.requests.size > 0) this.#rotation.add(backlog);
-    else this.#backlogs.delete(backlog.owner);
-    if (oldest !== undefined) this.#handle(oldest.request);
+  #handleNextOf(rotation: LinkedList<Backlog>): void {
+    if (rotation.size === 0) return;
+    const backlog = takeOldest(rotation);
+    const { requestClass, owner, requests } = backlog;
+    const { request } = takeOldest(requests);
+    if (requests.size > 0) rotation.add(backlog);
+    else this.#backlogs.delete(keyOf(requestClass, owner));
+    this.#bytes[requestClass].release(owner, bytesOf(request));
+    const { order } = request;
+    this.#handle(order === undefined || isUrgent(requestClass) ? request : takeOldest(order));
   }
 
   #handle(request: IncomingRequest): void {
@@ -134,10 +160,28 @@ export class RequestQueue {
   }
 }
 
+function isUrgent(requestClass: RequestClass): boolean {
+  return requestClass === "renewal" || requestClass === "probe";
+}
+
+function keyOf(requestClass: RequestClass, owner: string): string {
+  return `${requestClass} ${owner}`;
+}
+
+function bytesOf({ bytes = 0 }: IncomingRequest): number {
+  return overheadBytes + bytes;
+}
+
+function takeOldest<T>(list: LinkedList<T>): T {
+  const oldest = present(list.oldest, "the oldest item of a list that is not empty");
+  list.removeOldest();
+  return oldest;
+}
+
 /**
  * A queue that runs every request immediately. Used with virtual time, in which an event loop iteration can
  * never exceed its time slice.
  */
 export const immediateQueue: Pick<RequestQueue, "submit"> = {
-  submit: (_isRenewal, request) => request.handle(),
+  submit: (_requestClass, request) => request.handle(),
 };

@@ -7,7 +7,7 @@ import type { Scan } from "../../../../base/scan.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
 import { type ResponseBudget, renderWithinBudget } from "../load-shedding/response-budget.ts";
-import { scheduleScan } from "../load-shedding/scan-scheduler.ts";
+import { scheduleScan } from "../load-shedding/scans.ts";
 import { invalid } from "./problems.ts";
 
 export interface Page {

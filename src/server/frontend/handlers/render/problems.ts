@@ -4,6 +4,7 @@
  */
 import { type Caller, hasRole } from "../../../../api/access.ts";
 import { type ErrorCode, errorEntry, errorType } from "../../../../api/errors.ts";
+import { clusterHeader } from "../../../../api/frames.ts";
 import type { FieldError, ProblemBody } from "../../../../api/types.ts";
 import { InvariantError } from "../../../../base/assert.ts";
 import { printable } from "../../../../base/printable.ts";
@@ -62,6 +63,18 @@ export function notStarted(options: HttpServerOptions, caller: Caller): string {
 export function olderMembers(what: string): Problem {
   const detail = `Nothing was changed: ${what} this release of Holdfast on every member, but a member runs an older release or has not reported its version yet.`;
   return { code: "config-conflict", detail, fields: { reason: "version" } };
+}
+
+/** Returns an error if the client expects another cluster than this node's. */
+export function wrongClusterProblem(
+  options: HttpServerOptions,
+  headers: Readonly<Record<string, unknown>>,
+): Problem | undefined {
+  const expected = headers[clusterHeader];
+  const own = options.node()?.clusterId;
+  if (expected === undefined || own === undefined || expected === own) return undefined;
+  const detail = `Node ${options.name} belongs to cluster ${own}, which is not the one in the Holdfast-Cluster header. Check the client's endpoints and the members' addresses. A restore also changes the cluster ID.`;
+  return { code: "wrong-cluster", detail };
 }
 
 export const tooManyRequests: Problem = {
@@ -159,6 +172,7 @@ export function commonHeaders(options: HttpServerOptions, requestId: string): Re
   };
   const node = options.node();
   if (node !== undefined) {
+    headers[clusterHeader] = node.clusterId;
     headers["holdfast-term"] = String(node.term);
     headers["holdfast-revision"] = String(node.staleView().revision);
   }

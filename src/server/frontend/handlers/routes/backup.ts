@@ -6,6 +6,8 @@
 import { Readable } from "node:stream";
 import type { HoldfastNode, SnapshotReply } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
+import type { HandlerRequest } from "../handler-request.ts";
+import { routeRejectionOf } from "../request/authorize.ts";
 import { unreadyReasons } from "./cluster.ts";
 
 /** Chunk size for reading and sending the snapshot file. */
@@ -23,6 +25,33 @@ export function getBackup(exchange: Exchange): void {
   const isReadyFollower = (): boolean =>
     node.notLeading() !== undefined && unreadyReasons(context.options, context.isClosing).length === 0;
   exchange.read(() => withSnapshot(exchange, (snapshot) => sendBackup(exchange, snapshot)), isReadyFollower);
+}
+
+/** How long a follower waits to apply the leader's revision, and how often it checks. */
+const catchUpMsMax = 5_000;
+const catchUpCheckMs = 20;
+
+/** Serves a follower's state as the backup, once it includes `revision`. */
+export function sendBackupFrom(
+  exchange: Exchange,
+  incoming: HandlerRequest,
+  revision: number,
+  waitedMs = 0,
+): void {
+  if (exchange.isOver) return;
+  if (exchange.node.staleView().revision >= revision) {
+    // This node's tokens are now as recent as the leader's were.
+    const identified = incoming.identify();
+    const rejection =
+      "problem" in identified ? identified : routeRejectionOf(identified.caller, incoming.match);
+    if (rejection !== undefined) return exchange.problem(rejection.problem);
+    return withSnapshot(exchange, (snapshot) => sendBackup(exchange, snapshot));
+  }
+  if (waitedMs >= catchUpMsMax)
+    return exchange.reject("no-leader", "This node is behind the leader. Retry on another node.");
+  exchange.context.host.after(catchUpCheckMs, () =>
+    exchange.guard(() => sendBackupFrom(exchange, incoming, revision, waitedMs + catchUpCheckMs)),
+  );
 }
 
 function sendBackup(exchange: Exchange, { index, bytes }: CreatedSnapshot): void {

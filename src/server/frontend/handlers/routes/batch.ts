@@ -4,10 +4,21 @@
  * operation is decided. Operations never long-poll: a queued claim gets 202 immediately.
  */
 import { type BatchBody, batchMax, batchOperations } from "../../../../api/schemas.ts";
+import { LinkedList } from "../../../../base/linked-list.ts";
+import { ownerOf } from "../../listener/fair-share.ts";
 import { ClientConnection, type Exchange } from "../exchange.ts";
 import type { Dispatch, HandlerRequest } from "../handler-request.ts";
+import { classOf } from "../load-shedding/admission.ts";
+import type { RequestOrder } from "../load-shedding/request-queue.ts";
 import { ResponseBudget } from "../load-shedding/response-budget.ts";
-import { badRequest, invalid, type Problem, ProblemError, problemBody } from "../render/problems.ts";
+import {
+  badRequest,
+  invalid,
+  type Problem,
+  ProblemError,
+  problemBody,
+  tooManyRequests,
+} from "../render/problems.ts";
 import { authorize } from "../request/authorize.ts";
 
 type Operation = Readonly<Record<string, unknown>> & {
@@ -63,6 +74,7 @@ class RunningBatch {
   readonly #dispatch: Dispatch;
   /** Operations that are still pending. */
   readonly #inFlight = new ClientConnection(() => this.#exchange.connection.unread);
+  readonly #order: RequestOrder = new LinkedList();
   /** Each operation's result as JSON, in request order. */
   readonly #results: string[] = [];
   #pendingCount = 0;
@@ -99,10 +111,12 @@ class RunningBatch {
     });
     exchange.onShutDown(() => {
       for (const pending of this.#inFlight) pending.sendShuttingDown();
+      // Some operations may still be queued.
+      if (!exchange.isOver) exchange.sendUnapplied({ kind: "indeterminate" });
     });
     for (const [i, operation] of operations.entries()) {
       try {
-        const problem = this.#begin(operation, i);
+        const problem = this.#submit(operation, i);
         if (problem !== undefined) this.#reject(i, problem);
       } catch (error) {
         if (!(error instanceof ProblemError)) throw error;
@@ -111,9 +125,9 @@ class RunningBatch {
     }
   }
 
-  /** Starts one operation. Returns a problem if it is rejected before reaching its handler. */
-  #begin(operation: Operation, i: number): Problem | undefined {
-    const { request, target } = this.#exchange;
+  /** Queues one operation by its own class. Returns a problem if it is invalid. */
+  #submit(operation: Operation, i: number): Problem | undefined {
+    const { request, context } = this.#exchange;
     const { op } = operation;
     // Check own properties only, because every object inherits "constructor".
     if (typeof op !== "string" || !Object.hasOwn(translators, op))
@@ -125,7 +139,26 @@ class RunningBatch {
       if (this.#renewed.has(sessionId)) throw invalid("/sessionId", "must not be renewed twice in one batch");
       this.#renewed.add(sessionId);
     }
-    const { id, param, body = {}, query = {} } = translators[op](operation);
+    const translated = translators[op](operation);
+    context.requestQueue.submit(classOf(translated.id, request), {
+      owner: () => ownerOf(request.caller),
+      order: this.#order,
+      handle: () => {
+        const problem = this.#exchange.isOver ? undefined : this.#begin(op, translated, i);
+        if (problem !== undefined) this.#reject(i, problem);
+      },
+      reject: () => this.#reject(i, tooManyRequests),
+    });
+    return undefined;
+  }
+
+  /** Starts one operation. Returns a problem if it is rejected before reaching its handler. */
+  #begin(
+    op: Operation["op"],
+    { id, param, body = {}, query = {} }: OperationRequest,
+    i: number,
+  ): Problem | undefined {
+    const { request, target } = this.#exchange;
     const match: HandlerRequest["match"] = { kind: "route", id, param };
     const identified = { caller: request.caller };
     return this.#dispatch(this.#exchange.context, {

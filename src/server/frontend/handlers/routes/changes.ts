@@ -17,7 +17,7 @@ import {
   changesAfter,
   LatestChangesScan,
 } from "../watch/change-search.ts";
-import { isLagging, type Watcher, type WatcherProgress, watchersMax, watchersOf } from "../watch/watchers.ts";
+import { isLagging, type Watcher, type WatcherProgress, watchersMax } from "../watch/watchers.ts";
 
 const lastMax = 1_000;
 /**
@@ -59,7 +59,7 @@ function follow(exchange: Exchange, incoming: HandlerRequest, query: ChangesQuer
   // This request only fetches the starting revision, so it need not queue behind other watchers.
   if (since === undefined && last === undefined && pollMs === 0)
     return exchange.respond(200, { revision: latestRevision(node), changes: [] });
-  const watchers = watchersOf(context, node);
+  const watchers = context.watchersOf(node);
   const owner = ownerOf(caller);
   const slots = pollMs > 0 ? watchers.waiting : watchers.immediate;
   if (!slots.take(owner)) {

@@ -99,7 +99,7 @@ function acquire(exchange: Exchange, body: AcquireBody, resources: readonly Reso
 }
 
 /** Generates a claim ID with 96 random bits, so it is unguessable and unique across nodes. */
-function generateClaimId({ context }: Exchange): string {
+export function generateClaimId({ context }: Exchange): string {
   return `c_${context.host.randomHex(12)}`;
 }
 

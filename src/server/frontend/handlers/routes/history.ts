@@ -9,7 +9,7 @@ import { trimName } from "../../../../base/trim-name.ts";
 import type { ClaimRecord, Gap, HistoryPage, HistoryQuery, Position } from "../../../history/contract.ts";
 import { recordedName } from "../../../history/records.ts";
 import type { Exchange } from "../exchange.ts";
-import { runHistorySearch } from "../load-shedding/history-searches.ts";
+import { runHistorySearch } from "../load-shedding/scans.ts";
 import { invalid } from "../render/problems.ts";
 import { wallTime } from "../render/views.ts";
 import { demandRole } from "../request/authorize.ts";

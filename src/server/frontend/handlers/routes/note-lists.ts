@@ -14,7 +14,7 @@ import { type LockNote, tokenNameIn } from "../../../../core/locks/records.ts";
 import { onceVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
-import { scheduleScan } from "../load-shedding/scan-scheduler.ts";
+import { scheduleScan } from "../load-shedding/scans.ts";
 import { problemForOutcome } from "../render/outcomes.ts";
 import { respondWithPage } from "../render/pagination.ts";
 import { invalid } from "../render/problems.ts";

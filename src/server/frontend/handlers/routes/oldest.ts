@@ -10,9 +10,9 @@ import { delayedResources, oldestHolds, oldestWaits } from "../../../../core/loc
 import type { Claim, ClaimSelector, Resource } from "../../../../core/locks/records.ts";
 import { resourceRejectionOf } from "../../../../core/locks/resources.ts";
 import type { View } from "../../../node/contract.ts";
-import type { Exchange, HttpContext, ReadQuery } from "../exchange.ts";
+import type { Exchange, ReadQuery } from "../exchange.ts";
 import { type ResponseBudget, renderWithinBudget } from "../load-shedding/response-budget.ts";
-import { scheduleScan } from "../load-shedding/scan-scheduler.ts";
+import { scheduleScan } from "../load-shedding/scans.ts";
 import { invalid } from "../render/problems.ts";
 import { summaryOf } from "../render/resource-views.ts";
 
@@ -26,22 +26,12 @@ const limitMax = 100;
 const freshMs = 1_000;
 const cacheEntriesMax = 20;
 
-interface CacheEntry {
-  readonly atMs: number;
-  readonly response: OldestView;
-}
-
-/** Cached responses, keyed by the caller's permissions and the list length. */
-const caches = new WeakMap<HttpContext["connections"], Map<string, CacheEntry>>();
-
 export function getOldest(exchange: Exchange): void {
   const { query, caller } = exchange.request;
   const { limit, consistency } = query as ReadQuery & { readonly limit?: string };
   const count = Number(limit ?? limitDefault);
   if (count < 1 || count > limitMax) throw invalid("limit", `must be between 1 and ${limitMax}`);
-  const { connections } = exchange.context;
-  const cache = caches.get(connections) ?? new Map<string, CacheEntry>();
-  caches.set(connections, cache);
+  const cache = exchange.context.oldestCache;
   const key = JSON.stringify([caller.grants, count]);
   const cachedResponse = ({ revision }: View): OldestView | undefined => {
     const before = cache.get(key);

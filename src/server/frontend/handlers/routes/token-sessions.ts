@@ -10,7 +10,7 @@ import { tokenNameIn } from "../../../../core/locks/records.ts";
 import { sharesVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import type { Exchange } from "../exchange.ts";
-import { scheduleScan } from "../load-shedding/scan-scheduler.ts";
+import { scheduleScan } from "../load-shedding/scans.ts";
 import type { Unapplied } from "../render/outcomes.ts";
 import { invalid } from "../render/problems.ts";
 import { validatePlainText } from "../request/fields.ts";

@@ -7,7 +7,6 @@
 import type { Changes } from "../../../node/change-feed.ts";
 import type { HoldfastNode, NodeStatus } from "../../../node/contract.ts";
 import { FairShare, RoundRobinQueue } from "../../listener/fair-share.ts";
-import type { HttpContext, HttpHost } from "../exchange.ts";
 import { ByPrefix } from "./by-prefix.ts";
 import { ChangeJsonCache } from "./change-json.ts";
 
@@ -58,6 +57,8 @@ const scanWork = 1_000;
 /** How often a node with watchers checks for a change of leader or member status. */
 const clusterCheckEveryMs = 1_000;
 
+type After = (ms: number, run: () => void) => unknown;
+
 export class Watchers {
   /** The cache is shared, because most watchers receive the same changes. */
   readonly jsonCache = new ChangeJsonCache();
@@ -66,7 +67,7 @@ export class Watchers {
   /** Slots for requests that do not wait for changes. */
   readonly immediate = new FairShare(watchersMax);
   readonly #changes: Changes;
-  readonly #after: HttpHost["after"];
+  readonly #after: After;
   /** Watchers that have changes to scan. */
   readonly #due = new RoundRobinQueue<Watcher>();
   /** Watchers waiting for a change after revision `#seen`. */
@@ -86,7 +87,7 @@ export class Watchers {
   readonly #summarizeCluster: () => string;
   #clusterSummary: string | undefined;
 
-  constructor(changes: Changes, after: HttpHost["after"], summarize: () => string) {
+  constructor(changes: Changes, after: After, summarize: () => string) {
     this.#changes = changes;
     this.#after = after;
     this.#summarizeCluster = summarize;
@@ -210,17 +211,6 @@ export function isLagging({ problems }: NodeStatus): boolean {
   return problems.includes("behind") || problems.includes("disk-stalled");
 }
 
-/** One instance per server. */
-const instances = new WeakMap<HttpContext["connections"], Watchers>();
-
-/** Returns the number of pending watch requests. */
-export function countWatchers({ connections }: HttpContext): number {
-  return instances.get(connections)?.size ?? 0;
-}
-
-export function watchersOf({ connections, host }: HttpContext, node: HoldfastNode): Watchers {
-  const watchers =
-    instances.get(connections) ?? new Watchers(node.changes, host.after, () => summarizeCluster(node));
-  instances.set(connections, watchers);
-  return watchers;
+export function createWatchers(node: HoldfastNode, after: After): Watchers {
+  return new Watchers(node.changes, after, () => summarizeCluster(node));
 }

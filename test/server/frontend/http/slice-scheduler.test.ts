@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
-import { ScanScheduler } from "../../../../src/server/frontend/handlers/load-shedding/scan-scheduler.ts";
+import { SliceScheduler } from "../../../../src/server/frontend/handlers/load-shedding/slice-scheduler.ts";
 
 /** Creates a scheduler on a manual clock. */
 function createScheduler() {
   let nowMs = 0;
   const due: { readonly atMs: number; readonly run: () => void }[] = [];
   return {
-    turns: new ScanScheduler(
+    turns: new SliceScheduler(
       () => nowMs,
       (ms, run) => {
         due.push({ atMs: nowMs + ms, run });
@@ -30,12 +30,12 @@ function createScheduler() {
 }
 
 /** Returns a scan that takes a single step. */
-const once = (step: () => void) => () => {
+const once = (step: () => void) => (done: (hasMore: boolean) => void) => {
   step();
-  return false;
+  done(false);
 };
 
-it("the scan scheduler runs scans in order, and follows a long scan with an equally long pause", () => {
+it("the slice scheduler runs scans in order, and follows a long scan with an equally long pause", () => {
   const { turns: scheduler, now, spend, pass: advance } = createScheduler();
   const started: (readonly [string, number])[] = [];
   const schedule = (name: string, ms: number): void =>
@@ -61,7 +61,7 @@ it("the scan scheduler runs scans in order, and follows a long scan with an equa
   ]);
 });
 
-it("the scan scheduler runs short scans back to back", () => {
+it("the slice scheduler runs short scans back to back", () => {
   const { turns: scheduler, now, spend, pass: advance } = createScheduler();
   const started: number[] = [];
 
@@ -78,7 +78,7 @@ it("the scan scheduler runs short scans back to back", () => {
   expect(advance()).toBe(false);
 });
 
-it("the scan scheduler spends at most 50% of the time on a backlog of short scans", () => {
+it("the slice scheduler spends at most 50% of the time on a backlog of short scans", () => {
   const { turns: scheduler, now, spend, pass: advance } = createScheduler();
   let spentMs = 0;
 
@@ -100,7 +100,7 @@ it("the scan scheduler spends at most 50% of the time on a backlog of short scan
   expect(now()).toBeGreaterThanOrEqual(2 * spentMs);
 });
 
-it("the scan scheduler serves callers round-robin, regardless of how many scans each caller requests", () => {
+it("the slice scheduler serves callers round-robin, regardless of how many scans each caller requests", () => {
   const { turns: scheduler, spend, pass: advance } = createScheduler();
   const started: string[] = [];
   const callers = [...Array.from({ length: 50 }, () => "many"), "one", "another"];
@@ -119,15 +119,15 @@ it("the scan scheduler serves callers round-robin, regardless of how many scans 
   expect(started).toHaveLength(callers.length);
 });
 
-it("the scan scheduler pauses a long scan after each time slice, and lets other callers in", () => {
+it("the slice scheduler pauses a long scan after each time slice, and lets other callers in", () => {
   const { turns: scheduler, now, spend, pass: advance } = createScheduler();
   const events: string[] = [];
   let steps = 0;
 
-  scheduler.submit("a", () => {
+  scheduler.submit("a", (done) => {
     spend(1);
     if (++steps === 12) events.push(`long ends at ${now()}`);
-    return steps < 12;
+    done(steps < 12);
   });
   events.push(`first slice ends at ${now()}`);
   scheduler.submit(
@@ -141,4 +141,22 @@ it("the scan scheduler pauses a long scan after each time slice, and lets other 
   while (advance());
 
   expect(events).toEqual(["first slice ends at 5", "other caller", "long ends at 23", "same caller"]);
+});
+
+it("the slice scheduler runs one asynchronous step at a time, and counts its duration", () => {
+  const { turns: scheduler, now, spend, pass: advance } = createScheduler();
+  const started: string[] = [];
+  const pending: ((hasMore: boolean) => void)[] = [];
+  for (const caller of ["a", "b", "c"])
+    scheduler.submit(caller, (done) => {
+      started.push(`${caller} at ${now()}`);
+      pending.push(done);
+    });
+
+  pending.shift()?.(false);
+  spend(6);
+  pending.shift()?.(false);
+  advance();
+
+  expect(started).toEqual(["a at 0", "b at 0", "c at 12"]);
 });
