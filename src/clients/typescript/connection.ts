@@ -47,6 +47,11 @@ function shuffled<T>(items: readonly T[]): readonly T[] {
 const handshakeMsMax = 3_000;
 /** Must exceed the longest time that a node holds an HTTP request open. */
 const queuedMsMax = 30_000;
+/**
+ * A port forward without a node behind it resets an upgrade, and then the HTTP request too. That request must
+ * not count as queued, or it would be retried for as long as the session lasts.
+ */
+const queuedAfterResetMs = 2_000;
 /** How long to use HTTP before trying a WebSocket again. */
 const httpOnlyMs = 60_000;
 /** How long a connection with an outdated token stays open, while its requests are retried on a new one. */
@@ -299,7 +304,7 @@ class Connection {
       const isLate = !this.#isOpen && error.message.includes("handshake");
       // An intermediary is blocking WebSockets.
       const isBlocked = this.#isReached && !this.#isOpen && (isLate || error.code === "ECONNRESET");
-      if (isBlocked && !this.#hasEnded) return this.#overHttp(this.#end());
+      if (isBlocked && !this.#hasEnded) return this.#overHttp(this.#end(), !isLate);
       const text = isLate ? "connection timed out" : error.message || (error.code ?? "");
       this.#fail(failure(text, this.#isOpen, error.code));
     });
@@ -410,16 +415,17 @@ class Connection {
     }
   }
 
-  #overHttp(waiting: readonly PendingRequest[]): void {
+  #overHttp(waiting: readonly PendingRequest[], isReset = false): void {
     this.#parts.unsupported();
     for (const { path, request, resolve, reject } of waiting) {
       // Disable the caller's timeout and apply `queuedMsMax` instead. The node may hold this request open for
       // up to 25 s, and it sends no "queued" notification over HTTP.
-      request.queued?.();
+      const queued = isReset ? setTimeout(() => request.queued?.(), queuedAfterResetMs) : undefined;
+      if (!isReset) request.queued?.();
       const limit = setTimeout(() => request.ending?.end?.(), queuedMsMax);
       this.#parts
         .sendOverHttp(this.#origin + path, request)
-        .finally(() => clearTimeout(limit))
+        .finally(() => [queued, limit].forEach(clearTimeout))
         .then(resolve, reject);
     }
   }

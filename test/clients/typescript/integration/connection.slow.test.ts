@@ -335,3 +335,17 @@ describe("a DNS lookup that takes longer than the request timeout", () => {
     expect(lookups).toBe(1);
   });
 });
+
+it("an acquire does not count as queued if its upgrade and its HTTP request are both reset", async () => {
+  const server = createServer().on("connection", (socket) =>
+    socket.on("data", () => socket.resetAndDestroy()),
+  );
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  cleanups.push(() => server.close());
+  const endpoints = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`];
+  const requests = createRequests({ endpoints, timeoutMs: 500, host: createConnectedHost() });
+
+  const acquire = requests.request({ method: "POST", path: "/v1/claims", pollMs: 0 });
+
+  await expect(acquire).rejects.toMatchObject({ name: "NoResponse", wasQueued: false });
+});
