@@ -5,7 +5,7 @@
  */
 
 import { queuedStatus } from "../../../src/api/frames.ts";
-import { InvariantError } from "../../../src/base/assert.ts";
+import { InvariantError, present } from "../../../src/base/assert.ts";
 import { memberName } from "../../../src/base/identity.ts";
 import { createPrng } from "../../../src/base/prng.ts";
 import type { PeerMessage } from "../../../src/core/codec/message.ts";
@@ -15,7 +15,10 @@ import { createContext } from "../../../src/server/frontend/handlers/context.ts"
 import type { HttpServerOptions } from "../../../src/server/frontend/handlers/contract.ts";
 import type { HttpContext, HttpHost } from "../../../src/server/frontend/handlers/exchange.ts";
 import { type FrameCarrier, Frames } from "../../../src/server/frontend/handlers/frames.ts";
-import { immediateQueue } from "../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
+import {
+  immediateQueue,
+  RequestQueue,
+} from "../../../src/server/frontend/handlers/load-shedding/request-queue.ts";
 import { dispatchLocal } from "../../../src/server/frontend/handlers/local.ts";
 import { commonHeaders } from "../../../src/server/frontend/handlers/render/problems.ts";
 import { unreadyReasons } from "../../../src/server/frontend/handlers/routes/cluster.ts";
@@ -87,6 +90,8 @@ export interface MemberOptions {
   readonly access: AccessOptions | undefined;
   /** The offset of the member's wall clock from true time. The offset must not affect any decision. */
   readonly wallOffsetMs: number;
+  /** If true, the member has tiny limits and the real request queue. */
+  readonly isOverloaded?: boolean;
   readonly logBytes: number;
   readonly logCacheBytes: number;
   readonly snapshotEveryBytes: number;
@@ -243,6 +248,7 @@ export class SimMember {
       clusterId,
       settings: this.#o.settings,
       limits: {
+        ...(this.#o.isOverloaded && { queuedProposals: 4 }),
         logBytes: this.#o.logBytes,
         logCacheBytes: this.#o.logCacheBytes,
         snapshotEveryBytes: this.#o.snapshotEveryBytes,
@@ -444,7 +450,34 @@ export class SimMember {
         throw error;
       },
     };
-    return createContext(options, defaultLimits, host, immediateQueue);
+    if (!this.#o.isOverloaded) return createContext(options, defaultLimits, host, immediateQueue);
+    const limits = { ...defaultLimits, requests: 30, pendingFrames: 20, queuedBytes: 40_000 };
+    // Simulated time stands still during a turn. Each reading of this clock stands for a request's work.
+    let workMs = 0;
+    const queue = new RequestQueue(limits.queuedBytes, {
+      nowMs: () => scheduler.now + ++workMs,
+      afterTurn: (run) => void host.after(10, run),
+    });
+    return createContext(options, limits, host, queue);
+  }
+
+  /** Opens a WebSocket, and returns functions that send a frame and close it. */
+  connect(onFrame: (text: string) => void): { send(text: string): void; close(): void } {
+    const boot = this.#boot;
+    const http = present(this.#http, "the HTTP context of a running member");
+    const carrier = {
+      nowMs: () => 0,
+      afterTurn: (run: () => void) => run(),
+      send: onFrame,
+      unread: () => 0,
+      close() {},
+    };
+    const from = { identify: () => identifyCaller(http.options, senderOf({})), address: "" };
+    const frames = new Frames(http, carrier, `${this.name}-${boot}-${++this.#requests}`, from);
+    return {
+      send: (text) => this.#run(boot, () => frames.handleFrame(text)),
+      close: () => this.#run(boot, () => frames.handleClose()),
+    };
   }
 
   /**

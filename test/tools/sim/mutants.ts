@@ -5,7 +5,7 @@
  * `mutants.json` records the killing seeds, found by searching upward from seed 2. `npm run mutants` runs all
  * mutants.
  */
-import { type Plan, sickPlan } from "./plan.ts";
+import { overloadedMutantPlan, type Plan, sickPlan } from "./plan.ts";
 
 /** The changes to one file. */
 interface Patch {
@@ -1065,6 +1065,27 @@ export const mutants: readonly Mutant[] = [
     file: "src/server/frontend/handlers/exchange.ts",
     changes: [["    this.readConfirmed(render);\n", "    render(node.staleView());\n"]],
     killedBy: ["R10-stale-read", "witness-order", "acknowledged-means-durable"],
+  },
+  {
+    name: "keepalives have no reserved capacity",
+    file: "src/api/routes.ts",
+    changes: [['admission: "renewal",', 'admission: "ordinary",']],
+    killedBy: ["load-spares-renewals"],
+    plan: overloadedMutantPlan,
+  },
+  {
+    name: "a batch with a keepalive has no reserved capacity",
+    file: "src/server/frontend/handlers/load-shedding/admission.ts",
+    changes: [['operation?.op === "keepalive" || ', ""]],
+    killedBy: ["load-spares-renewals"],
+    plan: overloadedMutantPlan,
+  },
+  {
+    name: "the confirmed read of a revoke queues as an ordinary request",
+    file: "src/server/frontend/handlers/exchange.ts",
+    changes: [["submit(this.requestClass,", 'submit("ordinary",']],
+    killedBy: ["load-spares-releases"],
+    plan: overloadedMutantPlan,
   },
   {
     name: "a poll timeout is reported as a wait timeout",

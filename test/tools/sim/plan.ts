@@ -100,6 +100,8 @@ export interface Plan {
   readonly isFenced: boolean;
   /** If true, a minority of members stays down or partitioned after the fault phase. */
   readonly staysBroken: boolean;
+  /** If true, members have tiny limits and the real request queue, and a flood exhausts them (`overload.ts`). */
+  readonly isOverloaded: boolean;
   readonly faults: readonly FaultKind[];
   /** The numbers of the faults to omit, for shrinking. */
   readonly without: readonly number[];
@@ -196,9 +198,18 @@ export function planOf(seed: number): Plan {
   const fixed = { impatience: 0.03, isFenced: true, without: [], redis: 0, several, ...snapshots, logBytes };
   const suspectsEarly = createPrng(seed, "suspicion").chance(0.7);
   const logCacheBytes = createPrng(seed, "log cache").pick([1, 1_000, 1 << 30, 1 << 30, 1 << 30]);
-  const common = { ...clock, suspectsEarly, logCacheBytes, ...basis, ttlMs: ttlOf(random, clock), ...fixed };
+  const common = {
+    isOverloaded: false,
+    ...clock,
+    suspectsEarly,
+    logCacheBytes,
+    ...basis,
+    ttlMs: ttlOf(random, clock),
+    ...fixed,
+  };
   if (random.chance(0.06)) return { ...common, ...calmPlan(random) };
   if (createPrng(seed, "sick").chance(0.08)) return { ...common, ...calmPlan(random), ...sickPlan };
+  if (createPrng(seed, "overload").chance(0.06)) return { ...common, ...calmPlan(random), ...overloadedPlan };
   const some = <T>(chance: number, value: T, otherwise: T): T => (random.chance(chance) ? value : otherwise);
   const isUpgraded = createPrng(seed, "upgrade").chance(0.15);
   const hasTokens = !isUpgraded && createPrng(seed, "tokens").chance(0.2);
@@ -342,6 +353,7 @@ function calmPlan(
   | "impatience"
   | "redis"
   | "several"
+  | "isOverloaded"
 > {
   return {
     members: random.pick([3, 5]),
@@ -373,6 +385,22 @@ function calmPlan(
 
 /** Overrides for a plan in which members are sick one at a time, so that liveness bounds apply throughout. */
 export const sickPlan: Partial<Plan> = { faults: sicknesses, faultyMs: 30_000, everyMs: 300, thinkMs: 800 };
+
+/** Overrides for a plan in which only load threatens a holder. A full log would reject renewals too. */
+export const overloadedPlan: Partial<Plan> = {
+  isOverloaded: true,
+  clients: 2,
+  threads: 2,
+  logBytes: 1 << 30,
+  snapshotEveryBytes: 1 << 28,
+};
+
+/** `overloadedPlan`, for any seed. */
+export const overloadedMutantPlan: Partial<Plan> = {
+  ...calmPlan(createPrng(1, "plan")),
+  ...overloadedPlan,
+  redis: 0,
+};
 
 export function isSickness(kind: FaultKind): kind is (typeof sicknesses)[number] {
   return (sicknesses as readonly FaultKind[]).includes(kind);

@@ -14,6 +14,7 @@ import { World } from "./world.ts";
 const idlePlan: Plan = {
   joiners: 0,
   isUpgraded: false,
+  isOverloaded: false,
   hasTokens: false,
   wishEveryMs: 1_000,
   members: 3,

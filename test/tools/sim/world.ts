@@ -28,6 +28,7 @@ import { SimMember } from "./member.ts";
 import { MembershipChanger } from "./membership-changes.ts";
 import { NamedHolderCheck } from "./named-holder-check.ts";
 import { createSimNetwork, type SimNetwork } from "./network.ts";
+import { Overload } from "./overload.ts";
 import { Pipeline } from "./pipeline.ts";
 import { isCalm, type Plan, planOf } from "./plan.ts";
 import { isQuorumOf, Recorder, Violation } from "./recorder.ts";
@@ -239,6 +240,7 @@ export class World implements FaultWorld {
           appendBytesMax: random.chance(0.8) ? appendBytesMax : 300,
           clockRate: 1 + (random.next() * 2 - 1) * this.#drift,
           wallOffsetMs: random.between(-86_400_000, 86_400_000),
+          isOverloaded: this.plan.isOverloaded,
           logBytes: this.plan.logBytes,
           logCacheBytes: this.plan.logCacheBytes,
           snapshotEveryBytes: this.plan.snapshotEveryBytes,
@@ -539,6 +541,7 @@ export class World implements FaultWorld {
       this.#faults.schedule(this.seed);
       if (this.plan.isUpgraded) this.#scheduleUpgrade();
       if (this.plan.joiners > 0) new MembershipChanger(this, this.plan).schedule(this.seed);
+      if (this.plan.isOverloaded) new Overload(this, this.plan, this.seed).start();
       this.#watch();
       new LivenessCheck(this, this.plan, this.#faults.sickness).start();
       this.scheduler.at(this.plan.calmMs, () => this.network.storm());
