@@ -22,6 +22,10 @@ export interface ClusterOptions {
   readonly speaksTls?: boolean;
   /** Defaults to true, as in the example cluster file. */
   readonly keepsHistory?: boolean;
+  /** If set, clients connect to a follower, which proxies every request. */
+  readonly isProxied?: boolean;
+  /** The `bin/holdfast.js` of another build. */
+  readonly program?: string;
 }
 
 export class BenchCluster {
@@ -31,11 +35,14 @@ export class BenchCluster {
   readonly destroy: () => Promise<void>;
   readonly #cluster: Cluster;
   readonly #isProfiled: boolean;
+  readonly #options: ClusterOptions;
   /** Nodes that are expected to exit. */
   readonly #mayExit = new Set<ClusterNode>();
   #fail: (error: Error) => void = () => {};
 
-  private constructor(cluster: Cluster, { cleanUps, isProfiled = false }: ClusterOptions) {
+  private constructor(cluster: Cluster, options: ClusterOptions) {
+    const { cleanUps, isProfiled = false } = options;
+    this.#options = options;
     this.#cluster = cluster;
     this.#isProfiled = isProfiled;
     this.failure = new Promise<never>((_resolve, reject) => {
@@ -56,6 +63,7 @@ export class BenchCluster {
         .replace(/connections: \d+/, (line) =>
           connections === undefined ? line : `connections: ${connections}`,
         )
+        .replace(/redirectedClients: \d+/, (line) => (options.isProxied ? "redirectedClients: 0" : line))
         .replace(/historyBytes: \d+/, (line) => (keepsHistory ? line : "historyBytes: 0"));
     const cluster = await Cluster.create({ parent: data, size: nodes, edit });
     const bench = new BenchCluster(cluster, options);
@@ -86,7 +94,8 @@ export class BenchCluster {
     const profile = ["--cpu-prof", `--cpu-prof-dir=${this.#profilesOf(node)}`];
     const program = [...profile, join(root, "test/tools/bench/modules.mjs")];
     this.#mayExit.delete(node);
-    node.start(this.#isProfiled ? { program } : {});
+    const other = this.#options.program;
+    node.start(this.#isProfiled ? { program } : other === undefined ? {} : { program: [other] });
     void node.exit.then(({ code, signal }) => {
       if (this.#mayExit.has(node)) return;
       const cause = signal ?? `exit code ${code}`;
@@ -109,6 +118,11 @@ export class BenchCluster {
   /** Waits until a node reports that it is the leader and ready to serve. */
   leader(): Promise<ClusterNode> {
     return Promise.race([this.#cluster.leader(), this.failure]);
+  }
+
+  /** Returns the node that clients connect to. */
+  entryBeside(leader: ClusterNode): ClusterNode {
+    return (this.#options.isProxied && this.nodes.find((node) => node !== leader)) || leader;
   }
 
   ready(node: ClusterNode): Promise<void> {

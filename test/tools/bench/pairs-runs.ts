@@ -141,7 +141,7 @@ export function formatWindow(row: {
   return `${Math.round(pairsPerSecond)} cycles/s${latency}, ${serverCpuMicrosPerPair?.toFixed(0) ?? "?"} µs of server CPU per cycle`;
 }
 
-interface WindowPlan {
+export interface WindowPlan {
   readonly clients: number;
   readonly via: Via;
   readonly round: number;
@@ -160,7 +160,7 @@ export async function measureWindow(
   const { clients, via, round, warmupMs, windowMs } = plan;
   const leader = await cluster.leader();
   const prefix = `bench-${++serial}`;
-  const { endpoint } = leader;
+  const { endpoint } = cluster.entryBeside(leader);
   const spec: PairsSpec = {
     work: "pairs",
     via,
