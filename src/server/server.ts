@@ -8,19 +8,16 @@
 
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { getHeapStatistics } from "node:v8";
 import { InvariantError, present } from "../base/assert.ts";
 import { errorMessageOf } from "../base/error-message.ts";
 import { formatAddress } from "../base/host-port.ts";
 import { identityMember, rosterMembers } from "../base/identity.ts";
 import type { Logger } from "../base/logger.ts";
 import { createPrng } from "../base/prng.ts";
-import { snapshotPartBytesMax } from "../core/codec/message.ts";
 import { NewerVersionError, newestVersion } from "../core/locks/machine.ts";
 import { countSessions } from "../core/locks/records.ts";
 import { grantedTtlMs } from "../core/locks/settings.ts";
 import { addressOf, replicasOf } from "../core/raft/configuration.ts";
-import { defaultRaftConfig } from "../core/raft/options.ts";
 import type { ConfigurationAt } from "../core/raft/types.ts";
 import { signSequencer } from "../fencing/signature.ts";
 import { AddressBook } from "./addresses.ts";
@@ -34,7 +31,7 @@ import {
   newerVersionFailure,
   type ServerFailure,
 } from "./failures.ts";
-import type { AuditEntry, HttpServer, HttpServerOptions } from "./frontend/handlers/contract.ts";
+import type { HttpServer, HttpServerOptions } from "./frontend/handlers/contract.ts";
 import type { createHttpServer } from "./frontend/http/server.ts";
 import type { AccessOptions } from "./frontend/listener/authenticate.ts";
 import type { RedisServer } from "./frontend/redis/server.ts";
@@ -42,26 +39,23 @@ import { type NodeHistory, openHistory } from "./history/node-history.ts";
 import { appliedChangesOf } from "./history/records.ts";
 import { LazyIssuers } from "./identity/lazy-issuers.ts";
 import { checkNotLoopback } from "./loopback-check.ts";
+import { memoryBudgetsOf } from "./memory-budgets.ts";
 import type { createMetrics, Gauges, Metrics } from "./metrics/metrics.ts";
-import { OldestClaims } from "./metrics/oldest-claims.ts";
 import { createNode } from "./node/driver.ts";
-import { EventLog } from "./node/event-log.ts";
-import type { NodeDriver } from "./node/host.ts";
-import { RateLimit } from "./node/rate-limit.ts";
-import { ReachabilityLog } from "./node/reachability-log.ts";
+import type { NodeDriver, NodeHost } from "./node/host.ts";
 import { entriesBeforeSnapshot } from "./node/snapshot-loader.ts";
-import { StallDetector } from "./node/stall-detector.ts";
+import { nodeLimitsOf, raftConfigOf } from "./node-options.ts";
 import { redisOptions } from "./redis-options.ts";
 import { BackupError } from "./snapshots/backup-file.ts";
 import { StateLoader, type StateLoadResult } from "./state-loader.ts";
 import { handOver } from "./step-down.ts";
-import { withWrites } from "./storage/contract.ts";
 import {
   type BootstrappedDirectory,
   type NewDirectory,
   openDataDirectory,
 } from "./storage/data-directory.ts";
 import { recordLate } from "./storage/rejoin.ts";
+import { createAuditLog, Telemetry } from "./telemetry.ts";
 import type { TransportRejection } from "./transport/contract.ts";
 import { removedMemberMessage } from "./transport/rejection.ts";
 import { createTcpTransport, type TcpTransport } from "./transport/tcp-transport.ts";
@@ -93,21 +87,6 @@ export interface Server {
 
 /** The interval between checks for new certificate files. */
 const certificateReloadMs = 10_000;
-/** The interval between checks for unreachable members. */
-const reachabilityCheckMs = 1_000;
-/** The maximum number of proposals waiting for the next batch. Additional proposals are rejected. */
-const queuedProposals = 20_000;
-/** About two seconds of entries under full load, which covers a follower's usual lag. */
-const logCacheBytesMax = 1 << 20;
-/** The fraction of the heap that labels, owners and metadata may use. */
-const stringsShare = 1 / 8;
-/**
- * Notes never expire, so they get a separate memory budget to keep them from crowding out sessions and
- * claims.
- */
-const noteBytesMax = Math.floor(getHeapStatistics().heap_size_limit / 16);
-/** The fraction of the heap that claims may use, excluding their labels, owners and metadata. */
-const claimsShare = 1 / 4;
 
 /**
  * The modules for the client-facing servers and the metrics. They are imported while the data directory is
@@ -187,11 +166,12 @@ class RunningServer implements Server {
   #driver: NodeDriver | undefined;
   #history: NodeHistory | undefined;
   readonly #metrics: Metrics;
+  #telemetry: Telemetry | undefined;
+  readonly #budgets = memoryBudgetsOf();
   #ticker: NodeJS.Timeout | undefined;
   readonly #certificates: CertificateReloader | undefined;
   /** The timer that checks for new certificates. */
   readonly #reloadTimer: NodeJS.Timeout | undefined;
-  readonly #rejectionLogLimit = new RateLimit(10, 60_000);
   /** The security settings from the most recent read of the cluster file. */
   #security: ClusterConfig["security"];
   #waitingFor = "waiting for the other initial members";
@@ -243,22 +223,6 @@ class RunningServer implements Server {
     return certificates && { certificates, isPlainAllowed: () => this.#security.plain };
   }
 
-  #audit({ caller, status, ...fields }: AuditEntry): void {
-    // Rejections can arrive by the thousand, so their log lines are rate-limited.
-    const isRejected = status === 401 || status === 403;
-    const suppression = isRejected ? this.#rejectionLogLimit.take(performance.now()) : {};
-    if (suppression === undefined) return;
-    const { name, id, workload } = caller;
-    this.#options.log("info", "audit", {
-      who: name ?? "nobody",
-      token: id,
-      ...(workload && { subject: workload.subject }),
-      ...fields,
-      status,
-      ...suppression,
-    });
-  }
-
   /** Undefined if access control is disabled, in which case every caller has all permissions. */
   get #access(): AccessOptions | undefined {
     const { tls, anonymous } = this.#security;
@@ -286,12 +250,25 @@ class RunningServer implements Server {
   }
 
   async start(directory: Awaited<ReturnType<typeof openDataDirectory>>): Promise<void> {
-    const { config, id, log } = this.#options;
+    const { config, log } = this.#options;
     await this.#issuers.configure(config.security.issuers);
+    this.#transport = await this.#createTransport(directory);
+    const clients = this.#clientOptions();
+    const { listener } = this.#budgets;
+    const { createHttpServer, RedisServer } = this.#modules;
+    const others = new RedisServer(redisOptions(clients, log), listener);
+    this.#http = await createHttpServer({ ...clients, others }, listener);
+    await checkNotLoopback(config, this.#self, { port: "peer", boundHost: this.#transport.host });
+    await checkNotLoopback(config, this.#self, { port: "http", boundHost: this.#http.host });
+    void this.#openThenDrive(directory);
+  }
+
+  #createTransport(directory: NewDirectory | BootstrappedDirectory): Promise<TcpTransport> {
+    const { config, id, log } = this.#options;
     // Report the store's durable write count (its step) to peers even before the state is loaded. Otherwise a
     // peer that saw a higher step before the restart would conclude that this directory was rolled back.
     const founded = directory.kind === "founded" ? directory : undefined;
-    this.#transport = await createTcpTransport({
+    return createTcpTransport({
       clusterName: config.clusterName,
       name: id,
       members: config.members.map((member) => ({ id: member.id, ...member.peer })),
@@ -325,10 +302,14 @@ class RunningServer implements Server {
         },
       },
     });
-    const clients: HttpServerOptions = {
+  }
+
+  #clientOptions(): HttpServerOptions {
+    const { config, id, log } = this.#options;
+    return {
       name: id,
       clusterName: config.clusterName,
-      noteBytesMax,
+      noteBytesMax: this.#budgets.noteBytes,
       node: () => this.#driver,
       history: () => this.#history?.journal,
       starting: () => this.#waitingFor,
@@ -339,7 +320,7 @@ class RunningServer implements Server {
       urlOf: (name) => this.#urlOf(name),
       tls: this.#tls,
       access: () => this.#access,
-      audit: (entry) => this.#audit(entry),
+      audit: createAuditLog(log),
       sign: (sequencer) => {
         const key = this.#certificates?.current.sequencerKey;
         return key && signSequencer(sequencer, key);
@@ -363,12 +344,6 @@ class RunningServer implements Server {
           });
       },
     };
-    const { createHttpServer, RedisServer } = this.#modules;
-    const others = new RedisServer(redisOptions(clients, log));
-    this.#http = await createHttpServer({ ...clients, others });
-    await checkNotLoopback(config, this.#self, { port: "peer", boundHost: this.#transport.host });
-    await checkNotLoopback(config, this.#self, { port: "http", boundHost: this.#http.host });
-    void this.#openThenDrive(directory);
   }
 
   /**
@@ -410,123 +385,74 @@ class RunningServer implements Server {
   #drive({ directory, clusterId, files, maker, start }: Extract<StateLoadResult, { kind: "opened" }>): void {
     const { identity, storage } = directory;
     const { config, id, log } = this.#options;
-    const transport = present(this.#transport, "the transport");
-    const { tickMs, heartbeatMs, electionTimeoutMs } = config.timing;
+    const { timing } = config;
     const { boundary, entries } = storage.restored;
     this.#metrics.recordStart(
       entries.at(-1) ?? boundary,
       countSessions(start.state),
       start.snapshot?.index ?? 0,
     );
-    const monotonicMs = (): number => performance.now();
-    const eventLog = new EventLog({
-      log,
-      monotonicMs,
-      quietMs: () => this.#driver?.status().quietMs,
-    });
-    const stallDetector = new StallDetector({
-      log,
-      tickMs,
-      slowWriteMs: electionTimeoutMs / 2,
-      monotonicMs,
-      cpuMs: () => {
-        const { user, system } = process.cpuUsage();
-        return (user + system) / 1_000;
-      },
-      gcMs: () => this.#metrics.gcMs,
-    });
-    const history = this.#history;
-    history?.start(start.state);
+    const telemetry = new Telemetry({ log, metrics: this.#metrics, timing, driver: () => this.#driver });
+    this.#telemetry = telemetry;
+    this.#history?.start(start.state);
     const driver = createNode({
       name: id,
-      raft: {
-        ...defaultRaftConfig,
-        self: identityMember(identity),
-        since: identity.since ?? 0,
-        electionTicks: Math.ceil(electionTimeoutMs / tickMs),
-        heartbeatTicks: Math.ceil(heartbeatMs / tickMs),
-        suspectsEarly: config.timing.earlySuspicion,
-      },
+      raft: raftConfigOf(config, identity),
       initialMembers: identity.state === "founded" ? rosterMembers(identity.founders ?? {}) : [],
       prng: createPrng(randomBytes(6).readUIntBE(0, 6)),
-      storage: withWrites(storage, (step, done) => {
-        const startMs = performance.now();
-        storage.write(step, (error) => {
-          const ms = performance.now() - startMs;
-          if (error === undefined) {
-            this.#metrics.recordWrite(step.entries.length, ms);
-            stallDetector.recordWrite(step.entries.length, ms);
-          }
-          done(error);
-        });
-      }),
+      storage: telemetry.timeWrites(storage),
       snapshotFiles: files,
-      snapshotMaker: history?.flushingBefore(maker) ?? maker,
+      snapshotMaker: this.#history?.flushingBefore(maker) ?? maker,
       start,
-      tickMs,
+      tickMs: timing.tickMs,
       clusterId,
       settings: config.settings,
-      limits: {
-        logBytes: config.node.logBytes,
-        logCacheBytes: Math.min(logCacheBytesMax, config.node.snapshotEveryBytes / 32),
-        snapshotEveryBytes: config.node.snapshotEveryBytes,
-        snapshotPartBytes: snapshotPartBytesMax,
-        queuedProposals,
-        textLength: getHeapStatistics().heap_size_limit * stringsShare,
-        claimBytes: getHeapStatistics().heap_size_limit * claimsShare,
-      },
-      host: {
-        monotonicMs,
-        wallMs: () => Date.now(),
-        defer: (turn) => setImmediate(() => this.#guard(turn)),
-        send: (to, message) => transport.send(to, message),
-        probe: (member) => transport.probe(member),
-        peers: () => transport.peers(),
-        joiners: () => transport.joiners(),
-        problems: () => this.#certificates?.problems() ?? [],
-        timings: this.#metrics,
-        trace: (event) => {
-          this.#metrics.recordEvent(event);
-          eventLog.note(event);
-        },
-        applied: (entry, outcome, changes, state) => {
-          this.#metrics.recordApplied(entry, outcome, changes, state);
-          history?.journal.recordApplied(appliedChangesOf(outcome, changes, state));
-          // Only the leader logs the effects of entries, and only for its own term. This avoids duplicates,
-          // because all members apply the same entries.
-          if (entry.term === driver.term && driver.notLeading() === undefined)
-            eventLog.recordApplied(entry.index, outcome, changes);
-        },
-        installed: () => {
-          const { state } = driver.staleView();
-          this.#metrics.recordInstalled(countSessions(state));
-          history?.journal.recordSnapshot(state);
-        },
-        guard: (input) => this.#guard(input),
-        reconfigured: (committed, newest) => this.#reconfigured(committed, newest),
-        removed: () => {
-          const members = replicasOf(this.#addresses.configuration);
-          void this.#leave(removedMemberMessage(identityMember(identity), members), this.#redirectMs());
-        },
-        diverged: (index) => this.#fail(divergedFailure(id, index)),
-        storageFailed: (error) => this.#fail(diskFailure(error)),
-      },
+      limits: nodeLimitsOf(config, this.#budgets),
+      host: this.#hostOf(identityMember(identity), telemetry),
     });
     this.#driver = driver;
     storage.releaseRestored();
-    const reachabilityLog = new ReachabilityLog({ log, monotonicMs });
-    const ticksPerCheck = Math.max(1, Math.round(reachabilityCheckMs / tickMs));
-    let ticks = 0;
+    const deliverTick = (): void => this.#guard(() => driver.tick());
     this.#ticker = setInterval(() => {
-      const tick = stallDetector.recordTick();
-      this.#metrics.recordTick(tick);
-      if (++ticks % ticksPerCheck === 0) reachabilityLog.check(driver.status());
-      const deliverTick = (): void => this.#guard(() => this.#driver?.tick());
       // After a stall, drain the socket backlog first. Then deliver a single tick, regardless of how many
       // were missed.
-      if (tick.lateMs < tickMs / 2) deliverTick();
+      if (telemetry.recordTick(driver) < timing.tickMs / 2) deliverTick();
       else setImmediate(deliverTick);
-    }, tickMs);
+    }, timing.tickMs);
+  }
+
+  #hostOf(self: string, telemetry: Telemetry): NodeHost {
+    const transport = present(this.#transport, "the transport");
+    const journal = this.#history?.journal;
+    return {
+      monotonicMs: () => performance.now(),
+      wallMs: () => Date.now(),
+      defer: (turn) => setImmediate(() => this.#guard(turn)),
+      send: (to, message) => transport.send(to, message),
+      probe: (member) => transport.probe(member),
+      peers: () => transport.peers(),
+      joiners: () => transport.joiners(),
+      problems: () => this.#certificates?.problems() ?? [],
+      timings: this.#metrics,
+      trace: telemetry.recordEvent,
+      applied: (entry, outcome, changes, state) => {
+        telemetry.recordApplied(entry, outcome, changes, state);
+        journal?.recordApplied(appliedChangesOf(outcome, changes, state));
+      },
+      installed: () => {
+        const { state } = present(this.#driver, "the driver").staleView();
+        this.#metrics.recordInstalled(countSessions(state));
+        journal?.recordSnapshot(state);
+      },
+      guard: (input) => this.#guard(input),
+      reconfigured: (committed, newest) => this.#reconfigured(committed, newest),
+      removed: () => {
+        const members = replicasOf(this.#addresses.configuration);
+        void this.#leave(removedMemberMessage(self, members), this.#redirectMs());
+      },
+      diverged: (index) => this.#fail(divergedFailure(this.#options.id, index)),
+      storageFailed: (error) => this.#fail(diskFailure(error)),
+    };
   }
 
   /**
@@ -595,31 +521,14 @@ class RunningServer implements Server {
     return Math.min(Math.ceil(Math.max(0, ...ttls) / 3) + 1_000, redirectMsMax);
   }
 
-  readonly #oldestClaims = new OldestClaims();
-
   async #readGauges(): Promise<Gauges | undefined> {
-    const driver = this.#driver;
-    if (driver === undefined) return undefined;
-    const oldest = await this.#oldestClaims.read(driver.staleView().state);
-    const { state, clusterTimeMs } = driver.leaderView() ?? driver.staleView();
-    const ageOf = (since = clusterTimeMs): number => Math.max(0, clusterTimeMs - since);
-    return {
-      status: driver.status(),
-      sessions: countSessions(state),
-      claimsHeld: state.heldCount,
-      claimsWaiting: state.waitingCount,
-      oldestHoldMs: ageOf(oldest.hold),
-      longestWaitMs: ageOf(oldest.wait),
-      locks: state.resources.size - state.semaphoreCount,
-      semaphores: state.semaphoreCount,
-      notes: state.notes.size,
-      noteBytes: state.noteBytes,
-      noteBytesMax,
-      clusterTimeMs,
+    if (this.#driver === undefined) return undefined;
+    return this.#telemetry?.readGauges(this.#driver, {
+      noteBytesMax: this.#budgets.noteBytes,
       connections: this.#http?.connections ?? 0,
       connectionsMax: this.#options.config.node.connections,
       watchers: this.#http?.watchers ?? 0,
-    };
+    });
   }
 
   /** Passes one input to the driver. An invariant violation stops the process. */

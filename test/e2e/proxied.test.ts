@@ -179,14 +179,6 @@ describe("a follower", () => {
     expect(logged).toContain("127.0.0.9");
   });
 
-  it("reports the staleness of a stale read that it defers to the leader", async () => {
-    const { status, headers } = await send("GET /v1/claims/unknown?consistency=stale");
-    const found = await send("GET /v1/locks?consistency=stale");
-
-    expect([status, headers["holdfast-revision"]]).toEqual([404, undefined]);
-    expect(found.headers["holdfast-staleness-ms"]).toMatch(/^\d+$/);
-  });
-
   it("serves a backup with every acknowledged write, to a token with that role only", async () => {
     const reader = await createToken("reader", { grants: [{ role: "read", names: "*" }] });
     follower.signal("SIGSTOP");

@@ -106,7 +106,7 @@ export const fields: readonly Field[] = [
       redirectedClients: [
         0,
         1_000_000,
-        "Maximum number of clients that a follower redirects to the leader every 10 seconds. The follower proxies the rest.",
+        "Maximum number of WebSocket clients that a follower redirects to the leader every 10 seconds. The follower proxies the rest. With 0, it also proxies all HTTP requests.",
       ],
       logBytes: [65_536, 68_719_476_736, "Log size on disk at which writes are rejected."],
       snapshotEveryBytes: [

@@ -21,7 +21,7 @@ export interface AuditEntry {
 export interface OtherMembers {
   /**
    * Maximum number of new clients that a follower redirects to the leader every 10 seconds. Further clients
-   * stay connected to the follower, which forwards their requests.
+   * stay connected to the follower, which forwards their requests. With 0, HTTP requests are forwarded too.
    */
   readonly redirectedClients: number;
   /**

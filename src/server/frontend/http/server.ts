@@ -8,7 +8,7 @@ import type { HttpServer, HttpServerOptions } from "../handlers/contract.ts";
 import type { HttpContext, HttpHost } from "../handlers/exchange.ts";
 import { RequestQueue } from "../handlers/load-shedding/request-queue.ts";
 import { runGuarded } from "../handlers/render/problems.ts";
-import { type ListenerLimits, limitsFor } from "../listener/limits.ts";
+import { defaultLimits, type ListenerLimits } from "../listener/limits.ts";
 import { createListener, type Listener } from "../listener/listener.ts";
 import { createApp } from "./app.ts";
 import { heldBytes } from "./client-error.ts";
@@ -35,7 +35,7 @@ export class HttpListenError extends Error {
 /** Starts the server. Rejects with HttpListenError if it cannot listen. */
 export async function createHttpServer(
   options: HttpServerOptions,
-  limits: ListenerLimits = limitsFor(),
+  limits: ListenerLimits = defaultLimits,
 ): Promise<HttpServer> {
   const requestQueue = new RequestQueue(limits.queuedBytes);
   const context = createContext(options, limits, undefined, requestQueue);

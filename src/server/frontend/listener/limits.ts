@@ -2,7 +2,6 @@
  * This node's limits on how much clients may send and how slowly they may send it. Each name indicates its
  * unit. None of these limits applies to how long a complete request may wait for its response.
  */
-import { getHeapStatistics } from "node:v8";
 
 export interface ListenerLimits {
   /**
@@ -89,22 +88,3 @@ export const defaultLimits: ListenerLimits = {
   queuedBytes: 1 << 27,
   closeGraceMs: 500,
 };
-
-/**
- * Lower bound for `responseBytes`, because thousands of callers sharing one client may receive their short
- * responses at the same time.
- */
-const responseBytesMin = 1 << 22;
-
-/** Returns the limits, scaled down if the heap is small. The defaults assume a 4 GB heap. */
-export function limitsFor(heapBytes = getHeapStatistics().heap_size_limit): ListenerLimits {
-  const share = Math.min(1, heapBytes / 2 ** 32);
-  const { keptBytes, requests, queuedBytes, responseBytes } = defaultLimits;
-  return {
-    ...defaultLimits,
-    keptBytes: share * keptBytes,
-    requests: share * requests,
-    queuedBytes: share * queuedBytes,
-    responseBytes: Math.max(responseBytesMin, share * responseBytes),
-  };
-}

@@ -16,7 +16,7 @@ import {
   type Sender,
   violatesTlsPolicy,
 } from "../listener/authenticate.ts";
-import { limitsFor } from "../listener/limits.ts";
+import type { ListenerLimits } from "../listener/limits.ts";
 import type { OtherProtocol } from "../listener/listener.ts";
 import type { Activity } from "../listener/timeouts.ts";
 import { RedisConnection, type RedisConnectionHost, secureOnly } from "./connection.ts";
@@ -60,13 +60,14 @@ interface OpenConnection {
 export class RedisServer implements OtherProtocol {
   readonly connectionLimitReply = "-ERR max number of clients reached\r\n";
   readonly #options: RedisOptions;
-  readonly #limits = limitsFor();
+  readonly #limits: ListenerLimits;
   readonly #keys: Keys;
   readonly #scripts: Scripts;
   readonly #open = new Set<OpenConnection>();
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(options: RedisOptions) {
+  constructor(options: RedisOptions, limits: ListenerLimits) {
+    this.#limits = limits;
     this.#options = options;
     this.#keys = new Keys({
       node: options.node,

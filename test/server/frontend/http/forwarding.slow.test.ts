@@ -335,6 +335,14 @@ describe("a client that cannot follow a redirect", () => {
     expect(await client.responseTo(1)).toMatchObject({ status: 200 });
   });
 
+  it("learns the staleness of a stale read that the follower defers to the leader", async () => {
+    await hold("only-at-a");
+
+    const { status, headers } = await nodes.b.request("GET", "/v1/claims/only-at-a?consistency=stale");
+
+    expect([status, headers["holdfast-staleness-ms"]]).toEqual([200, expect.stringMatching(/^\d+$/)]);
+  });
+
   it("learns the generated claim ID if the outcome of its acquire is unknown", async () => {
     await hold("contended");
     const sessionId = await nodes.a.openSession();

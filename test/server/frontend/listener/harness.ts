@@ -4,6 +4,7 @@ import { connect, type Socket } from "node:net";
 import { tokenBytes, tokenOf } from "../../../../src/api/tokens.ts";
 import type { HttpServerOptions } from "../../../../src/server/frontend/handlers/contract.ts";
 import type { ListenerLimits } from "../../../../src/server/frontend/listener/limits.ts";
+import { defaultLimits } from "../../../../src/server/frontend/listener/limits.ts";
 import { RedisServer } from "../../../../src/server/frontend/redis/server.ts";
 import { redisOptions } from "../../../../src/server/redis-options.ts";
 import { optionsFor, type ServerFixture, startServer } from "../http/harness.ts";
@@ -35,7 +36,10 @@ export async function startListenerFixture({
     node: () => member.running?.node,
     urlOf: () => member.running?.url,
   };
-  const redis = new RedisServer(redisOptions(clients, () => undefined));
+  const redis = new RedisServer(
+    redisOptions(clients, () => undefined),
+    defaultLimits,
+  );
   const others = {
     connectionLimitReply: redis.connectionLimitReply,
     takes: (firstBytes: Buffer) => redis.takes(firstBytes),
