@@ -53,7 +53,7 @@ node:
   bodyBytes: 65536
   batchBytes: 1048576
   connections: 10000
-  redirectedClients: 250 # clients that a follower redirects to the leader per 10 s; use 0 behind a load balancer
+  redirectedClients: 250 # WebSocket clients that a follower redirects per 10 s; 0 proxies every request
   logBytes: 1073741824 # writes are rejected once the log reaches this size
   snapshotEveryBytes: 33554432 # log growth that triggers a snapshot, and compaction up to the previous one
   historyBytes: 268435456 # disk space for `holdfast history`; 0 disables it
