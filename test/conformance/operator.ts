@@ -36,6 +36,8 @@ export class Operator {
   readonly #signal: AbortSignal;
   /** The nodes that are paused, and would therefore not respond. */
   readonly avoided = new Set<string>();
+  /** If false, the operator tries each node until it finds the leader. */
+  followsRedirects = true;
 
   /** All retries and waits end when `signal` is aborted. */
   constructor(cluster: Cluster, signal: AbortSignal) {
@@ -49,7 +51,8 @@ export class Operator {
     for (let attempt = 0; ; attempt++) {
       this.#signal.throwIfAborted();
       const urls = this.#cluster.urls.filter((url) => !this.avoided.has(url));
-      const init = { method, ...json, signal: timeoutSignal(3_000) };
+      const redirect = this.followsRedirects ? "follow" : "error";
+      const init = { method, ...json, redirect, signal: timeoutSignal(3_000) } as const;
       const response = await fetch(`${urls[attempt % urls.length]}/v1/${path}`, init).catch(() => undefined);
       const view = await response?.json().catch(() => undefined);
       if (response !== undefined && response.status < 500 && view !== undefined) return view as View;

@@ -16,6 +16,8 @@ export interface Scenario {
   readonly skipReason?: string | undefined;
   /** If set, the scenario gets a cluster of its own, which it may damage. Otherwise scenarios share one. */
   readonly cluster?: () => Promise<Cluster>;
+  /** Setup that does not count toward the scenario's time limit. */
+  readonly prepare?: (scene: Scene) => Promise<void>;
   readonly run: (scene: Scene) => Promise<void>;
 }
 
@@ -119,12 +121,13 @@ export class Scene {
   }
 
   /** Runs the scenario, and then stops everything that it started. */
-  async play({ run }: Scenario): Promise<void> {
+  async play({ prepare, run }: Scenario): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
-    const hang = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => reject(new Error(`timed out waiting for ${this.#awaited}`)), hangTimeoutMs);
-    });
     try {
+      await prepare?.(this);
+      const hang = new Promise<never>((_, reject) => {
+        timer = setTimeout(() => reject(new Error(`timed out waiting for ${this.#awaited}`)), hangTimeoutMs);
+      });
       await Promise.race([run(this), hang]);
     } finally {
       clearTimeout(timer);

@@ -109,6 +109,22 @@ export const seededBugs: readonly SeededBug[] = [
     hangs: true,
   },
   {
+    name: "mistakes a proxy's response for a node's",
+    file: "attempt.js",
+    change: ['headers["holdfast-node"]?.toString()', '"node"'],
+    scenario: "a proxy responds",
+    failure: /the client failed: lost/,
+    hangs: true,
+  },
+  {
+    name: "does not learn the cluster ID",
+    file: "addresses.js",
+    change: ["cluster.id ??= result.clusterId;", ""],
+    scenario: "another cluster at an advertised address",
+    failure: /but no session does|expected undefined to be 'other'/,
+    hangs: true,
+  },
+  {
     name: "closes its session under running callbacks",
     file: "callbacks.js",
     change: ["this.#running.set(owner, (this.#running.get(owner) ?? 0) + 1);", ""],

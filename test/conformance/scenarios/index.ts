@@ -8,7 +8,9 @@ import { input } from "./input.ts";
 import { inspection } from "./inspection.ts";
 import { loss } from "./loss.ts";
 import { lostResponses } from "./lost-responses.ts";
+import { otherClusters } from "./other-clusters.ts";
 import { outages } from "./outages.ts";
+import { overload } from "./overload.ts";
 import { proxies } from "./proxies.ts";
 import { shutdown } from "./shutdown.ts";
 
@@ -17,6 +19,8 @@ export const scenarios: readonly Scenario[] = [
   ...outages,
   ...proxies,
   ...cluster,
+  ...otherClusters,
+  ...overload,
   ...addresses,
   ...shutdown,
   ...loss,

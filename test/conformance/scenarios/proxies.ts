@@ -1,12 +1,62 @@
 /** A client needs only one address, and never mistakes a proxy's response for a node's. */
+import { readFileSync, writeFileSync } from "node:fs";
 import { expect } from "vitest";
+import { Cluster } from "../../support/cluster.ts";
 import { pause } from "../../support/wait.ts";
+import { dropPacketsAt } from "../black-hole.ts";
 import { succeeded } from "../driver.ts";
-import { nginxSkipReason, startNginx } from "../nginx.ts";
+import { documentedConfig, nginxSkipReason, startNginx } from "../nginx.ts";
 import type { OwnResponse } from "../proxy.ts";
-import type { Scenario } from "../scene.ts";
+import type { Scenario, Scene } from "../scene.ts";
+import { expectToSurvive } from "./cluster.ts";
 
 const ttlMs = 9_000;
+
+/** Starts the nodes with default settings, but advertising other addresses than they listen on. */
+async function startBehindFirewall(scene: Scene, firewall: "refuses" | "drops"): Promise<void> {
+  const { cluster, operator } = scene;
+  const advertised = await cluster.spareAddresses(cluster.nodes.length);
+  let yaml = readFileSync(cluster.configPath, "utf8");
+  for (const [i, { endpoint }] of cluster.nodes.entries()) yaml = yaml.replace(endpoint, advertised[i] ?? "");
+  writeFileSync(cluster.configPath, yaml);
+  if (firewall === "drops")
+    scene.defer(await dropPacketsAt(advertised.map((one) => Number(one.split(":")[1]))));
+  operator.followsRedirects = false;
+  for (const node of cluster.nodes) {
+    await node.init();
+    node.start({ environment: { HOLDFAST_LISTEN_HTTP: node.endpoint } });
+  }
+  for (const node of cluster.nodes) await cluster.ready(node);
+}
+
+function behindNginx(firewall: "refuses" | "drops"): Scenario {
+  return {
+    title: `holds, waits and watches through nginx and a killed leader, while a firewall ${firewall} direct connections`,
+    needs: ["failover"],
+    skipReason: nginxSkipReason,
+    cluster: () => Cluster.create({ init: () => undefined }),
+    prepare: (scene) => startBehindFirewall(scene, firewall),
+    async run(scene) {
+      const url = await startNginx(scene, documentedConfig(scene.cluster.urls));
+      const { client } = await scene.client({ ttlMs, timeoutMs: 10_000, nodeUrls: [url] });
+      const watch =
+        client.features.includes("changes") && client.send("changes", { prefix: scene.name("w/") });
+      const expectChange = async (count: number): Promise<void> => {
+        await scene.operator.compete(scene.name(`w/${count}`));
+        if (watch) await scene.until(`change ${count}`, () => client.eventsOf(watch).length === count);
+      };
+      await expectChange(1);
+
+      await expectToSurvive(scene, client, async () => {
+        await (await scene.cluster.leader()).kill();
+        await pause(ttlMs + 1_000);
+      });
+
+      await expectChange(2);
+      await client.release(await client.lock(scene.name("later")));
+    },
+  };
+}
 
 const ownResponses: readonly OwnResponse[] = [
   { status: "404 Not Found", json: { status: 404, code: "not-found", detail: "no route" } },
@@ -17,6 +67,8 @@ const ownResponses: readonly OwnResponse[] = [
 ];
 
 export const proxies: readonly Scenario[] = [
+  behindNginx("drops"),
+  behindNginx("refuses"),
   {
     title: "neither loses nor leaks a lock when a proxy responds to keepalives and releases itself",
     needs: ["failover"],

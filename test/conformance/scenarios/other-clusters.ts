@@ -1,0 +1,69 @@
+/** A lock from another cluster excludes no one, so a client changes clusters only where it was told to look. */
+import { expect } from "vitest";
+import { bodyOf } from "../../support/cluster.ts";
+import { type Scenario, type Scene, shortTtlMs, startCluster } from "../scene.ts";
+
+async function startOther(scene: Scene): Promise<string> {
+  const other = await startCluster(1);
+  scene.defer(() => other.destroy());
+  return other.node("n1").url;
+}
+
+export const otherClusters: readonly Scenario[] = [
+  {
+    title: "never uses another cluster at an advertised address",
+    needs: ["failover"],
+    async run(scene) {
+      const other = await startOther(scene);
+      const leader = await scene.cluster.leader();
+      const [configured = "", ...advertised] = scene.cluster.urls.toSorted(
+        (a, b) => Number(a === leader.url) - Number(b === leader.url),
+      );
+      const { client, proxy } = await scene.client({ nodeUrls: [configured], timeoutMs: 8_000 });
+      proxy.divert(advertised, other);
+
+      const { fence } = await client.lock(scene.name("a"));
+      expect((await scene.operator.holderOf(scene.name("a"))).fence).toBe(fence);
+      proxy.divert([configured], `http://${await scene.cluster.spareAddresses(1)}`);
+
+      expect((await client.request(scene.name("b")).reply).error).toBe("other");
+      expect(await bodyOf(`${other}/v1/sessions`)).toMatchObject({ items: [] });
+    },
+  },
+  {
+    title: "reports its holds as lost and continues when another cluster replaces the configured one",
+    needs: ["failover"],
+    async run(scene) {
+      const other = await startOther(scene);
+      // The lease outlasts the scenario, so it cannot be the reason for the loss.
+      const { client, proxy } = await scene.client({ ttlMs: 60_000 });
+      const hold = await client.lock(scene.name("a"));
+
+      proxy.divert(scene.cluster.urls, other);
+
+      // The call that discovers the new cluster may fail with its session.
+      const { error } = await client.request(scene.name("b")).reply;
+      if (error !== undefined) await client.lock(scene.name("b"));
+      await scene.untilEvent(client, hold, "lost");
+      expect(await bodyOf(`${other}/v1/locks?state=held`)).toMatchObject({
+        items: [{ lock: scene.name("b") }],
+      });
+    },
+  },
+  {
+    title: "does not renew a named holder's lock with that name's session in another cluster",
+    needs: ["failover", "named"],
+    async run(scene) {
+      const other = await startOther(scene);
+      const as = `holder-${scene.prefix.slice(0, -1)}`;
+      const namesake = await scene.client({ as, nodeUrls: [other] });
+      await namesake.client.lock(scene.name("b"));
+      const { client, proxy } = await scene.client({ as, ttlMs: shortTtlMs });
+      const hold = await client.lock(scene.name("a"));
+
+      proxy.divert(scene.cluster.urls, other);
+
+      await scene.untilEvent(client, hold, "lost");
+    },
+  },
+];

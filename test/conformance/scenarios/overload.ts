@@ -1,0 +1,57 @@
+/** Other clients' load does not cost a holder its lock. */
+import { Agent, get } from "node:http";
+import { expect } from "vitest";
+import { pause } from "../../support/wait.ts";
+import { type Scenario, startCluster } from "../scene.ts";
+
+const ttlMs = 9_000;
+
+/** Takes a node's free connection slots, and keeps them until `agents` are destroyed. */
+async function takeFreeSlots(url: string, agents: Agent[]): Promise<void> {
+  for (let status: number | undefined = 200; status !== 503; ) {
+    const agent = new Agent({ keepAlive: true });
+    agents.push(agent);
+    status = await new Promise((resolve, reject) => {
+      get(`${url}/v1/locks`, { agent }, (response) => resolve(response.resume().statusCode)).on(
+        "error",
+        reject,
+      );
+    });
+  }
+}
+
+export const overload: readonly Scenario[] = [
+  {
+    title: "keeps and releases its lock over new connections while the node is at its connection limit",
+    needs: ["failover"],
+    cluster: () => startCluster(1, (yaml) => yaml.replace("connections: 10000", "connections: 16")),
+    async run(scene) {
+      const { url } = scene.cluster.node("n1");
+      const agents: Agent[] = [];
+      const freeSlots = (): void => {
+        for (const agent of agents) agent.destroy();
+      };
+      const stayFull = async (ms: number): Promise<void> => {
+        for (const untilMs = performance.now() + ms; performance.now() < untilMs; await pause(100))
+          await takeFreeSlots(url, agents);
+      };
+      scene.defer(freeSlots);
+      const { client, proxy } = await scene.client({ ttlMs });
+      const hold = await client.lock(scene.name("a"));
+      await proxy.response(/"leaseMs"/);
+
+      proxy.isDown = true;
+      proxy.reset();
+      await stayFull(500);
+      proxy.isDown = false;
+      // This acquire is rejected for as long as the node is full, and must not hold up the other requests.
+      client.request(scene.name("b"));
+      await stayFull(ttlMs + 1_000);
+
+      expect(await client.holds(hold)).toBe(true);
+      await client.release(hold);
+      freeSlots();
+      expect((await scene.operator.lock(scene.name("a"))).holders).toEqual([]);
+    },
+  },
+];
