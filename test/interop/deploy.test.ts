@@ -236,7 +236,7 @@ describe.skipIf(!canRun)("a cluster deployed by following the manual", { timeout
       .run(`holdfast cluster backup follower.backup --endpoint https://10.0.0.${follower}:7400 2>&1`)
       .finally(() => admin.run(`ip route delete unreachable 10.0.0.${leader}`));
 
-    expect(printed).toContain(`follower n${follower} serves the backup`);
+    expect(printed).not.toContain("may lack the latest writes");
     expect(printed).toContain("wrote and verified follower.backup");
   });
 

@@ -193,7 +193,7 @@ export const clusterCommands: CommandTable = {
       "The backup contains every write acknowledged before the request: sessions, claims, locks, semaphores, settings and fencing tokens.",
       "It is verified as it downloads and renamed into place only when complete. It contains secret session IDs, so protect it",
       "as you would a data directory. Needs the backup or admin role. If the leader is unreachable from this host, a follower",
-      "serves the backup, which may then lack the latest writes.",
+      "proxies the request. If it cannot, it serves its own state, which may lack the latest writes.",
     ],
     operands: { file: "output file, - for stdout, or a directory with --keep" },
     options: {
