@@ -28,6 +28,9 @@ export const documentedFeatures = {
  * - `break`: it implements `break` and `repair`.
  * - `inspect`: it implements `holders` and `revocation`, and reports `wait-failed`.
  * - `supplier`: it implements `tokenFile`.
+ * - `shutdown`: it implements `shutdown`, `handlesSigterm`, and the options of `work` that `outcomes` does not cover.
+ * - `refresh`: its supplier writes `token` and can stall, and the client refreshes JWTs before they expire.
+ * - `outcomes`: `work` takes `maxHoldMs` and `overdueAfterMs`, and the client reports outcomes and standbys.
  */
 export type Feature =
   | keyof typeof documentedFeatures
@@ -36,4 +39,7 @@ export type Feature =
   | "callbacks"
   | "break"
   | "inspect"
-  | "supplier";
+  | "supplier"
+  | "shutdown"
+  | "refresh"
+  | "outcomes";
