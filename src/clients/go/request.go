@@ -129,7 +129,7 @@ func (n *nodes) request(ctx context.Context, r request) (response, error) {
 			if next, err = n.follow(ctx, origin, result); err == nil {
 				continue
 			} else if !result.wasPassedOn {
-				next, r.passOn = origin, true
+				next = origin
 				continue
 			} else if errors.Is(err, errInsecure) && result.cluster == "" { // Nodes before 0.5.0 do not proxy every route.
 				return response{}, err
@@ -159,7 +159,9 @@ func (n *nodes) follow(ctx context.Context, origin string, redirect response) (s
 	if ctx.Err() == nil {
 		n.recordResponse(origin, origin, redirect.term)
 		n.mutex.Lock()
-		n.detour = &detour{target: target, term: redirect.term}
+		if target == "" || n.routeTo(target).failure != nil { // Otherwise it has just responded, and no probe would end the detour.
+			n.detour = &detour{target: target, term: redirect.term}
+		}
 		n.mutex.Unlock()
 	}
 	return "", err

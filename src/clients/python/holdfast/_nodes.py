@@ -91,8 +91,6 @@ class Nodes:
             # This job has queued behind one that timed out. Without this, the timeouts would add up.
             raise HoldfastError("unavailable", outage[1])
         headers = {"holdfast-session": session} if session else {}
-        if hedge:
-            headers["holdfast-pass-on"] = "yes"
         if body is not None:
             headers["content-type"] = "application/json"
         request = Request(method, path, headers, b"" if body is None else encode_json(body))
@@ -141,8 +139,11 @@ class Nodes:
                 raise Abandoned
             if cluster is not None and cluster.replaced.locked():
                 return 410, {"code": "session-expired", "detail": REPLACED}
-            if routes.detour is not None:
+            was_passed_on = hedge > 0 or routes.detour is not None
+            if was_passed_on:
                 request.headers["holdfast-pass-on"] = "yes"
+            else:
+                request.headers.pop("holdfast-pass-on", None)
             timeout = max(0.1, min(attempt_seconds, deadline - time.monotonic()))
             try:
                 reply = transport.attempt(
@@ -157,11 +158,8 @@ class Nodes:
                 pause = max(pause, min(2, reply.body.get("retryAfterMs", 0) / 1000))
                 if reply.verdict is Verdict.REDIRECT and redirects < _REDIRECTS_MAX:
                     redirects, self._has_responded = redirects + 1, True
-                    was_passed_on = "holdfast-pass-on" in request.headers
                     origin, reason = _follow(transport, origin, reply, was_passed_on, deadline)
                     if reason is None or (not was_passed_on and time.monotonic() < deadline):
-                        if reason is not None:
-                            request.headers["holdfast-pass-on"] = "yes"
                         continue
             except Rerouted as rerouted:
                 reason, is_all_refused = f"{origin} did not respond", False

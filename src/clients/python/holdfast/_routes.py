@@ -97,6 +97,8 @@ class Routes:
         addresses = known if len(known) > 1 else []  # Every attempt goes to a single address anyway.
         if detour is not None and detour.target is not None:
             addresses = [*addresses, detour.target]
+            if self[detour.target].failure is None:  # It responded just before the detour began.
+                self.detour = None
         for address in addresses:
             route = self[address]
             if (route.failure or self._is_unproven(address)) and time.monotonic() - route.failed_at > age:

@@ -98,8 +98,8 @@ final class Call {
     } else if (response.verdict == Verdict.FINAL) {
       nodes.hasResponded = true;
       cluster.routes.probeUnusable(Routes.CURRENT_MS);
-      if (!request.isDirect) {
-        nodes.recordLeader(origin, response.term);
+      if (!request.isDirect) { // A follower that has proxied the request must not displace the leader.
+        nodes.recordLeader(response.wasPassedOn && nodes.leader != null ? nodes.leader : origin, response.term);
       }
       if (request.isQueued()) {
         cluster.queue.servedAt = Clock.now();
@@ -164,7 +164,6 @@ final class Call {
       return;
     }
     redirect = origin;
-    request.mustPassOn = true;
     nodes.recordLeader(origin, response.term);
     enqueue();
   }

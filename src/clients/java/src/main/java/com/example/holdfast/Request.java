@@ -6,7 +6,7 @@ import java.net.URLEncoder;
 import java.util.HashMap;
 import java.util.Map;
 
-/** An HTTP request, and how to route and retry it. Once it has been sent, only {@link #mustPassOn} changes. */
+/** An HTTP request, and how to route and retry it. It is not modified once it has been sent. */
 final class Request {
   /** How long a node may hold a long poll. It is shorter than the request limits of common proxies. */
   static final long POLL_MS = 10_000;
@@ -25,7 +25,7 @@ final class Request {
   boolean isRenewal;
   /** Its connection is not kept. */
   boolean isProbe;
-  /** A follower must proxy it, because the leader has not responded. Confined to the loop. */
+  /** A follower must proxy it, because the leader has not responded. */
   boolean mustPassOn;
   /** Its form in a batch, or null. */
   Map<String, Object> operation;

@@ -165,6 +165,9 @@ final class Routes {
     route.respondedAt = Clock.now();
     route.failure = null;
     route.isSilent = false;
+    if (hasDetour && address.equals(detourTarget)) {
+      nodes.leader = address;
+    }
     hasDetour &= !address.equals(detourTarget) && response.term <= detourTerm; // The next leader may be reachable.
     nodes.recordId(address, response.node);
     if (cluster.idCheck.current.id.isEmpty()) {
