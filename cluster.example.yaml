@@ -53,6 +53,7 @@ node:
   bodyBytes: 65536
   batchBytes: 1048576
   connections: 10000
+  jobs: 1000 # monitored jobs
   redirectedClients: 250 # WebSocket clients that a follower redirects per 10 s; 0 proxies every request
   logBytes: 1073741824 # writes are rejected once the log reaches this size
   snapshotEveryBytes: 33554432 # log growth that triggers a snapshot, and compaction up to the previous one

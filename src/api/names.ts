@@ -125,3 +125,7 @@ export function splitVerb(rawPath: string): { readonly path: string; readonly ve
   const colon = rawPath.lastIndexOf(":");
   return colon < 0 ? undefined : { path: rawPath.slice(0, colon), verb: rawPath.slice(colon + 1) };
 }
+
+/** The bounds of a monitored job's `overdueAfterMs`: a second, and a little over a year. */
+export const overdueAfterMsMin = 1_000;
+export const overdueAfterMsMax = 400 * 86_400_000;

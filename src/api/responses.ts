@@ -3,6 +3,7 @@
  * tests validate every response against them. Unknown fields are allowed, because later versions may add
  * fields. Pure.
  */
+import { jobOutcomes } from "../base/job-outcomes.ts";
 import { memberProblemCodes } from "../base/member-problems.ts";
 import { roles } from "./access.ts";
 import { errorCodes } from "./errors.ts";
@@ -118,7 +119,17 @@ const waitsFor = {
   ...ref("Wait"),
   description: "What this holder's `owner` is waiting for in turn: the next link in the wait-for chain.",
 } as const;
-const waitedMs = { ...count, description: "How long the first claim in the queue has waited." } as const;
+const waitedMs = {
+  ...count,
+  description:
+    "How long the first claim in the queue has waited. Standbys count only if no other claim waits.",
+} as const;
+const standby = { type: "boolean", description: "The claim is a campaign for leadership." } as const;
+const outcome = { type: "string", enum: jobOutcomes, description: "How the work ended." } as const;
+const cause = {
+  ...text,
+  description: "Why the work was terminated: `max-hold`, `revoked`, `signal` or `shutdown`.",
+} as const;
 const inUse = listOf({ oneOf: [ref("Lock"), ref("Semaphore")] });
 
 const sessionFields = {
@@ -268,7 +279,7 @@ export const responseSchemas = {
     },
     {
       mode,
-      queue: listOf(shape({ ...queued, mode }, { token, owner: text })),
+      queue: listOf(shape({ ...queued, mode }, { token, owner: text, standby })),
       waitedMs,
       availableInMs,
       delayedBy,
@@ -320,7 +331,7 @@ export const responseSchemas = {
       queueLength: count,
       revision,
     },
-    { queue: listOf(shape({ ...queued, permits: count }, { token, owner: text })), waitedMs },
+    { queue: listOf(shape({ ...queued, permits: count }, { token, owner: text, standby })), waitedMs },
   ),
   Semaphores: page("Semaphore"),
   DeletedSemaphore: shape({ semaphore: text, state: literal("deleted"), revision }),
@@ -557,8 +568,47 @@ export const responseSchemas = {
       heldSince: wallTime,
       heldMs: count,
       exitCode: { ...count, description: "The exit code that the holder reported with its release." },
+      outcome,
+      cause,
+      jobKey: { ...text, description: "The key of a job that runs once." },
+      revokeReason: {
+        ...text,
+        description:
+          "The operator's reason for revoking the claim, followed by the name of the operator's token.",
+      },
     },
   ),
+  Job: shape(
+    {
+      name: text,
+      state: { type: "string", enum: ["overdue", "failing", "running", "ok"] },
+      overdueAfterMs: count,
+      overdueAt: { ...wallTime, description: "The job is overdue after this time, unless it succeeds." },
+      failures: { ...count, description: "The number of unsuccessful runs since the last success." },
+      runs: {
+        ...listOf(ref("JobRun")),
+        description: "The most recent runs, newest first. Skips are left out.",
+      },
+    },
+    { lastSuccessAt: wallTime, lastOutcome: outcome, lastDurationMs: count, runningSince: wallTime },
+  ),
+  JobRun: shape({ outcome, startedAt: wallTime, durationMs: count }, { cause, exitCode: count }),
+  Jobs: shape(
+    {
+      items: listOf(ref("Job")),
+      counts: {
+        ...shape({ overdue: count, failing: count, running: count, ok: count }),
+        description: "The number of matching jobs in each state, on all pages.",
+      },
+      at: { ...wallTime, description: "The time for which the states were computed." },
+    },
+    { cursor: { ...text, description: "Cursor for the next page. Absent on the last page." } },
+  ),
+  RemovedJob: shape({
+    name: text,
+    removed: { type: "boolean", description: "False if there was no such job." },
+    revision,
+  }),
   HistoryGap: shape(
     {
       reason: {

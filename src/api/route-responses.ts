@@ -123,6 +123,18 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
   },
   "list-notes": { ok: { 200: "Notes" }, codes: [], by: "read" },
   "remove-notes": { ok: { 200: "RemovedNotes" }, codes: ["config-conflict"], by: "write" },
+  "start-job": {
+    ok: { 200: "Job" },
+    codes: [...sessionCodes, "not-holder", "claim-ended", "claim-lost", "config-conflict", "quota"],
+    by: "write",
+  },
+  "report-job": {
+    ok: { 200: "HeldClaim" },
+    codes: [...sessionCodes, "not-holder", "claim-ended", "claim-lost", "config-conflict"],
+    by: "write",
+  },
+  "list-jobs": { ok: { 200: "Jobs" }, codes: [], by: "read" },
+  "remove-job": { ok: { 200: "RemovedJob" }, codes: ["config-conflict"], by: "write" },
   "revoke-claim": {
     ok: { 200: "Claim" },
     codes: ["not-found", "claim-ended", "claim-lost", "config-conflict"],

@@ -3,8 +3,15 @@
  * always rejected, so a typo never passes silently. Limits that are replicated settings (TTL, wait time,
  * lock-delay, metadata) are checked against those settings, not here. Pure.
  */
+import { jobOutcomes, terminationCauses } from "../base/job-outcomes.ts";
 import { roles } from "./access.ts";
-import { claimIdPattern, pollMsMax, sessionIdPattern } from "./names.ts";
+import {
+  claimIdPattern,
+  overdueAfterMsMax,
+  overdueAfterMsMin,
+  pollMsMax,
+  sessionIdPattern,
+} from "./names.ts";
 import type { Schema, SchemaFields, Value } from "./schema.ts";
 
 const labelMax = 256;
@@ -90,15 +97,36 @@ export const keepAliveBody = object({
 
 export const sessionBody = object({ sessionId: presentedSessionId });
 
-export const releaseBody = object({
-  sessionId: presentedSessionId,
+const reportFields = {
+  outcome: {
+    type: "string",
+    enum: jobOutcomes,
+    description: "How the work under the hold ended, for the history and for a monitored job.",
+  },
+  cause: { type: "string", enum: terminationCauses, description: "Why the work was `terminated`." },
+  jobKey: { type: "string", description: "The key of a job that runs once. The history keeps its start." },
   exitCode: {
     type: "integer",
     minimum: 0,
     maximum: 255,
     description: "Exit code of the command that ran under the hold, for the history.",
   },
-});
+} as const;
+
+export const releaseBody = object({ sessionId: presentedSessionId, ...reportFields });
+
+export const reportBody = object({ sessionId: presentedSessionId, ...reportFields }, ["outcome"]);
+
+export const startJobBody = object(
+  {
+    sessionId: presentedSessionId,
+    overdueAfterMs: duration("The job is overdue once it has had no success for this long.", {
+      minimum: overdueAfterMsMin,
+      maximum: overdueAfterMsMax,
+    }),
+  },
+  ["overdueAfterMs"],
+);
 
 export const closeSessionBody = object({
   sessionId: presentedSessionId,
@@ -337,6 +365,11 @@ const acquireFields = {
       "ID of a claim that this session holds. If set, the new claim skips the queue for shared locks that the session already holds.",
   },
   metadata,
+  standby: {
+    type: "boolean",
+    description:
+      "Marks a campaign for leadership. Its wait is left out of the wait metrics and the longest waits.",
+  },
   onDisconnect: {
     type: "string",
     enum: ["cancel", "keep"],
@@ -377,7 +410,12 @@ export const claimBody = object({
 export const batchOperations: Readonly<Record<string, Schema>> = {
   acquire: object({ op: { type: "string" }, ...claimBody.properties }, ["op"]),
   release: object(
-    { op: { type: "string" }, claimId: { type: "string", pattern: claimIdPattern }, sessionId },
+    {
+      op: { type: "string" },
+      claimId: { type: "string", pattern: claimIdPattern },
+      sessionId,
+      ...reportFields,
+    },
     ["op", "claimId", "sessionId"],
   ),
   keepalive: object(
@@ -559,6 +597,11 @@ export const historyQuery = object({
   at: timestamp("Matches claims that were waiting or held at this time."),
   token: { type: "string", minLength: 1, maxLength: 256, description: "Name of the claim's access token." },
   fence: { type: "string", pattern: "^[0-9]{1,16}$", description: "Fencing token of the hold." },
+  failed: {
+    type: "string",
+    enum: ["true", "false"],
+    description: "Lists only holds that were lost, or whose work failed or was terminated.",
+  },
   latest: {
     type: "string",
     enum: ["true", "false"],
@@ -566,6 +609,11 @@ export const historyQuery = object({
   },
   cursor: { ...page.cursor, pattern: "^[0-9]{1,15}\\.[0-9]{1,10}$" },
   limit: page.limit,
+});
+
+export const jobListQuery = object({
+  prefix: { type: "string", maxLength: 512, description: "Name prefix." },
+  ...page,
 });
 
 export const clusterQuery = object({
@@ -616,6 +664,9 @@ export type OpenSessionBody = Value<typeof openSessionBody>;
 export type KeepAliveBody = Value<typeof keepAliveBody>;
 export type SessionBody = Value<typeof sessionBody>;
 export type ReleaseBody = Value<typeof releaseBody>;
+export type ReportBody = Value<typeof reportBody>;
+export type StartJobBody = Value<typeof startJobBody>;
+export type JobListQuery = Value<typeof jobListQuery>;
 export type CloseSessionBody = Value<typeof closeSessionBody>;
 export type RevokeBody = Value<typeof revokeBody>;
 export type KillSessionBody = Value<typeof killSessionBody>;

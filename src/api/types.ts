@@ -78,6 +78,10 @@ export type HistoryView = ResponseOf<"History">;
 /** A finished claim, as reported by `GET /v1/history`. */
 export type HistoryClaimView = ResponseOf<"FinishedClaim">;
 export type HistoryGapView = ResponseOf<"HistoryGap">;
+export type JobView = ResponseOf<"Job">;
+export type JobRunView = ResponseOf<"JobRun">;
+export type JobsView = ResponseOf<"Jobs">;
+export type RemovedJobView = ResponseOf<"RemovedJob">;
 export type CheckView = ResponseOf<"CheckResult">;
 
 export type ClusterView = ResponseOf<"Cluster">;

@@ -12,7 +12,6 @@ import {
   acquireByLongPoll,
   type ClientSession,
   endClaim,
-  endRun,
   type Hold,
 } from "../clients/typescript/cli-claims.ts";
 import { sleep } from "../clients/typescript/cli-requests.ts";
@@ -48,6 +47,8 @@ export interface ClaimRequest
   readonly deadline: WaitDeadline;
   /** True if the session's named holder keeps the claim after the command has exited. */
   readonly isKept?: boolean;
+  /** True for a campaign. */
+  readonly isStandby?: boolean;
   readonly signal: AbortSignal;
   /** Called before a claim with this ID is requested. */
   readonly beforeRequest?: (claimId: string) => void;
@@ -115,7 +116,12 @@ export async function claim(request: ClaimRequest): Promise<HeldClaim> {
         trackCleanup: (work) => void cleanups.push(work),
         onScopedHold: (blocker) => waiting(waitingBehind(blocker)),
       },
-      { signal, beforeRequest, waiting, send: (apiRequest) => sendDecisive(client, apiRequest) },
+      {
+        signal,
+        beforeRequest,
+        waiting,
+        send: (apiRequest) => (request.isStandby === true ? sendAsStandby : sendDecisive)(client, apiRequest),
+      },
     );
     if (result.kind === "denied") throw denialFailure(result, session);
     const { hold, claim: view } = result;
@@ -132,19 +138,10 @@ export async function claim(request: ClaimRequest): Promise<HeldClaim> {
 
 /**
  * Releases the claim and closes the session on a best-effort basis. Call this only after all work that relies
- * on them has stopped. `held` is undefined if no claim was granted. `exitCode` is set if the command
- * could not be started.
+ * on them has stopped. `held` is undefined if no claim was granted.
  */
-export async function abandon(
-  client: HttpClient,
-  session: ClientSession,
-  held?: HeldClaim,
-  exitCode?: number,
-): Promise<void> {
-  if (held !== undefined && exitCode !== undefined && !outlivesCommand(held.ownership)) {
-    const run = { sessionId: session.id, claimId: held.hold.claimId, exitCode };
-    await endRun(client.request, run, { timeoutMs: releaseMsMax }).catch(() => {});
-  } else if (held?.ownership === "borrowed-session")
+export async function abandon(client: HttpClient, session: ClientSession, held?: HeldClaim): Promise<void> {
+  if (held?.ownership === "borrowed-session")
     await endClaim(client.request, session.id, held.hold.claimId, releaseMsMax).catch(() => {});
   await session.close();
 }
@@ -166,6 +163,13 @@ async function sendDecisive(client: HttpClient, request: ApiRequest): Promise<Ap
   const response = await client.request(request);
   if (response.status >= 500) throw apiFailure(response);
   return response;
+}
+
+async function sendAsStandby(client: HttpClient, request: ApiRequest): Promise<ApiResponse> {
+  if (request.method !== "POST") return sendDecisive(client, request);
+  const response = await sendDecisive(client, { ...request, body: { ...request.body, standby: true } });
+  // A node before 0.5.0 rejects the field.
+  return response.status === 422 ? sendDecisive(client, request) : response;
 }
 
 function checkLive(session: ClientSession): ClientSession {

@@ -5,6 +5,7 @@
 import { Command } from "commander";
 import { bridgeCommands } from "./commands/bridge.declare.ts";
 import { accessCommands, clusterCommands } from "./commands/cluster.declare.ts";
+import { jobCommands } from "./commands/jobs.declare.ts";
 import { agentCommands, lockCommands, semaphoreCommands, sessionCommands } from "./commands/locks.declare.ts";
 import { nodeCommands } from "./commands/nodes.declare.ts";
 import { noteCommands } from "./commands/notes.declare.ts";
@@ -30,6 +31,7 @@ export function createProgram(host: ProgramHost, version: string): Command {
     .exitOverride();
   declareAll(program, host, "Nodes:", nodeCommands);
   declareAll(program, host, "Locks:", lockCommands, connection);
+  declareAll(program, host, "Jobs:", jobCommands, connection);
   declareAll(program, host, "Notes:", noteCommands, connection);
   declareAll(program, host, "Semaphores:", semaphoreCommands, connection);
   declareAll(program, host, "Sessions:", sessionCommands, connection);

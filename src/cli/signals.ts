@@ -89,19 +89,22 @@ export type RunSignals = ReturnType<typeof watchRunSignals>;
  * While the command runs, signals are forwarded to it. After the command exits, a signal aborts the release.
  * All handlers are installed up front, so that no default action terminates this process. Signals in
  * `ignored` never have any effect. Node.js does not expose whether a signal was ignored at startup, so
- * `nohup` has no effect here.
+ * `nohup` has no effect here. If `isService` is set, HUP means reload, so it does not end a standby.
  */
-export function watchRunSignals(ignored: readonly ForwardedName[] = []) {
+export function watchRunSignals(ignored: readonly ForwardedName[] = [], isService = false) {
   let controller = new AbortController();
   let receiver: SignalReceiver | undefined;
   let stopSignal: ForwardedSignal | undefined;
+  /** When the last HUP arrived, until the command has survived it. */
+  let hangUpAtMs: number | undefined;
   for (const name of forwardedSignals) {
     process.on(`SIG${name}`, () => {
+      const isStop = name !== "USR1" && name !== "USR2" && !(name === "HUP" && isService && !receiver);
       if (ignored.includes(name)) return;
-      if (name !== "USR1" && name !== "USR2") stopSignal = `SIG${name}`;
+      if (isStop && name === "HUP") hangUpAtMs = performance.now();
+      else if (isStop) stopSignal = `SIG${name}`;
       if (receiver !== undefined) receiver.forward(`SIG${name}`);
-      // USR1 and USR2 are ignored unless the command is running.
-      else if (name !== "USR1" && name !== "USR2") stop(controller, `SIG${name}`);
+      else if (isStop) stop(controller, `SIG${name}`);
     });
   }
   // Install this handler up front. Otherwise, while the command is starting, the default action could suspend
@@ -113,7 +116,12 @@ export function watchRunSignals(ignored: readonly ForwardedName[] = []) {
   process.on("SIGCONT", () => receiver?.continued());
   return {
     /** Returns the last termination signal, whether it was handled by `run` or forwarded to its command. */
-    lastStopSignal: (): ForwardedSignal | undefined => stopSignal,
+    lastStopSignal: (): ForwardedSignal | undefined =>
+      stopSignal ?? (hangUpAtMs === undefined ? undefined : "SIGHUP"),
+    /** Call this while the command runs. A HUP that it has survived for `ms` was a reload, not a request to stop. */
+    forgetHangUpAfter: (ms: number): void => {
+      if (hangUpAtMs !== undefined && performance.now() - hangUpAtMs >= ms) hangUpAtMs = undefined;
+    },
     /**
      * Returns a new AbortSignal. The next termination signal aborts it with a StopReason, and a second
      * termination signal exits the process.

@@ -310,6 +310,7 @@ class RunningServer implements Server {
       name: id,
       clusterName: config.clusterName,
       noteBytesMax: this.#budgets.noteBytes,
+      jobsMax: config.node.jobs,
       node: () => this.#driver,
       history: () => this.#history?.journal,
       starting: () => this.#waitingFor,

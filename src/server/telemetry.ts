@@ -106,6 +106,7 @@ export class Telemetry {
       longestWaitMs: ageOf(oldest.wait),
       locks: state.resources.size - state.semaphoreCount,
       semaphores: state.semaphoreCount,
+      jobs: [...state.jobs.values()],
       notes: state.notes.size,
       noteBytes: state.noteBytes,
       clusterTimeMs,

@@ -821,6 +821,9 @@ describe("log dump", () => {
     const commands: { readonly [Kind in Command["kind"]]: Extract<Command, { readonly kind: Kind }> } = {
       found: { kind: "found", wallMs, clusterId: "x", firstFence: 1, settings: defaultSettings },
       "advance-time": { kind: "advance-time", wallMs },
+      "start-job": { kind: "start-job", ...session, claimId, overdueAfterMs: 1_000, jobsMax: 1 },
+      "report-job": { kind: "report-job", ...session, claimId, report: { outcome: "failed" } },
+      "remove-job": { kind: "remove-job", wallMs, name: "old" },
       "set-token": {
         kind: "set-token",
         wallMs,
@@ -905,6 +908,9 @@ describe("log dump", () => {
       undefined,
       { kind: "found" },
       { kind: "advance-time" },
+      { kind: "start-job", ...ref },
+      { kind: "report-job", ...ref },
+      { kind: "remove-job", name: "old" },
       { kind: "set-token", name: "ci" },
       { kind: "delete-token" },
       { kind: "write-note", text: "done", ...ref },

@@ -33,6 +33,9 @@ describe("planRun", () => {
       ignored: [],
       graceMs: 5000,
       maxHoldMs: undefined,
+      leftovers: "wait",
+      forwardTo: "all",
+      isElection: false,
     });
   });
 

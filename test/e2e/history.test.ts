@@ -63,6 +63,8 @@ describe("holdfast history", () => {
         expect.stringMatching(/^\d+$/),
         "released",
         exitCode,
+        exitCode === "0" ? "succeeded" : "failed",
+        "-",
       ]),
     );
   });

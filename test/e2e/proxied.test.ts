@@ -97,6 +97,8 @@ describe("a follower", () => {
     "shrink-claim": { sessionId, permits: 1 },
     "write-note": { sessionId, note: "x" },
     "reserve-note": { sessionId, note: "x" },
+    "start-job": { sessionId, overdueAfterMs: 1_000 },
+    "report-job": { sessionId, outcome: "failed" },
     "sign-claim": { sessionId },
     "kill-session": { reason: "x" },
     "revoke-claim": { reason: "x" },

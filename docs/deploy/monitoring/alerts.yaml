@@ -124,3 +124,23 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: a claim has waited for {{ $value | humanizeDuration }}. The holder may be stuck."
           runbook: docs/operations/troubleshooting.md#stuck-lock
+      - alert: HoldfastJobFailing
+        # Nodes without a leader may be outdated. The second term covers jobs whose names Prometheus may not read.
+        expr: >-
+          max by (job, lock) (holdfast_job_failures and on (job, instance) max_over_time(holdfast_raft_has_leader[1m]) == 1) > 0
+          or (min by (job) (holdfast_jobs{state="failing"}) > count by (job) (max by (job, lock) (holdfast_job_failures) > 0))
+          or (min by (job) (holdfast_jobs{state="failing"}) > 0 unless on (job) holdfast_job_failures > 0)
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.job }}: {{ or $labels.lock "a job" }} did not succeed in its last run.'
+          runbook: docs/guides/scheduled-jobs.md#when-an-alert-fires
+      - alert: HoldfastJobOverdue
+        # An outdated node can only be more overdue than the others.
+        expr: >-
+          min by (job, lock) (holdfast_job_overdue) == 1
+          or (min by (job) (holdfast_jobs{state="overdue"}) > min by (job) (sum by (job, instance) (holdfast_job_overdue)))
+          or (min by (job) (holdfast_jobs{state="overdue"}) > 0 unless on (job) holdfast_job_overdue)
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.job }}: {{ or $labels.lock "a job" }} is overdue: it has had no success for too long.'
+          runbook: docs/guides/scheduled-jobs.md#when-an-alert-fires

@@ -23,6 +23,7 @@ export interface HistoryOptions {
   readonly fence?: number;
   readonly limit?: number;
   readonly stats?: boolean;
+  readonly failed?: boolean;
 }
 
 interface HistoryRun extends Online<HistoryOptions> {
@@ -41,7 +42,13 @@ export async function history(invocation: Online<HistoryOptions>): Promise<void>
   const { operands, options, output } = invocation;
   const { token, fence, stats = false } = options;
   const filter = nameFilterOf(operands[0], options.prefix === true);
-  const parameters = { ...filter, ...rangeOf(options), token, fence: fence?.toString() };
+  const parameters = {
+    ...filter,
+    ...rangeOf(options),
+    token,
+    fence: fence?.toString(),
+    failed: options.failed ? "true" : undefined,
+  };
   const run = { ...invocation, client: connect(options), filter, parameters, caveats: new Caveats() };
   const count = stats ? await printStats(run) : await printClaims(run);
   if (count === 0 && output.format === "text") {
@@ -124,8 +131,9 @@ async function printClaims(run: HistoryRun): Promise<number> {
   return claims.length;
 }
 
-function isRequested(claim: LiveClaim, { since, until, token, fence }: Parameters): boolean {
+function isRequested(claim: LiveClaim, { since, until, token, fence, failed }: Parameters): boolean {
   return (
+    failed === undefined &&
     (since === undefined || Date.parse(since) <= Date.now()) &&
     (until === undefined || Date.parse(startOf(claim)) <= Date.parse(until)) &&
     (token === undefined || claim.token === token) &&
@@ -149,7 +157,14 @@ function claimRow(claim: ListedClaim): TableRow {
     fence: claim.fence,
     ended: claim.state === "ended" ? claim.reason : `still ${claim.state}`,
     exit: claim.exitCode,
+    outcome: claim.state === "ended" ? formatOutcome(claim) : undefined,
+    key: claim.state === "ended" ? claim.jobKey : undefined,
   };
+}
+
+function formatOutcome({ outcome, cause, revokeReason }: HistoryClaimView): string | undefined {
+  const why = revokeReason === undefined ? cause : `revoked: ${revokeReason}`;
+  return outcome === undefined || why === undefined ? (outcome ?? why) : `${outcome} (${why})`;
 }
 
 /** Prints one summary per name, and returns their number. */

@@ -25,6 +25,14 @@ const lossOptions: Options = {
     (option) => option.argParser((text) => parseSignal(text, endSignals)),
   ],
   "--grace <duration>": "time between that signal and KILL (default: 5s)",
+  "--leftovers <policy>": [
+    "what to do with processes that outlive the command: hold the lock until they exit, terminate them, or ignore them (default: wait)",
+    (option) => option.choices(["wait", "terminate", "ignore"]),
+  ],
+  "--forward-to <processes>": [
+    "forward signals to all of the command's processes, or only to the command, if it stops its own workers (default: all)",
+    (option) => option.choices(["all", "command"]),
+  ],
   "--lock-delay <duration>":
     "how long the lock stays unavailable if this process dies (default: the session's lock-delay)",
   "--ignore <signal>": [
@@ -86,6 +94,8 @@ export const lockCommands: CommandTable = {
           "run only if this number (such as a build number) is higher than that of the last successful run; with --latest, keep the highest-numbered waiter",
           integerRange(0, Number.MAX_SAFE_INTEGER),
         ],
+        "--overdue-after <duration>":
+          "monitor this lock as a job, which is overdue after this long without a success (see `holdfast jobs`)",
         ...lossOptions,
       }),
       ...commandOptions,
@@ -215,6 +225,7 @@ export const lockCommands: CommandTable = {
       "--at <time>": "show the holders and waiters at this time",
       "--fence <number>": ["show the hold with this fencing token", integerRange(0, Number.MAX_SAFE_INTEGER)],
       "--token <name>": ["show only claims made with the access token of this name", tokenName],
+      "--failed": "show only holds that were lost, or whose work failed or was terminated",
       "--prefix": "treat the name as a prefix even if it does not end in /",
       "--limit <count>": [
         "read at most this many finished claims (default: 50, or all with --since, --at or --stats)",

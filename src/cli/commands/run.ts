@@ -4,6 +4,7 @@
  * docs/reference/run.md for the rules and their rationale.
  */
 
+import type { JobReport } from "../../clients/typescript/cli-claims.ts";
 import { sleep } from "../../clients/typescript/cli-requests.ts";
 import { outlivesCommand } from "../claims.ts";
 import type { Invocation } from "../declare.ts";
@@ -12,6 +13,7 @@ import { connect, type HttpClient } from "../http-client.ts";
 import { Acquisition, type RunParts } from "../run/acquisition.ts";
 import { checkCommand, isOnTerminal, startChild } from "../run/child.ts";
 import { finish, reportKept } from "../run/finish.ts";
+import { startAttempt } from "../run/monitoring.ts";
 import { isDue, jobHoldOf } from "../run/once.ts";
 import { exitCodeBeforeStart, planRun, type RunOptions, type RunPlan } from "../run/plan.ts";
 import { ReleaseWatch } from "../run/release-watch.ts";
@@ -30,7 +32,7 @@ export async function run(invocation: Invocation<RunOptions>): Promise<number> {
  * Ends when the command exits on its own or this process is signaled to stop.
  */
 export async function elect(invocation: Invocation<RunOptions>): Promise<number> {
-  return runUnder(invocation, async (parts) => {
+  return runUnder({ ...invocation, options: { ...invocation.options, isElection: true } }, async (parts) => {
     const { plan, report, signals } = parts;
     let isOutageReported = false;
     for (let isKnown = false; ; ) {
@@ -68,7 +70,7 @@ async function runUnder(
   const words = operands.filter((word) => word !== undefined);
   const report = createRunReport(output, options);
   // From this point until the claim is released, signals do not terminate this process.
-  const signals = watchRunSignals(options.ignore);
+  const signals = watchRunSignals(options.ignore, options.isElection === true && !isOnTerminal());
   let plan: RunPlan | undefined;
   try {
     plan = planRun(options, words, argv);
@@ -95,10 +97,14 @@ const verifyIntervalMs = 5_000;
 /** Polling interval for detecting that an enclosing run has released the hold that this run relies on. */
 const coveredPollIntervalMs = 1_000;
 
-/** Returns the exit code if the error means that the command could not be started. */
-function startFailureOf(error: unknown): number | undefined {
-  const exitCode = error instanceof CliError ? error.failure.exitCode : undefined;
-  return exitCode === exitCodes.notFound || exitCode === exitCodes.notExecutable ? exitCode : undefined;
+/** Returns the report for a run that holds its lock, but fails before its command has started. */
+function reportBeforeStart(error: unknown, stopped: AbortSignal): JobReport {
+  if (stopped.aborted) return { outcome: "terminated", cause: "signal" };
+  const { exitCode, code } =
+    error instanceof CliError ? error.failure : { exitCode: undefined, code: undefined };
+  if (code === "superseded") return { outcome: "skipped" };
+  const isAboutCommand = exitCode === exitCodes.notFound || exitCode === exitCodes.notExecutable;
+  return { outcome: "failed", exitCode: isAboutCommand ? exitCode : undefined };
 }
 
 class Run {
@@ -125,12 +131,13 @@ class Run {
     const stopped = signals.untilStopped();
     try {
       const acquired = await this.#acquisition.acquire(stopped);
+      await startAttempt(this.#parts, acquired.session, acquired.held, stopped);
       if (await this.#isDue(acquired, stopped)) return await this.#runCommand(acquired, stopped);
       if (acquired.held.ownership === "named-holder") reportKept(this.#parts, acquired.session);
-      await this.#acquisition.abandon();
+      await this.#acquisition.abandon({ outcome: "skipped" });
       return exitCodes.ok;
     } catch (error) {
-      if (!this.#isStarted) await this.#acquisition.abandon(startFailureOf(error));
+      if (!this.#isStarted) await this.#acquisition.abandon(reportBeforeStart(error, stopped));
       if (!stopped.aborted) throw error;
       const { signal, exitCode } = stopped.reason as StopReason;
       report.info("cancelled", `cancelled by ${signal}; the command was not run`, {

@@ -132,6 +132,8 @@ function redactCommand(command: Command): object {
     case "release":
     case "shrink":
     case "write-note":
+    case "start-job":
+    case "report-job":
     case "reserve-note": {
       const { sessionId, ...rest } = command;
       return { ...rest, sessionRef: refOf(sessionId) };
@@ -152,6 +154,7 @@ function redactCommand(command: Command): object {
       };
     case "delete-token":
     case "remove-notes":
+    case "remove-job":
     case "found":
     case "advance-time":
     case "revoke":

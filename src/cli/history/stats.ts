@@ -1,5 +1,6 @@
 /** Summarizes finished claims by name, for `holdfast history --stats`. */
 import type { HistoryClaimView } from "../../api/types.ts";
+import { verdictOf } from "../../base/job-outcomes.ts";
 import { compareStrings } from "../../base/order.ts";
 
 export interface NameStats {
@@ -11,12 +12,9 @@ export interface NameStats {
   readonly longestWaitMs: number;
   readonly timeouts: number;
   readonly losses: number;
-  /** The number of commands that exited with a code other than 0. */
+  /** The number of holds whose work failed or was terminated. */
   readonly failures: number;
 }
-
-/** The ways in which a hold ends without having been taken from its holder. */
-const cleanEnds: ReadonlySet<string> = new Set(["released", "session-closed", "cancelled"]);
 
 export function namesOf({ resources }: Pick<HistoryClaimView, "resources">): readonly string[] {
   return resources.map((one) => ("lock" in one ? one.lock : one.semaphore));
@@ -31,16 +29,17 @@ export class HistoryStats {
   }
 
   add(claim: HistoryClaimView): void {
-    const { heldMs, waitedMs, reason, exitCode = 0 } = claim;
+    const { heldMs, waitedMs, reason } = claim;
+    const verdict = heldMs === undefined ? undefined : verdictOf(claim);
     for (const name of namesOf(claim).filter(this.#isWanted)) {
       const totals = this.#byName.get(name) ?? emptyTotals();
       this.#byName.set(name, totals);
       totals.waits.push(waitedMs);
       totals.heldMs += heldMs ?? 0;
       if (heldMs !== undefined) totals.holds++;
-      if (heldMs !== undefined && !cleanEnds.has(reason)) totals.losses++;
+      if (verdict === "lost") totals.losses++;
       if (reason === "wait-timeout") totals.timeouts++;
-      if (exitCode !== 0) totals.failures++;
+      if (verdict === "failed") totals.failures++;
     }
   }
 

@@ -6,7 +6,7 @@
 import { basename } from "node:path";
 import type { HeldClaimView, WaitingClaimView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
-import type { ClientSession } from "../../clients/typescript/cli-claims.ts";
+import type { ClientSession, JobReport } from "../../clients/typescript/cli-claims.ts";
 import { deriveController } from "../../clients/typescript/cli-requests.ts";
 import {
   isInvalidField,
@@ -20,6 +20,7 @@ import {
   claim,
   type HeldClaim,
   outlivesCommand,
+  releaseMsMax,
   WaitDeadline,
 } from "../claims.ts";
 import { CliError } from "../exit-codes.ts";
@@ -27,6 +28,7 @@ import type { HttpClient } from "../http-client.ts";
 import { age, formatWaiting } from "../messages.ts";
 import { openSession } from "../sessions.ts";
 import type { RunSignals } from "../signals.ts";
+import { sendReport } from "./monitoring.ts";
 import { claimNested, enclosingHolds } from "./nesting.ts";
 import { freeGuardOf } from "./once.ts";
 import type { RunOptions, RunPlan } from "./plan.ts";
@@ -82,9 +84,13 @@ export class Acquisition {
     }
   }
 
-  /** Gives up the claim and the session. */
-  async abandon(exitCode?: number): Promise<void> {
-    if (this.#session !== undefined) await abandon(this.#parts.client, this.#session, this.#held, exitCode);
+  /** Gives up the claim and the session. If the claim was granted, `jobReport` says why no command ran. */
+  async abandon(jobReport: JobReport): Promise<void> {
+    const session = this.#session;
+    const held = this.#held;
+    if (session === undefined) return;
+    if (held !== undefined) await sendReport(this.#parts, session, held, jobReport, releaseMsMax);
+    await abandon(this.#parts.client, session, held);
   }
 
   async releaseGuard(): Promise<void> {
@@ -148,6 +154,7 @@ export class Acquisition {
       ...rank,
       isKept,
       isScoped: !isKept,
+      isStandby: plan.isElection,
       signal,
     };
     const { owner, ...held } = await this.#wait(plan.name, (waiting) =>

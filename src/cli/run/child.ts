@@ -35,6 +35,8 @@ export interface Child {
   readonly ended: Promise<ChildEnd>;
   readonly watchdog: Pick<Watchdog, "wasBroadcast" | "end">;
   signal(signal: NodeJS.Signals): void;
+  /** Signals only the command itself, unless it has exited. */
+  signalCommand(signal: NodeJS.Signals): void;
   /** Signals only the processes that a terminal's keys do not reach: those outside this process's group. */
   signalBackground(signal: NodeJS.Signals): void;
   /** Returns true if none of the processes is running. */
@@ -132,6 +134,7 @@ function childOf(child: ChildProcess, pid: number, tree: ProcessTree, watchdog: 
       tree.signal(signal);
       if (!tree.state.hasOwnSession && isHidden()) kill(pid, signal);
     },
+    signalCommand: (signal) => void child.kill(signal),
     signalBackground: (signal) => tree.signal(signal, processTable.read(process.pid)?.pgid),
     isGone: () => (isGone ||= !isHidden() && tree.isGone()),
     members: () => tree.members().map((member) => member.pid),

@@ -4,7 +4,7 @@
  * describes the same rules.
  */
 
-import { utf8Length } from "../../api/names.ts";
+import { overdueAfterMsMax, overdueAfterMsMin, utf8Length } from "../../api/names.ts";
 import { unreachable } from "../../base/assert.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import type { ClaimStatus, Job } from "../../clients/typescript/cli-claims.ts";
@@ -13,6 +13,9 @@ import { type CliFailure, exitCodes, usageError } from "../exit-codes.ts";
 import { checkTarget, lockNameOf, noteOf, type TargetOptions, wantedOf } from "../operands.ts";
 import type { ClientFlags } from "../options.ts";
 import { type EndSignal, type ForwardedName, signalExitCode } from "../signals.ts";
+
+/** What to do with processes that outlive the command. */
+export type LeftoverPolicy = "wait" | "terminate" | "ignore";
 
 export interface RunOptions extends ClientFlags, TargetOptions {
   readonly conflictExitCode?: number;
@@ -23,6 +26,11 @@ export interface RunOptions extends ClientFlags, TargetOptions {
   readonly atLeast?: number;
   readonly once?: string;
   readonly newer?: number;
+  readonly overdueAfter?: number;
+  readonly leftovers?: LeftoverPolicy;
+  readonly forwardTo?: RunPlan["forwardTo"];
+  /** Set by `elect`. */
+  readonly isElection?: boolean;
   /** Applies only to `elect`. */
   readonly value?: string;
   readonly onLost?: EndSignal;
@@ -52,6 +60,11 @@ export interface RunPlan {
   readonly minHoldMs: number | undefined;
   readonly metadata: Readonly<Record<string, string>> | undefined;
   readonly once: Job | undefined;
+  readonly overdueAfterMs: number | undefined;
+  readonly leftovers: LeftoverPolicy;
+  /** Who gets the signals that the run receives. A lost lock always signals all processes. */
+  readonly forwardTo: "all" | "command";
+  readonly isElection: boolean;
 }
 
 /** The exit codes used instead of 75 if the claim is not acquired. */
@@ -102,7 +115,25 @@ export function planRun(options: RunOptions, operands: readonly string[], argv: 
     minHoldMs: options.atLeast === 0 ? undefined : options.atLeast,
     metadata: options.value === undefined ? undefined : { value: options.value },
     once: onceOf(options),
+    overdueAfterMs: overdueAfterOf(options),
+    leftovers: options.leftovers ?? "wait",
+    forwardTo: options.forwardTo ?? "all",
+    isElection: options.isElection === true,
   };
+}
+
+function overdueAfterOf(options: RunOptions): number | undefined {
+  const { overdueAfter, shared, permits, slots, also = [], alsoShared = [], alsoPermits = [] } = options;
+  if (overdueAfter === undefined) return undefined;
+  if (overdueAfter < overdueAfterMsMin || overdueAfter > overdueAfterMsMax)
+    throw usageError("--overdue-after must be between 1s and 400d");
+  if (
+    shared === true ||
+    (permits ?? slots) !== undefined ||
+    also.length + alsoShared.length + alsoPermits.length > 0
+  )
+    throw usageError("--overdue-after monitors one exclusive lock: remove -s, --permits, --slots and --also");
+  return overdueAfter;
 }
 
 /** Matches the default of the `metadataBytes` setting. */

@@ -4,7 +4,7 @@
  */
 import { type Evidence, hasOnlyZombies, isSameProcess, membersOf, type ProcessId } from "./membership.ts";
 import type { PidMark, ProcessRow, ProcessTable } from "./process-row.ts";
-import { kill, processTable } from "./processes.ts";
+import { isUnsignalable, kill, processTable } from "./processes.ts";
 
 /** All that another process needs to find the same members. Plain JSON. */
 export interface TreeState extends Evidence {
@@ -16,6 +16,8 @@ export interface TreeState extends Evidence {
 
 /** Bounds the scans that follow processes which were forked during the previous scan. */
 const roundsMax = 20;
+
+const relayPrograms: ReadonlySet<string> = new Set(["su", "runuser", "sudo"]);
 
 export class ProcessTree {
   readonly #table: ProcessTable;
@@ -85,14 +87,25 @@ export class ProcessTree {
       const sessions = new Set([...this.#state.signaledSessions, ...members.map(({ session }) => session)]);
       this.#state = { ...this.#state, signaledSessions: [...sessions] };
       // The kernel signals a group atomically, even while its members fork.
-      const group = this.#existingGroup();
+      const relays = rounds === 1 && signal !== "SIGCONT" ? this.#relaysAmong(members) : [];
+      const group = relays.length === 0 ? this.#existingGroup() : undefined;
       if (group !== undefined && round === 0) kill(-group, signal);
       for (const { pid, pgid } of members) {
         signaled.add(pid);
-        if (pgid !== except && pgid !== group) kill(pid, signal);
+        if (pgid !== except && pgid !== group && !relays.includes(pid)) kill(pid, signal);
       }
       if (members.length === 0) break;
     }
+  }
+
+  /**
+   * Returns the members that would pass a signal on to a child which receives it directly. `su` and `runuser`
+   * would also kill that child two seconds later. They exit when it does.
+   */
+  #relaysAmong(members: readonly ProcessRow[]): readonly number[] {
+    const parents = new Set(members.filter(({ pid }) => !isUnsignalable(pid)).map(({ ppid }) => ppid));
+    const pids = members.map(({ pid }) => pid);
+    return pids.filter((pid) => parents.has(pid) && relayPrograms.has(this.#table.programOf(pid) ?? ""));
   }
 
   #existingGroup(): number | undefined {

@@ -22,7 +22,7 @@ import { age, formatLeaseLoss } from "../messages.ts";
 import type { ForwardedSignal, RunSignals } from "../signals.ts";
 import type { Child, ChildEnd, Termination } from "./child.ts";
 import { killAtMs, maxHoldTimes, type RunPlan } from "./plan.ts";
-import { processTable } from "./processes.ts";
+import { formatProcesses, namedProcesses, ProcessWarnings } from "./process-warnings.ts";
 import { type RunReport, remind } from "./report.ts";
 
 /** Why `run` terminated the group. */
@@ -62,14 +62,17 @@ export interface Supervised {
 }
 
 export interface SupervisionEnd {
-  readonly child: ChildEnd;
+  /** Undefined if the command itself has survived. */
+  readonly child: ChildEnd | undefined;
+  /** True if the hold has ended, but processes that this one may not signal are still running. */
+  readonly hasSurvivors: boolean;
   /** Undefined if the command exited on its own. */
   readonly cause: EndCause | undefined;
   /** The original session, or the same session resumed after a clock jump. */
   readonly session: ClientSession;
 }
 
-/** Resolves when the whole group has exited. */
+/** Resolves when the whole group has exited, apart from ignored leftovers and survivors. */
 export function supervise(supervised: Supervised): Promise<SupervisionEnd> {
   return new Supervision(supervised).run();
 }
@@ -82,6 +85,8 @@ const goneMsMin = 20;
 const goneMsMax = 1000;
 /** Timeout for confirming with the cluster that the session survived a clock jump. */
 const resumeMsMax = 5000;
+/** A command has survived a HUP after `--grace`, or after this time if that is longer. */
+const reloadMsMin = 1000;
 
 class Supervision {
   readonly #parts: Supervised;
@@ -98,6 +103,11 @@ class Supervision {
   #child: ChildEnd | undefined;
   #childEndedAtMs = 0;
   #ending: { readonly cause: EndCause; readonly killAtMs: number } | undefined;
+  /** When to kill the processes that outlive the command, once `--leftovers terminate` has signaled them. */
+  #leftoversKillAtMs: number | undefined;
+  readonly #warnings: ProcessWarnings;
+  /** True if the last KILL left only processes that cannot be signaled. */
+  #hasOnlySurvivors = false;
   #isKilled = false;
   #isInJeopardy = false;
   #isFinished = false;
@@ -111,11 +121,16 @@ class Supervision {
     const { maxHoldMs, graceMs } = plan;
     this.#session = session;
     this.#jumps = watchJumps(session.clock);
+    this.#warnings = new ProcessWarnings(
+      parts.group,
+      parts.report,
+      parts.isOnTerminal || maxHoldMs !== undefined,
+    );
     if (maxHoldMs !== undefined) this.#maxHold = maxHoldTimes({ untilMs, maxHoldMs, graceMs });
   }
 
   async run(): Promise<SupervisionEnd> {
-    const { group, hold, signals, isOnTerminal } = this.#parts;
+    const { group, hold, signals, isOnTerminal, plan } = this.#parts;
     signals.forwardTo({
       forward: (signal) => void this.#forward(signal),
       // `run` cannot renew the session while it is suspended, so the command must be suspended too. A
@@ -128,17 +143,33 @@ class Supervision {
     for (;;) {
       // The group has exited. The release response will show whether the command was protected until it
       // exited.
-      if (this.#child !== undefined && group.isGone()) {
+      const hasExited = this.#child !== undefined && (this.#ignoresLeftovers || group.isGone());
+      // Waiting for survivors protects nothing once the hold has ended, and keeps systemd from killing them.
+      if (hasExited || (this.#hasOnlySurvivors && this.#ending?.cause.kind === "lost")) {
         this.#stopReminders();
         this.#isFinished = true;
         await group.watchdog.end();
-        return { child: this.#child, cause: this.#ending?.cause, session: this.#session };
+        return {
+          child: this.#child,
+          hasSurvivors: !hasExited,
+          cause: this.#ending?.cause,
+          session: this.#session,
+        };
       }
       this.#check();
+      // A command that is still running when the run terminates it did not stop for the HUP.
+      if (this.#child === undefined)
+        signals.forgetHangUpAfter(this.#ending === undefined ? Math.max(reloadMsMin, plan.graceMs) : 0);
+      this.#warnings.maybeScan();
       this.#continueGroup();
       group.refresh(this.#termination());
       await this.#pause();
     }
+  }
+
+  /** A command that the run is terminating has no leftovers: all of its processes must exit. */
+  get #ignoresLeftovers(): boolean {
+    return this.#parts.plan.leftovers === "ignore" && this.#ending === undefined;
   }
 
   #check(): void {
@@ -164,13 +195,24 @@ class Supervision {
       this.#jumps.sawGood();
       this.#reportJeopardy(status.phase === "jeopardy", status.untilMs - nowMs);
       this.#applyRevoke(nowMs);
-      if (this.#ending === undefined && this.#maxHold !== undefined && nowMs >= this.#maxHold.signalAtMs) {
+      // Leftovers that are being terminated do not make a finished command exceed its hold.
+      const isTerminating = this.#ending !== undefined || this.#leftoversKillAtMs !== undefined;
+      if (!isTerminating && this.#maxHold !== undefined && nowMs >= this.#maxHold.signalAtMs) {
         const cause =
           this.#revoke === undefined ? { kind: "max-hold" } : { kind: "revoked", note: this.#revoke.note };
         this.#end(cause as EndCause, this.#maxHold.killAtMs, nowMs);
       }
     }
-    if (this.#ending !== undefined && nowMs >= this.#ending.killAtMs) this.#kill();
+    if (nowMs >= this.#killAtMs) this.#kill();
+  }
+
+  /** Infinite unless the processes have been signaled to stop. */
+  get #killAtMs(): number {
+    const ofLeftovers = this.#leftoversKillAtMs;
+    const ofEnding = this.#ending?.killAtMs ?? Infinity;
+    return ofLeftovers === undefined
+      ? ofEnding
+      : Math.min(ofEnding, ofLeftovers, this.#maxHold?.killAtMs ?? Infinity);
   }
 
   #termination(): Termination {
@@ -244,7 +286,7 @@ class Supervision {
   }
 
   #end(cause: EndCause, killAt: number, nowMs: number): void {
-    const { group, plan, report } = this.#parts;
+    const { plan, report } = this.#parts;
     const { name, onLost } = plan;
     this.#ending = { cause, killAtMs: killAt };
     const leftMs = Math.max(0, killAt - nowMs);
@@ -265,8 +307,13 @@ class Supervision {
     } else {
       report.warn("max-hold", `the hold on ${name} is about to expire; ${then}`, fields);
     }
+    this.#signalToStop();
+  }
+
+  #signalToStop(): void {
+    const { group, plan } = this.#parts;
     this.#goneEveryMs = goneMsMin;
-    group.signal(`SIG${onLost}`);
+    group.signal(`SIG${plan.onLost}`);
     // A stopped process would not handle the signal.
     group.signal("SIGCONT");
   }
@@ -278,6 +325,7 @@ class Supervision {
       report.info("killed", "the command did not exit in time; sending KILL", { pid: group.pid });
     this.#isKilled = true;
     group.signal("SIGKILL");
+    this.#hasOnlySurvivors = this.#warnings.checkSurvivors();
   }
 
   #reportJeopardy(isNow: boolean, leftMs: number): void {
@@ -291,7 +339,7 @@ class Supervision {
   }
 
   async #forward(signal: ForwardedSignal): Promise<void> {
-    const { group, isOnTerminal, isNested, report } = this.#parts;
+    const { group, isOnTerminal, isNested, plan, report } = this.#parts;
     this.#check();
     // The terminal has already sent this signal to the foreground group, and many programs abort on a second
     // Ctrl-C. To stop the command from elsewhere, send TERM.
@@ -311,7 +359,8 @@ class Supervision {
     }
     if (this.#isFinished) return;
     report.info("signal", `forwarding ${signal} to the command`, { signal });
-    group.signal(signal);
+    if (plan.forwardTo === "command" && this.#child === undefined) group.signalCommand(signal);
+    else group.signal(signal);
   }
 
   #continued(): void {
@@ -323,15 +372,21 @@ class Supervision {
   }
 
   #childEnded(end: ChildEnd): void {
-    const { group, report, hold } = this.#parts;
+    const { group, report, hold, plan } = this.#parts;
     this.#child = end;
     this.#childEndedAtMs = performance.now();
     report.info("exited", `the command exited with ${end.signal ?? end.code}`, { ...end });
-    if (!group.isGone()) {
+    if (!this.#ignoresLeftovers && !group.isGone()) {
       const count = Math.max(1, group.members().length);
       const others =
         count === 1 ? "one of its processes is still running" : `${count} of its processes are still running`;
-      report.info("lingering", `${others}; holding ${hold.name} until all have exited`, { count });
+      const terminates = plan.leftovers === "terminate" && this.#ending === undefined;
+      const then = terminates ? `sending ${plan.onLost}` : `holding ${hold.name} until all have exited`;
+      report.info("lingering", `${others}; ${then}`, { count });
+      if (terminates) {
+        this.#leftoversKillAtMs = this.#session.clock.now() + plan.graceMs;
+        this.#signalToStop();
+      }
       this.#stopReminders = remind((passedMs) => this.#reportLingering(passedMs));
     }
     this.#wake();
@@ -340,14 +395,10 @@ class Supervision {
   /** Reports leftover processes even without -v. Otherwise they would make a finished job appear to hang. */
   #reportLingering(passedMs: number): void {
     const { group, hold, report } = this.#parts;
-    const processes = group.members().map((pid) => ({ pid, program: processTable.programOf(pid) }));
-    const named = processes
-      .slice(0, 3)
-      .map(({ pid, program = "unknown" }) => `${pid} (${printable(program)})`);
-    const rest = processes.length > 3 ? ` and ${processes.length - 3} more` : "";
-    const who = named.length === 0 ? "a hidden process" : `process ${named.join(", ")}${rest}`;
-    const remedy =
-      named.length === 0 ? "" : `. To release it, run: kill ${processes.map(({ pid }) => pid).join(" ")}`;
+    const processes = namedProcesses(group.members());
+    const who = formatProcesses(processes);
+    const pids = processes.map(({ pid }) => pid).join(" ");
+    const remedy = processes.length === 0 ? "" : `. To release it, run: kill ${pids}`;
     const text = `the command exited ${age(passedMs)} ago, but ${hold.name} is still held because it left processes running in the background: ${who}${remedy}`;
     report.warn("still-lingering", text, { lock: hold.name, passedMs: Math.round(passedMs), processes });
   }
@@ -358,7 +409,8 @@ class Supervision {
     const nowMs = this.#session.clock.now();
     const dues = [
       ...statuses.map((status) => (status.kind === "held" ? status.untilMs : undefined)),
-      this.#ending === undefined ? this.#maxHold?.signalAtMs : this.#ending.killAtMs,
+      this.#ending === undefined ? this.#maxHold?.signalAtMs : undefined,
+      this.#killAtMs,
     ].filter((due) => due !== undefined && due > nowMs) as readonly number[];
     let everyMs = checkIntervalMs;
     if (this.#child !== undefined) {

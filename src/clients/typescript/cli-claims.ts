@@ -9,5 +9,6 @@ export { createElapsedClock, type ElapsedClock } from "./elapsed-clock.ts";
 export { type Hold, hasResource, type Lock } from "./hold.ts";
 export { checkJob, type Job, type JobHold, recordJob } from "./jobs.ts";
 export type { ClaimStatus, LeaseEnd, LeaseOver, Revoke } from "./lease.ts";
-export { acquireByLongPoll, endClaim, endRun, getClaim } from "./long-poll.ts";
+export { acquireByLongPoll, endClaim, getClaim } from "./long-poll.ts";
+export { type JobReport, releaseWithReport, reportStep, startJob } from "./run-reports.ts";
 export { type BaseSessionOptions, ClientSession, isScopedClaim } from "./session.ts";

@@ -106,19 +106,3 @@ export function endClaim(
   const limit = timeoutMs === undefined ? undefined : { timeoutMs };
   return send({ method: "DELETE", path: `/v1/claims/${claimId}`, sessionId, ...limit, signal });
 }
-
-/** Like `endClaim`, and also reports the exit code of the command that ran under the hold. */
-export async function endRun(
-  send: SendRequest,
-  {
-    sessionId,
-    claimId,
-    exitCode,
-  }: { readonly sessionId: string; readonly claimId: string; readonly exitCode: number },
-  limits: { readonly timeoutMs: number; readonly signal?: AbortSignal },
-): Promise<ApiResponse> {
-  const request = { method: "DELETE", path: `/v1/claims/${claimId}`, sessionId, ...limits } as const;
-  const response = await send({ ...request, body: { exitCode } });
-  // A node before 0.4.0 rejects the field.
-  return response.status === 422 ? send(request) : response;
-}

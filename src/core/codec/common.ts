@@ -1,11 +1,12 @@
 /** Field codecs shared by commands, messages and snapshots. */
+import { jobOutcomes, terminationCauses } from "../../base/job-outcomes.ts";
 import { compareStrings } from "../../base/order.ts";
-import type { LockMode, Metadata, ResourceRequest } from "../locks/commands.ts";
+import type { JobReport, LockMode, Metadata, ResourceRequest } from "../locks/commands.ts";
 import { type Settings, settingNames } from "../locks/settings.ts";
 import type { LogBoundary } from "../raft/types.ts";
 import { DecodeError } from "./entry.ts";
 import { allOf, type Fields } from "./fields.ts";
-import { added, flag, integer, maybe, record, type Shape, text } from "./shape.ts";
+import { added, array, flag, integer, maybe, record, type Shape, text, word } from "./shape.ts";
 
 /** Maximum string lengths, in UTF-16 code units. */
 const idMax = 64;
@@ -129,3 +130,12 @@ export const settings: Shape<Settings> = {
     return all as Settings;
   },
 };
+
+/** The fields that a job's run shares with a report. */
+export const outcomeFields = {
+  outcome: word(jobOutcomes),
+  cause: maybe(word(terminationCauses)),
+  exitCode: maybe(count),
+};
+
+export const jobReport = array(record<JobReport>({ ...outcomeFields, key: maybe(note) }));

@@ -11,6 +11,7 @@ import type {
   ClaimRejection,
   Denial,
   Grant,
+  JobRun,
   LockMarks,
   Revocation,
   SessionEnd,
@@ -21,11 +22,13 @@ import { notesVersion } from "../locks/versions.ts";
 import {
   count,
   id,
+  jobReport,
   laterTerms,
   longText,
   metadata,
   name,
   note,
+  outcomeFields,
   realm,
   resource,
   settings,
@@ -267,6 +270,18 @@ const records = new Kinds<ImageRecord>({
     reserved: added(count),
     isProgress: added(flag),
   },
+  job: {
+    name,
+    overdueAfterMs: count,
+    createdWallMs: count,
+    lastSuccessWallMs: maybeCount,
+    failures: count,
+    running: maybe(array(record({ claimId: id, wallMs: count }))),
+    runs: list(record<JobRun>({ ...outcomeFields, startedWallMs: count, endedWallMs: count })),
+    realm,
+  },
+  report: { claimId: id, report: jobReport },
+  standbys: { claimIds: ids },
 });
 
 const anyRecord = oneOf(records);

@@ -43,6 +43,14 @@ import { freeSlots } from "./slots.ts";
 import { deadlocksVersion } from "./versions.ts";
 
 export function acquire(state: LockState, command: AcquireCommand, touched: Touched): Outcome {
+  const outcome = acquireOrRetry(state, command, touched);
+  // A retry marks the claim too, because the original may date from before an upgrade.
+  if (command.isStandby === true && outcome.kind === "claim" && outcome.claim.state === "waiting")
+    state.standbys.add(outcome.claim.id);
+  return outcome;
+}
+
+function acquireOrRetry(state: LockState, command: AcquireCommand, touched: Touched): Outcome {
   const session = findSession(state, command.sessionId);
   if ("kind" in session) return session;
   const known = state.table.claim(command.claimId);
@@ -307,7 +315,7 @@ export function release(state: LockState, command: ReleaseCommand, touched: Touc
   }
   if (claim.state === "ended") return isLost(claim) ? lostOutcome(claim) : { kind: "released", claim };
   const reason = claim.state === "held" ? "released" : "cancelled";
-  endClaim(state, claim, { reason, at: state.now }, touched);
+  endClaim(state, claim, { reason, at: state.now, report: command.report }, touched);
   const { exitCode } = command;
   return exitCode === undefined ? { kind: "released", claim } : { kind: "released", claim, exitCode };
 }

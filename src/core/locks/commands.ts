@@ -2,6 +2,7 @@
  * Commands for the lock machine, as plain data. The proposer resolves all defaults, random IDs and wall-clock
  * times, so applying a command is deterministic (Guarantees rules 7, 8).
  */
+import type { JobOutcome, TerminationCause } from "../../base/job-outcomes.ts";
 import type { SettingName, Settings } from "./settings.ts";
 
 /**
@@ -54,6 +55,9 @@ export type UnstampedCommand =
   | WriteNoteCommand
   | ReserveNoteCommand
   | RemoveNotesCommand
+  | StartJobCommand
+  | ReportJobCommand
+  | RemoveJobCommand
   | CancelCommand
   | SetSemaphoreCommand
   | DeleteSemaphoreCommand
@@ -224,6 +228,8 @@ export interface AcquireCommand extends ClaimTerms {
   readonly resources: readonly ResourceRequest[];
   /** 0 is a try-lock. */
   readonly waitMs: number;
+  /** True for a campaign, whose wait is not a sign of contention. Undefined before `jobsVersion`. */
+  readonly isStandby?: boolean | undefined;
 }
 
 export interface ReleaseCommand {
@@ -235,6 +241,40 @@ export interface ReleaseCommand {
    * history. Undefined before `exitCodeVersion`.
    */
   readonly exitCode?: number | undefined;
+  /** Undefined for a plain release, and before `jobsVersion`. */
+  readonly report?: JobReport | undefined;
+}
+
+/** How the work under a hold ended. */
+export interface JobReport {
+  readonly outcome: JobOutcome;
+  readonly cause?: TerminationCause | undefined;
+  readonly exitCode?: number | undefined;
+  /** The key of a `once` job, or the number of a `newer` job. */
+  readonly key?: string | undefined;
+}
+
+/** Makes the claim's lock a monitored job, and starts an attempt (`jobs.ts`). */
+export interface StartJobCommand {
+  readonly kind: "start-job";
+  readonly sessionId: string;
+  readonly claimId: string;
+  readonly overdueAfterMs: number;
+  /** The leader's limit on the number of monitored jobs. */
+  readonly jobsMax: number;
+}
+
+/** Reports the end of work whose hold continues, such as a named holder's step. */
+export interface ReportJobCommand {
+  readonly kind: "report-job";
+  readonly sessionId: string;
+  readonly claimId: string;
+  readonly report: JobReport;
+}
+
+export interface RemoveJobCommand {
+  readonly kind: "remove-job";
+  readonly name: string;
 }
 
 /** Releases some of a held claim's permits. */

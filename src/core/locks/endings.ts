@@ -6,6 +6,8 @@
  */
 import { assert, present } from "../../base/assert.ts";
 import { raiseBarrier } from "./barriers.ts";
+import type { JobReport } from "./commands.ts";
+import { recordHoldEnd } from "./job-runs.ts";
 import { unindexClaim } from "./live-claims.ts";
 import { dropMetadata, sessionTextLength, withoutBlockerMetadata } from "./memory-usage.ts";
 import { endReservations } from "./note-store.ts";
@@ -198,6 +200,8 @@ export function endClaim(
      * but no barrier is raised.
      */
     readonly isUndelivered?: boolean;
+    /** The holder's report, sent with its release. */
+    readonly report?: JobReport | undefined;
   },
   touched: Touched,
 ): void {
@@ -226,7 +230,11 @@ export function endClaim(
   };
   state.table.end(claim);
   state.budgetLeft--;
-  state.changes.push({ claim, state: "ended" });
+  const report = wasHeld ? recordHoldEnd(state, claim, details.reason, details.report) : undefined;
+  const revokeNote = claim.revocation?.note;
+  if (!wasHeld) state.standbys.delete(claim.id);
+  const isPlain = report === undefined && revokeNote === undefined;
+  state.changes.push(isPlain ? { claim, state: "ended" } : { claim, state: "ended", report, revokeNote });
   const { resources } = claim;
   // Resource records keep changing, so an ended claim drops its references to them and retains only its
   // original request.

@@ -71,6 +71,8 @@ export function endDueBefore(state: LockState, command: Command, touched: Touche
     case "shrink":
     case "write-note":
     case "reserve-note":
+    case "start-job":
+    case "report-job":
     case "close-session":
       return endDueAround(state, command.sessionId, touched);
     case "kill-session":

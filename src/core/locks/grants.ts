@@ -68,7 +68,8 @@ export function maybeGrant(state: LockState, claim: Claim): boolean {
   claim.grant = { fence: state.fence, at: state.now, wallMs: state.wallMs, revision: state.revision };
   indexClaim(state, claim);
   state.budgetLeft--;
-  state.changes.push({ claim, state: "held" });
+  const wasStandby = state.standbys.delete(claim.id);
+  state.changes.push(wasStandby ? { claim, state: "held", wasStandby } : { claim, state: "held" });
   return true;
 }
 

@@ -17,6 +17,7 @@ import { acquire, cancel, release, shrink } from "./claims.ts";
 import type { BootstrapCommand, Command, SetSettingsCommand } from "./commands.ts";
 import { dropStaleMarks, endDueBefore, sweep, sweepAll } from "./expiry.ts";
 import { grantAvailable } from "./grants.ts";
+import { removeJob, reportJob, startJob } from "./jobs.ts";
 import { changeKeys } from "./keys.ts";
 import { removeNotes, reserveNote, writeNote } from "./lock-notes.ts";
 import { withResolvedNames } from "./names.ts";
@@ -42,7 +43,7 @@ import { allQueuesVersion, oneHolderVersion, trimmedNamesVersion } from "./versi
  * change must also keep the old behavior while `state.version` is lower
  * (docs/internals/decisions/0007-versions.md).
  */
-export const newestVersion = 10;
+export const newestVersion = 11;
 
 /**
  * The data was written by a newer release of Holdfast. It is not corrupt, and this build must not modify it.
@@ -151,6 +152,12 @@ function execute(state: LockState, command: Exclude<Command, BootstrapCommand>, 
       return reserveNote(state, command);
     case "remove-notes":
       return removeNotes(state, command);
+    case "start-job":
+      return startJob(state, command);
+    case "report-job":
+      return reportJob(state, command);
+    case "remove-job":
+      return removeJob(state, command);
     case "cancel":
       return cancel(state, command, touched);
     case "set-semaphore":

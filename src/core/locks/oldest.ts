@@ -1,6 +1,6 @@
 /**
  * Finds the longest holds and waits, to help operators locate stuck clients. Each resource contributes only
- * its first holder and its first waiter. Results are sorted longest first.
+ * its first holder and its first waiter, apart from standbys. Results are sorted longest first.
  */
 import { type Scan, scanEach } from "../../base/scan.ts";
 import { TopK } from "../../base/top-k.ts";
@@ -16,7 +16,7 @@ import {
 
 export function* oldestHolds(state: ReadableState, wanted: ClaimSelector): Scan<readonly Claim[]> {
   const { claims, idleHolds, resources } = state;
-  const found = new OldestClaims("held", wanted);
+  const found = new OldestClaims("held", wanted, ({ holders }) => holders.first());
   const addHolderOf = (name: string): void => {
     const holder = resources.get(name)?.holders.first();
     if (holder !== undefined) found.add(holder);
@@ -30,9 +30,21 @@ export function* oldestHolds(state: ReadableState, wanted: ClaimSelector): Scan<
 }
 
 export function* oldestWaits(state: ReadableState, wanted: ClaimSelector): Scan<readonly Claim[]> {
-  const found = new OldestClaims("waiting", wanted);
+  // Remembered, because a queue can begin with thousands of standbys.
+  const firstIds = new Map<string, string | undefined>();
+  const found = new OldestClaims("waiting", wanted, (resource) => {
+    if (state.standbys.size === 0) return resource.queue.first();
+    if (!firstIds.has(resource.name)) firstIds.set(resource.name, firstBlockedWaiter(state, resource)?.id);
+    return state.claims.get(firstIds.get(resource.name) ?? "");
+  });
   if (state.waitingCount > 0) yield* scanEach(state.claims.busy(), (claim) => found.add(claim));
   return found.current(state);
+}
+
+/** Returns the first waiter that is not a standby. A standby is expected to wait indefinitely. */
+export function firstBlockedWaiter({ standbys }: ReadableState, { queue }: Resource): Claim | undefined {
+  for (const claim of queue) if (!standbys.has(claim.id)) return claim;
+  return undefined;
 }
 
 /**
@@ -69,8 +81,15 @@ class OldestClaims {
   readonly #state: Claim["state"];
   readonly #wanted: ClaimSelector;
   readonly #found: TopK<string>;
+  readonly #firstOf: (resource: Resource) => Claim | undefined;
 
-  constructor(state: Claim["state"], wanted: ClaimSelector) {
+  /** `firstOf` returns the one claim that a resource contributes. */
+  constructor(
+    state: Claim["state"],
+    wanted: ClaimSelector,
+    firstOf: (resource: Resource) => Claim | undefined,
+  ) {
+    this.#firstOf = firstOf;
     this.#state = state;
     this.#wanted = wanted;
     this.#found = new TopK(wanted.count);
@@ -78,7 +97,9 @@ class OldestClaims {
 
   add(claim: Claim): void {
     if (claim.state !== this.#state || sinceOf(claim) >= this.#found.limit || isSortedSet(claim)) return;
-    if (isFirst(claim, this.#wanted.isWanted)) this.#found.add(sinceOf(claim), claim.id);
+    const isFirstOf = ({ resource }: Claim["resources"][number]): boolean =>
+      this.#firstOf(resource) === claim && this.#wanted.isWanted(resource.name);
+    if (claim.resources.some(isFirstOf)) this.#found.add(sinceOf(claim), claim.id);
   }
 
   /** Returns the collected claims that are still in that state. */
@@ -86,14 +107,6 @@ class OldestClaims {
     const found = [...new Set(this.#found.items())].flatMap((id) => claims.get(id) ?? []);
     return found.filter(({ state }) => state === this.#state);
   }
-}
-
-/** Returns true if the claim is the first holder or first waiter of a resource that matches the filter. */
-function isFirst(claim: Claim, isWanted: ClaimSelector["isWanted"]): boolean {
-  return claim.resources.some(({ resource }) => {
-    const { holders, queue, name } = resource;
-    return (claim.state === "held" ? holders : queue).first() === claim && isWanted(name);
-  });
 }
 
 /**

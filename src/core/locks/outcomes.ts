@@ -3,7 +3,7 @@
  * exceptions. An outcome refers to the machine's mutable records, so read it synchronously, before the next
  * entry is applied.
  */
-import type { Claim, ClaimEndReason, ResourceDenial, Semaphore, Session, Token } from "./records.ts";
+import type { Claim, ClaimEndReason, Job, ResourceDenial, Semaphore, Session, Token } from "./records.ts";
 import type { SettingError, Settings } from "./settings.ts";
 
 export type Outcome =
@@ -63,6 +63,11 @@ export type Outcome =
    * one.
    */
   | { readonly kind: "not-writable"; readonly claim: Claim }
+  | { readonly kind: "job"; readonly job: Job }
+  | { readonly kind: "job-reported"; readonly claim: Claim }
+  | { readonly kind: "job-removed"; readonly wasKnown: boolean }
+  /** The claim is waiting, or a job cannot start because the claim is not for one exclusive lock. */
+  | { readonly kind: "not-a-job"; readonly claim: Claim }
   | ResourceDenial
   | { readonly kind: "semaphore"; readonly semaphore: Semaphore; readonly created: boolean }
   | { readonly kind: "semaphore-deleted"; readonly name: string }

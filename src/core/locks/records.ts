@@ -4,7 +4,7 @@
  */
 
 import type { Scan } from "../../base/scan.ts";
-import type { ClaimTerms, LockMode, Metadata, ResourceRequest } from "./commands.ts";
+import type { ClaimTerms, JobReport, LockMode, Metadata, ResourceRequest } from "./commands.ts";
 import type { DeadlineQueue } from "./deadlines.ts";
 import type { FreeSlots } from "./free-slots.ts";
 import type { OrderedSet } from "./ordered-set.ts";
@@ -418,6 +418,34 @@ export interface ClaimChange {
   readonly noted?: { readonly name: string; readonly text: string };
   /** True if a Redis key's string value was overwritten without starting a new hold. */
   readonly isOverwrite?: boolean;
+  /** True if this change ends a standby's wait. */
+  readonly wasStandby?: boolean;
+  /** For an ended hold, how its work ended, if that is known. */
+  readonly report?: JobReport | undefined;
+  /** For an ended claim that an operator had revoked, the operator's reason and name. */
+  readonly revokeNote?: string | undefined;
+}
+
+/** A monitored job. It outlives its lock's record, until an operator removes it. */
+export interface Job {
+  /** The lock's name. */
+  readonly name: string;
+  /** The token that is charged for this record: the one that created it. */
+  readonly realm: string | undefined;
+  readonly overdueAfterMs: number;
+  readonly createdWallMs: number;
+  readonly lastSuccessWallMs: number | undefined;
+  /** The number of unsuccessful runs since the last success. */
+  readonly failures: number;
+  /** The attempt in progress. */
+  readonly running: { readonly claimId: string; readonly wallMs: number } | undefined;
+  /** The most recent runs, oldest first. */
+  readonly runs: readonly JobRun[];
+}
+
+export interface JobRun extends Omit<JobReport, "key"> {
+  readonly startedWallMs: number;
+  readonly endedWallMs: number;
 }
 
 /**
@@ -646,6 +674,12 @@ export interface LockState {
   readonly barriers: Map<number, Barrier>;
   /** Notes by lock name, in the order in which they were created. */
   readonly notes: Map<string, LockNote>;
+  /** Monitored jobs, by lock name. */
+  readonly jobs: Map<string, Job>;
+  /** Reports on holds that have not ended yet, by claim ID. */
+  readonly reports: Map<string, JobReport>;
+  /** The IDs of the waiting claims that are standbys. */
+  readonly standbys: Set<string>;
   /** Tokens by name. The map is replaced whenever a token changes. */
   tokens: ReadonlyMap<string, Token>;
   /**

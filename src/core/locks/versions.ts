@@ -64,3 +64,6 @@ export const progressNotesVersion = 10;
 
 /** First version in which a release can carry an exit code. */
 export const exitCodeVersion = 10;
+
+/** First version with job outcomes, monitored jobs and standbys. */
+export const jobsVersion = 11;

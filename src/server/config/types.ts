@@ -85,6 +85,7 @@ export interface NodeConfig {
   readonly bodyBytes: number;
   readonly batchBytes: number;
   readonly connections: number;
+  readonly jobs: number;
   readonly redirectedClients: number;
   readonly logBytes: number;
   readonly snapshotEveryBytes: number;
@@ -102,6 +103,7 @@ export const defaultNode: NodeConfig = {
   bodyBytes: 65_536,
   batchBytes: 1_048_576,
   connections: 10_000,
+  jobs: 1_000,
   redirectedClients: 250,
   logBytes: 1_073_741_824,
   snapshotEveryBytes: 33_554_432,

@@ -4,9 +4,11 @@
  *
  *   claim                               main lane       short lane       otherwise
  *   long, lost, timed out or failed     within quota    always
- *   short, of a command that exited 0   within quota    within quota     omitted
+ *   short jobs and failed callbacks     within quota    within quota     omitted
  *   other short claims                                  within quota     omitted
  */
+import { isUnsuccessful } from "../../base/job-outcomes.ts";
+import type { JobReport } from "../../core/locks/commands.ts";
 import type { Claim, ClaimEnd, ClaimEndReason } from "../../core/locks/records.ts";
 import { familyOf } from "./families.ts";
 import type { Lane } from "./manifest.ts";
@@ -32,11 +34,19 @@ export class Admission {
   }
 
   /** Returns undefined if the claim is omitted. */
-  laneOf({ requested, enqueuedAt }: Claim, end: ClaimEnd, exitCode: number | undefined): Lane | undefined {
+  laneOf(
+    { requested, enqueuedAt }: Claim,
+    end: ClaimEnd,
+    exitCode: number | undefined,
+    report?: JobReport,
+  ): Lane | undefined {
     // Charging a multi-lock claim to one of its names keeps the cost per claim constant.
     const name = requested[0]?.name ?? "";
     const isEventful = end.at - enqueuedAt >= shortMs || !ordinaryEnds.has(end.reason) || (exitCode ?? 0) > 0;
-    if ((isEventful || exitCode === 0) && this.#main.take(name)) return "main";
+    // A library's callback can fail as often as it can succeed, so a short failure stays within the quotas.
+    const isJob =
+      (exitCode ?? report?.exitCode ?? report?.key) !== undefined || isUnsuccessful(report?.outcome);
+    if ((isEventful || isJob) && this.#main.take(name)) return "main";
     return isEventful || this.#short.take(name) ? "short" : undefined;
   }
 }

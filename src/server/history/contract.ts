@@ -7,6 +7,7 @@
  *    restores the rest.
  * 3. No failure of the journal reaches the node, and applying an entry never waits for the journal's disk.
  */
+import type { JobOutcome, TerminationCause } from "../../base/job-outcomes.ts";
 import type { ClaimChange, ClaimEndReason } from "../../core/locks/records.ts";
 
 /** Orders the lines of the journal. A claim has the same position on every node. */
@@ -31,6 +32,11 @@ export interface ClaimRecord {
   readonly endedWallMs: number;
   readonly reason: ClaimEndReason;
   readonly exitCode: number | undefined;
+  /** Release 0.4.0 neither writes nor reads the remaining fields. */
+  readonly outcome?: JobOutcome | undefined;
+  readonly cause?: TerminationCause | undefined;
+  readonly jobKey?: string | undefined;
+  readonly revokeReason?: string | undefined;
 }
 
 export type GapReason = "snapshot" | "write-error" | "overload" | "damaged" | "rotated" | "rotated-short";
@@ -69,6 +75,8 @@ export interface HistoryQuery {
   readonly untilWallMs: number;
   readonly token?: string | undefined;
   readonly fence?: number | undefined;
+  /** Keeps only lost holds, and those whose work did not succeed. */
+  readonly isFailedOnly?: boolean;
   /** Keeps only the newest claim of each name. */
   readonly isLatestOnly?: boolean;
   /** Matches only positions before this one. */

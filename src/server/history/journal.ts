@@ -92,7 +92,8 @@ export class Journal implements HistoryReader {
     // After a restart, the node replays entries that the journal already covers.
     if (revision <= this.#applied.revision) return;
     if (this.#admission.maybeReset(clusterTimeMs)) this.#appendOmissions();
-    for (const [ordinal, { claim, state }] of changes.entries()) {
+    for (const [ordinal, change] of changes.entries()) {
+      const { claim, state, report } = change;
       const { end, requested } = claim;
       // Skip claims that never waited or held: a failed try-lock, or a release that overtook its acquire.
       if (state !== "ended" || end === undefined || end.reason === "refused" || requested.length === 0)
@@ -101,12 +102,12 @@ export class Journal implements HistoryReader {
         this.#addGap("overload", this.#applied, applied);
         break;
       }
-      const lane = this.#admission.laneOf(claim, end, exitCodeOf(claim, applied));
+      const lane = this.#admission.laneOf(claim, end, exitCodeOf(claim, applied), report);
       if (lane === undefined) {
         this.#omissions.add(requested, wallMs - (clusterTimeMs - claim.enqueuedAt), wallMs);
         continue;
       }
-      const record = recordOf(claim, end, applied, ordinal);
+      const record = recordOf(change, end, applied, ordinal);
       const { position, requestedWallMs: fromWallMs, endedWallMs: toWallMs } = record;
       this.#append(
         lane,

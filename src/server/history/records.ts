@@ -1,6 +1,6 @@
 /**
  * Turns a finished claim into its record. A record never contains a session ID, metadata or a note, because
- * those may be secret and the journal outlives them.
+ * those may be secret and the journal outlives them. A job's key is the exception: its holder reports it.
  */
 import type { Outcome } from "../../core/locks/outcomes.ts";
 import {
@@ -23,7 +23,13 @@ export function appliedChangesOf(
   return { revision, clusterTimeMs: now, wallMs, changes, exit };
 }
 
-export function recordOf(claim: Claim, end: ClaimEnd, applied: AppliedChanges, ordinal: number): ClaimRecord {
+export function recordOf(
+  change: ClaimChange,
+  end: ClaimEnd,
+  applied: AppliedChanges,
+  ordinal: number,
+): ClaimRecord {
+  const { claim, report } = change;
   const { grant, session } = claim;
   const waitedMs = (grant ?? end).at - claim.enqueuedAt;
   // A deadline can precede the entry that handles it, and a new leader's wall clock can be behind.
@@ -44,7 +50,11 @@ export function recordOf(claim: Claim, end: ClaimEnd, applied: AppliedChanges, o
     hold: grant && { fence: grant.fence, wallMs: grant.wallMs, ms: end.at - grant.at },
     endedWallMs,
     reason: end.reason,
-    exitCode: exitCodeOf(claim, applied),
+    exitCode: report?.exitCode ?? exitCodeOf(claim, applied),
+    outcome: report?.outcome,
+    cause: report?.cause,
+    jobKey: report?.key,
+    revokeReason: change.revokeNote,
   };
 }
 

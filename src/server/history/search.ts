@@ -5,6 +5,7 @@
  * The two lanes overlap in time. Segments are therefore visited in the order of their last lines, and a record
  * belongs to the page only once no remaining segment can hold a newer one.
  */
+import { verdictOf } from "../../base/job-outcomes.ts";
 import type { ClaimRecord, Gap, HistoryPage, HistoryQuery, HistorySearch, Position } from "./contract.ts";
 import { familyOf, mayHaveFamily } from "./families.ts";
 import { damageGap, withGap } from "./gaps.ts";
@@ -103,12 +104,13 @@ export class Search implements HistorySearch {
   }
 
   #isMatch(record: ClaimRecord): boolean {
-    const { isWanted, token, fence } = this.#query;
+    const { isWanted, token, fence, isFailedOnly } = this.#query;
     const { position, requestedWallMs: fromWallMs, endedWallMs: toWallMs } = record;
     return (
       this.#isInRange({ position, fromWallMs, toWallMs }) &&
       (token === undefined || record.token === token) &&
       (fence === undefined || record.hold?.fence === fence) &&
+      (isFailedOnly !== true || (record.hold !== undefined && verdictOf(record) !== "clean")) &&
       record.resources.some((resource) => isWanted(recordedName(resource)))
     );
   }

@@ -100,8 +100,8 @@ export class AppliedCounts {
     // index is not, because it has overwritten an uncommitted entry.
     if (index <= this.#lastAtStartup.index && term <= this.#lastAtStartup.term) return;
     this.#recordSessions(before, after, outcome, index);
-    for (const { claim, state: became } of changes) {
-      if (became === "held") this.#recordHeld(claim, index);
+    for (const { claim, state: became, wasStandby } of changes) {
+      if (became === "held") this.#recordHeld(claim, index, wasStandby);
       else if (became === "ended") this.#recordEnded(claim);
     }
   }
@@ -129,12 +129,12 @@ export class AppliedCounts {
    * Counts a grant, which is recognized by its new fencing token. The `held` state is not enough, because
    * releasing some of a hold's permits also reports that state.
    */
-  #recordHeld({ grant, requested, enqueuedAt }: Claim, index: number): void {
+  #recordHeld({ grant, requested, enqueuedAt }: Claim, index: number, wasStandby = false): void {
     if (grant === undefined || grant.revision !== index || grant.fence <= this.#lastFence) return;
     this.#lastFence = grant.fence;
     const first = requested[0];
     if (first !== undefined) add(this.granted, first.kind === "lock" ? first.mode : "permits", 1);
-    this.#waitSeconds.observe((grant.at - enqueuedAt) / 1_000);
+    if (!wasStandby) this.#waitSeconds.observe((grant.at - enqueuedAt) / 1_000);
   }
 
   #recordEnded({ grant, end }: Claim): void {

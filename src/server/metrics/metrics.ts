@@ -7,8 +7,9 @@ import { type PerformanceEntry, PerformanceObserver, performance } from "node:pe
 import { Counter, Gauge, type Metric, Registry } from "prom-client";
 import { errorCodes } from "../../api/errors.ts";
 import { memberProblemCodes } from "../../base/member-problems.ts";
+import { jobStateOf, jobStates } from "../../core/locks/job-state.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
-import type { ClaimChange, LockState } from "../../core/locks/records.ts";
+import type { ClaimChange, Job, LockState } from "../../core/locks/records.ts";
 import type { NodeCertificates } from "../certs/folder.ts";
 import type { MemberStatus, NodeStatus } from "../node/contract.ts";
 import type { NodeEvent, Timings } from "../node/host.ts";
@@ -16,6 +17,7 @@ import { AppliedCounts, type AppliedEntryId } from "./applied.ts";
 import { type MetricEntry, type MetricName, metricCatalog, metricPrefix } from "./catalog.ts";
 import { Distribution, Distributions } from "./distribution.ts";
 import { EventLoopDelay } from "./event-loop-delay.ts";
+import { isJobMetric, renderJobMetrics } from "./jobs.ts";
 
 /** The gauge values of the process, read at scrape time. */
 export interface Gauges {
@@ -27,6 +29,7 @@ export interface Gauges {
   readonly longestWaitMs: number;
   readonly locks: number;
   readonly semaphores: number;
+  readonly jobs: readonly Job[];
   readonly notes: number;
   readonly noteBytes: number;
   readonly noteBytesMax: number;
@@ -100,7 +103,7 @@ export class Metrics implements Timings {
   constructor(options: MetricsOptions) {
     this.#options = options;
     for (const [name, entry] of Object.entries(metricCatalog) as [MetricName, MetricEntry][])
-      this.#register(name, entry);
+      if (!isJobMetric(name)) this.#register(name, entry);
     this.#delay = this.#publish("event_loop_delay_seconds", new EventLoopDelay());
     this.#writeSeconds = this.#distribution("storage_write_seconds");
     this.#writeEntries = this.#distribution("storage_write_entries");
@@ -186,14 +189,15 @@ export class Metrics implements Timings {
     return this.#registry.contentType;
   }
 
-  /** Returns all metrics in the Prometheus text format. */
-  async text(): Promise<string> {
+  /** Returns all metrics in the Prometheus text format. By default, none of them names a job. */
+  async text(mayRead: (name: string) => boolean = () => false): Promise<string> {
     const gauges = await this.#options.readGauges();
     this.#collectProcess();
     this.#collectResponses();
     this.#collectApplied();
     if (gauges !== undefined) this.#collectNode(gauges);
-    return this.#registry.metrics();
+    const jobs = gauges?.jobs.filter(({ name }) => mayRead(name)) ?? [];
+    return (await Promise.all([this.#registry.metrics(), renderJobMetrics(jobs, Date.now())])).join("\n");
   }
 
   #collectProcess(): void {
@@ -263,6 +267,9 @@ export class Metrics implements Timings {
     this.#set("longest_wait_seconds", gauges.longestWaitMs / 1_000);
     this.#set("resources", gauges.locks, { kind: "lock" });
     this.#set("resources", gauges.semaphores, { kind: "semaphore" });
+    const states = gauges.jobs.map((job) => jobStateOf(job, Date.now()));
+    for (const state of jobStates)
+      this.#set("jobs", states.filter((each) => each === state).length, { state });
     this.#set("notes", gauges.notes);
     this.#set("note_bytes", gauges.noteBytes);
     this.#set("note_bytes_max", gauges.noteBytesMax);

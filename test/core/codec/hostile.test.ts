@@ -69,6 +69,13 @@ const commands: readonly Command[] = [
   { kind: "write-note", ...claimFields, name: "deploy", text: "done", seen: 7 },
   { kind: "reserve-note", ...claimFields, name: "deploy", text: "done", isKey: true, bytesMax: 7 },
   { kind: "remove-notes", wallMs: 1, notes: [{ name: "deploy", wallMs: 7 }] },
+  { kind: "start-job", ...claimFields, overdueAfterMs: 7, jobsMax: 9 },
+  {
+    kind: "report-job",
+    ...claimFields,
+    report: { outcome: "terminated", cause: "signal", exitCode: 3, key: "k" },
+  },
+  { kind: "remove-job", wallMs, name: "deploy" },
   { kind: "cancel", wallMs, claimId: "c_1", fence: 2 ** 40 },
   { kind: "set-semaphore", wallMs, name: "pool", capacity: 9 },
   { kind: "delete-semaphore", wallMs, name: "pool" },

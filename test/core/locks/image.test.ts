@@ -1,19 +1,23 @@
 /** A lock machine restored from an image behaves exactly like the original. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { createPrng } from "../../../src/base/prng.ts";
 import { Source } from "../../../src/core/codec/fields.ts";
 import { decodeImageRecord, encodeImageRecord } from "../../../src/core/codec/image.ts";
 import { SnapshotDecoder, SnapshotEncoder } from "../../../src/core/codec/snapshot.ts";
 import { apply } from "../../../src/core/locks/machine.ts";
+import { checkLockState } from "../../../src/core/locks/packed/invariants.ts";
 import { createLockState, tableOf } from "../../../src/core/locks/packed/state.ts";
 import type { LockState } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import { type ClaimImage, type ImageRecord, imageOf } from "../../../src/core/locks/snapshot/image.ts";
 import { ImageError, ImageReader } from "../../../src/core/locks/snapshot/image-reader.ts";
+import { jobsVersion } from "../../../src/core/locks/versions.ts";
 import { createConfiguration } from "../../../src/core/raft/configuration.ts";
 import { check } from "../../support/prop.ts";
 import { Bench } from "./bench.ts";
 import { busy, history, play } from "./histories.ts";
+import { RandomLog } from "./random-logs.ts";
 
 /**
  * Copies records by encoding and decoding them, so that the copy shares no objects with the original state.
@@ -280,4 +284,22 @@ describe("a state image", () => {
     });
     expect(rejected).toBeGreaterThan(records.length);
   });
+});
+
+it("a restored state has the jobs, reports and standbys, and applies later entries alike", () => {
+  const seen = new Set<string>();
+  for (let seed = 1; seed <= 60; seed++) {
+    const log = new RandomLog(createPrng(seed, "jobs"), jobsVersion);
+    const { state, log: entries } = log.bench;
+    for (let round = 0; round < 12; round++) {
+      for (const part of ["jobs", "reports", "standbys"] as const) if (state[part].size > 0) seen.add(part);
+      const restored = restore(imageOf(state), jobsVersion);
+      for (let step = 0; step < 10; step++) log.step();
+      for (const entry of entries.slice(-10)) apply(restored, entry);
+
+      checkLockState(restored);
+      expect(stateHash(restored), `seed ${seed}`).toBe(stateHash(state));
+    }
+  }
+  expect([...seen].sort()).toEqual(["jobs", "reports", "standbys"]);
 });

@@ -4,11 +4,13 @@
  * machine's behavior changes.
  */
 import { createHasher, hashHex } from "../../../src/base/hash.ts";
+import { jobOutcomes } from "../../../src/base/job-outcomes.ts";
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import type { KeyChange, ResourceRequest } from "../../../src/core/locks/commands.ts";
 import { type Claim, isKey, realmOf } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import {
+  jobsVersion,
   killGoneVersion,
   latestVersion,
   minHoldVersion,
@@ -39,7 +41,7 @@ export function playRandomLog(seed: number, version: number): string {
   return hashHex(hasher.digest());
 }
 
-class RandomLog {
+export class RandomLog {
   readonly bench: Bench;
   readonly #random: Prng;
   readonly #version: number;
@@ -93,6 +95,7 @@ class RandomLog {
     const what = between(0, 99);
     if (what < 40) return this.#acquire();
     if (version >= notesVersion && chance(0.15)) return this.#writeNote();
+    if (version >= jobsVersion && chance(0.25)) return this.#jobCommand();
     if (what < 50) return { kind: "release", ...this.#pickClaim() };
     if (what < 54) return { kind: "shrink", ...this.#pickClaim(), permits: between(1, 2) };
     if (what < 59) {
@@ -148,6 +151,20 @@ class RandomLog {
     };
     if (text !== "" && chance(0.4)) return { kind: "reserve-note", ...fields };
     return { kind: "write-note", ...fields, seen, replaces: pick([undefined, undefined, "x"]) };
+  }
+
+  #jobCommand(): Proposal {
+    const { pick, between } = this.#random;
+    const claim = this.#pickClaim();
+    const what = between(0, 9);
+    if (what < 4) return { kind: "start-job", ...claim, overdueAfterMs: pick([1_000, 9_000]), jobsMax: 2 };
+    if (what < 5) return { kind: "remove-job", name: pick(names) };
+    const report = {
+      outcome: pick(jobOutcomes),
+      exitCode: pick([undefined, 3]),
+      key: pick([undefined, "k"]),
+    };
+    return { kind: what < 7 ? "report-job" : "release", ...claim, report };
   }
 
   /** Picks a session, usually a live one. */
@@ -214,6 +231,7 @@ class RandomLog {
       owner: pick([undefined, undefined, "x", "y"]),
       metadata: [],
       cancelOnDisconnect: true,
+      ...(version >= jobsVersion && chance(0.3) && { isStandby: true }),
     };
   }
 

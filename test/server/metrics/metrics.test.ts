@@ -54,6 +54,7 @@ function gaugesOf(members: Gauges["status"]["members"], role: "leader" | "follow
     claimsWaiting: 5,
     locks: 6,
     semaphores: 2,
+    jobs: [],
     notes: 3,
     noteBytes: 900,
     noteBytesMax: 10_000,

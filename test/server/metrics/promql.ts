@@ -36,7 +36,7 @@ export function validatePromql(expr: string): readonly string[] {
     return " ";
   });
   if (known.length === 0 && errors.length === 0) errors.push("the expression uses no Holdfast metric");
-  const bare = rest.replace(/\bby \(([^)]*)\)/g, (_, list: string) => {
+  const bare = rest.replace(/\b(?:by|on) \(([^)]*)\)/g, (_, list: string) => {
     for (const label of list.split(",").map((each) => each.trim()))
       if (!known.some(({ labels }) => labels.includes(label)))
         errors.push(`no metric in the expression has the label ${label}`);

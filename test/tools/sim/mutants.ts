@@ -286,12 +286,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "the next waiter is not granted when a lock is released",
     file: "src/core/locks/claims.ts",
-    changes: [
-      [
-        "endClaim(state, claim, { reason, at: state.now }, touched);\n  const { exitCode }",
-        "endClaim(state, claim, { reason, at: state.now }, new Set());\n  const { exitCode }",
-      ],
-    ],
+    changes: [["report: command.report }, touched);", "report: command.report }, new Set());"]],
     killedBy: ["lock-invariants", "I6-handed-on"],
     // Snapshots are disabled because a snapshot of such a state cannot be read.
     plan: { snapshotEveryBytes: 1 << 28, logBytes: 1 << 30 },

@@ -5,6 +5,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { barrierEnd } from "../barriers.ts";
+import { checkJobs } from "../jobs.ts";
 import { claimTextLength, extraResourcesLength, noteBytes, sessionTextLength } from "../memory-usage.ts";
 import { ownerOf } from "../owners.ts";
 import { checkTokenUsage } from "../quotas.ts";
@@ -42,6 +43,7 @@ export function checkLockState(state: LockState): void {
   for (const barrier of state.barriers.values()) checkBarrier(state, barrier);
   checkSessions(state);
   checkTokenUsage(state);
+  checkJobs(state);
   checkTextLength(state);
   checkTable(state);
   assert(

@@ -3,10 +3,11 @@
  * restarts or Node version (I12). The hash does not depend on the in-memory representation. It also excludes
  * deadline marks and counters, which are derived from the records.
  */
+
 import { assert } from "../../../base/assert.ts";
 import { createHasher, type Hasher, hashHex } from "../../../base/hash.ts";
 import { compareStrings } from "../../../base/order.ts";
-import type { Metadata } from "../commands.ts";
+import type { JobReport, Metadata } from "../commands.ts";
 import type { PackedHold } from "../packed/held-claims.ts";
 import { listsOf } from "../packed/session-claims.ts";
 import type {
@@ -14,6 +15,7 @@ import type {
   Claim,
   ClaimedResource,
   ClaimRejection,
+  Job,
   LockState,
   PlainClaim,
   Resource,
@@ -107,6 +109,23 @@ function hashSessions(hasher: Hasher, state: LockState, sum?: ResourceSum): void
     if (reserved !== undefined) hasher.text("reserved").uint(reserved);
     if (isProgress === true) hasher.text("progress");
   }
+  for (const job of state.jobs.values()) hashJob(hasher.text("job"), job);
+  for (const [claimId, report] of state.reports) hashReport(hasher.text("report").text(claimId), report);
+  for (const claimId of state.standbys) hasher.text("standby").text(claimId);
+}
+
+function hashJob(hasher: Hasher, job: Job): void {
+  hasher.text(job.name).uint(job.overdueAfterMs).uint(job.createdWallMs).uint(job.failures);
+  hasher.uint(job.lastSuccessWallMs ?? -1).uint(job.running?.wallMs ?? -1);
+  hashOptional(hasher, job.realm);
+  hashOptional(hasher, job.running?.claimId);
+  for (const run of job.runs) hashReport(hasher.uint(run.startedWallMs).uint(run.endedWallMs), run);
+}
+
+function hashReport(hasher: Hasher, { outcome, cause, exitCode = -1, key }: JobReport): void {
+  hasher.text(outcome).uint(exitCode);
+  hashOptional(hasher, cause);
+  hashOptional(hasher, key);
 }
 
 function hashSession(hasher: Hasher, session: Session, sum?: ResourceSum): void {

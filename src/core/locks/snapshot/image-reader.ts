@@ -93,6 +93,16 @@ export class ImageReader {
         if (this.#state.notes.has(note.name)) throw new ImageError(`duplicate note for ${note.name}`);
         return storeNote(this.#state, note);
       }
+      case "job": {
+        const { kind: _, ...job } = record;
+        if (this.#state.jobs.has(job.name)) throw new ImageError(`duplicate job ${job.name}`);
+        return void this.#state.jobs.set(job.name, job);
+      }
+      case "report":
+        return void this.#state.reports.set(record.claimId, record.report);
+      case "standbys":
+        for (const id of record.claimIds) this.#state.standbys.add(id);
+        return;
       default:
         throw new ImageError(`unknown record kind ${String((record as { kind: unknown }).kind)}`);
     }

@@ -12,11 +12,13 @@
  * support it stops reading there.
  */
 import { compareStrings } from "../../../base/order.ts";
+import type { JobReport } from "../commands.ts";
 import { listsOf } from "../packed/session-claims.ts";
 import type {
   Barrier,
   Claim,
   ClaimedResource,
+  Job,
   Lock,
   LockMarks,
   LockNote,
@@ -40,7 +42,10 @@ export type ImageRecord =
   | RememberedImage
   | ClaimListImage
   | BarrierImage
-  | NoteImage;
+  | NoteImage
+  | ({ readonly kind: "job" } & Job)
+  | { readonly kind: "report"; readonly claimId: string; readonly report: JobReport }
+  | { readonly kind: "standbys"; readonly claimIds: readonly string[] };
 
 /** The first record of an image. */
 interface HeadImage
@@ -149,6 +154,9 @@ export function* imageOf(state: LockState): Generator<ImageRecord, void, undefin
         yield { kind, name: resource.name, claimIds };
   for (const barrier of state.barriers.values()) yield barrierImage(barrier);
   for (const note of state.notes.values()) yield { kind: "note", ...note };
+  for (const job of state.jobs.values()) yield { kind: "job", ...job };
+  for (const [claimId, report] of state.reports) yield { kind: "report", claimId, report };
+  for (const claimIds of inChunks(state.standbys)) yield { kind: "standbys", claimIds };
 }
 
 function marksOf({ revision, exclusiveMark, sharedMark }: Lock): LockMarks {

@@ -46,7 +46,12 @@ export interface HttpServerOptions extends GateOptions {
   /** Returns undefined if the node keeps no history, as does omitting this method. */
   history?(): HistoryReader | undefined;
   /** Supplies the body of `GET /metrics`, which is empty if this option is omitted. */
-  readonly metrics?: { readonly contentType: string; text(): Promise<string>; recordBackup?(): void };
+  readonly metrics?: {
+    readonly contentType: string;
+    /** Series that name a job are included only if the caller may read that name. */
+    text(mayRead: (name: string) => boolean): Promise<string>;
+    recordBackup?(): void;
+  };
   /** Called after each response. `route` is an ID from the route table, or `none`. */
   onResponse?(route: string, status: number, ms: number): void;
   /** Called for each error response, including errors inside a batch response. */
@@ -80,6 +85,8 @@ export interface HttpServerOptions extends GateOptions {
   readonly connections: number;
   /** Memory budget for all notes, enforced while this node is the leader. Default: unlimited. */
   readonly noteBytesMax?: number;
+  /** The limit on monitored jobs, enforced while this node is the leader. Default: 1,000. */
+  readonly jobsMax?: number;
   /** The cluster's name, for `GET /v1/cluster`. */
   readonly clusterName?: string;
   /**

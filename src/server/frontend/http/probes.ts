@@ -3,12 +3,13 @@
  * /openapi.json. They are never redirected.
  */
 import type { FastifyReply, FastifyRequest } from "fastify";
+import { createRoleFilter } from "../../../api/access.ts";
 import { openApiDocument } from "../../../api/openapi.ts";
 import type { HttpContext } from "../handlers/exchange.ts";
 import { commonHeaders, jsonType } from "../handlers/render/problems.ts";
 import { routeRejectionOf } from "../handlers/request/authorize.ts";
 import { unreadyReasons } from "../handlers/routes/cluster.ts";
-import { identifyWithoutSlot } from "../listener/authenticate.ts";
+import { identifyWithoutSlot, peekCaller } from "../listener/authenticate.ts";
 
 /** Serves the health checks for load balancers and supervisors. */
 export function serveHealth(
@@ -46,7 +47,7 @@ export function serveMetrics(
   failed: (error: unknown) => void,
 ): void {
   const { metrics = noMetrics } = options;
-  metrics.text().then((text) => {
+  metrics.text(createRoleFilter(peekCaller(options, request.raw), "read")).then((text) => {
     reply.headers(commonHeaders(options, request.id)).type(metrics.contentType).send(text);
   }, failed);
 }

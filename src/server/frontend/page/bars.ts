@@ -33,7 +33,7 @@ const tracksMax = 6;
 const cleanEnds: ReadonlySet<string> = new Set(["released", "session-closed", "cancelled"]);
 
 export function finishedBars(claim: HistoryClaimView): readonly Bar[] {
-  const { claimId, label, token, sessionRef, waitedMs, heldMs, heldSince, fence, reason, exitCode } = claim;
+  const { claimId, label, token, sessionRef, waitedMs, heldMs, heldSince, fence } = claim;
   const outcome = outcomeOf(claim);
   return claim.resources.map((resource) => {
     const name = "lock" in resource ? resource.lock : resource.semaphore;
@@ -51,15 +51,25 @@ export function finishedBars(claim: HistoryClaimView): readonly Bar[] {
       heldMs,
       fence,
       outcome,
-      ending:
-        outcome === "lost" ? `lost: ${reason}` : exitCode === undefined ? reason : `exit code ${exitCode}`,
+      ending: endingOf(claim, outcome),
     };
   });
 }
 
-function outcomeOf({ fence, reason, exitCode = 0 }: HistoryClaimView): Bar["outcome"] {
-  if (fence !== undefined && !cleanEnds.has(reason)) return "lost";
-  return exitCode !== 0 ? "failed" : reason === "wait-timeout" ? "timeout" : "ok";
+/** Mirrors `verdictOf`, because the browser loads only this folder. */
+function outcomeOf({ fence, reason, outcome, exitCode = 0 }: HistoryClaimView): Bar["outcome"] {
+  if (outcome === "lost" || (fence !== undefined && !cleanEnds.has(reason))) return "lost";
+  const isFailed = outcome === undefined ? exitCode !== 0 : outcome === "failed" || outcome === "terminated";
+  return isFailed ? "failed" : reason === "wait-timeout" ? "timeout" : "ok";
+}
+
+function endingOf({ reason, outcome, cause, exitCode }: HistoryClaimView, kind: Bar["outcome"]): string {
+  if (kind === "lost") return cleanEnds.has(reason) ? "lost" : `lost: ${reason}`;
+  if (outcome === "terminated") return cause === undefined ? outcome : `terminated: ${cause}`;
+  // A job that could not be recorded has failed, although its command exited with 0.
+  return exitCode === undefined || (kind === "failed" && exitCode === 0)
+    ? (outcome ?? reason)
+    : `exit code ${exitCode}`;
 }
 
 export function liveBars(item: NamedView, nowMs: number): readonly Bar[] {

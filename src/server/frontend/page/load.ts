@@ -8,6 +8,7 @@ import type {
   ClusterView,
   FeedEventView,
   HistoryView,
+  JobsView,
   ListView,
   LockView,
   OldestView,
@@ -35,6 +36,7 @@ const itemsMax = 100;
 const changesMax = 10;
 /** Maximum number of finished claims in a timeline. */
 const claimsMax = 200;
+const overviewJobsMax = 8;
 
 /**
  * Loads the data for one page location. Rejects with PageLoadError if the node does not return the cluster
@@ -81,7 +83,7 @@ function explainError(
   { kind }: PageLocation,
   { leader, members }: ClusterView,
 ): string {
-  if (kind === "overview" || kind === "find")
+  if (kind === "overview" || kind === "find" || kind === "jobs")
     return leader === undefined && status === 503 ? noLeaderContact : message;
   const url = members.find(({ role }) => role === "leader")?.http;
   const reason =
@@ -97,7 +99,9 @@ const noLeaderContact =
 async function find(get: HttpGet, location: PageLocation, mayReadAll: boolean): Promise<PageContent> {
   switch (location.kind) {
     case "overview": {
-      const [oldest, semaphores, sessions] = await Promise.all([
+      const [jobs, oldest, semaphores, sessions] = await Promise.all([
+        // Behind a load balancer, a node of an older release may respond.
+        getIfAny<JobsView>(get, stale("v1/jobs", { limit: overviewJobsMax })),
         mustGet<OldestView>(get, stale("v1/oldest", { limit: rowsMax })),
         mustGet<ListView<SemaphoreView>>(get, stale("v1/semaphores", { limit: rowsMax })),
         mayReadAll
@@ -105,7 +109,12 @@ async function find(get: HttpGet, location: PageLocation, mayReadAll: boolean): 
           : undefined,
       ]);
       const { held, waited, closed } = oldest;
-      return { kind: "overview", held, waited, closed, semaphores, sessions: sessions?.items };
+      return { kind: "overview", jobs, held, waited, closed, semaphores, sessions: sessions?.items };
+    }
+    case "jobs": {
+      const { cursor } = location;
+      const query = { limit: itemsMax, ...(cursor !== undefined && { cursor }) };
+      return { kind: "jobs", jobs: await mustGet<JobsView>(get, stale("v1/jobs", query)) };
     }
     case "find":
       return findNames(get, location.text, location.cursor);
@@ -158,7 +167,8 @@ async function findNames(get: HttpGet, prefix: string, cursor: string | undefine
 }
 
 async function timelineHistory(get: HttpGet, location: PageLocation): Promise<HistoryView | undefined> {
-  if (location.kind === "overview" || location.kind === "session") return undefined;
+  if (location.kind === "overview" || location.kind === "session" || location.kind === "jobs")
+    return undefined;
   if (location.kind === "find" && location.cursor !== undefined) return undefined;
   const names = location.kind === "find" ? { prefix: location.text } : { name: location.name };
   return getHistory(get, { ...names, ...periodOf(location.range), limit: claimsMax });

@@ -16,12 +16,15 @@ export type TimelineLocation = (
 export type PageLocation =
   | { readonly kind: "overview" }
   | TimelineLocation
+  | { readonly kind: "jobs"; readonly cursor?: string | undefined }
   | { readonly kind: "session"; readonly ref: string };
 
 export const overview: PageLocation = { kind: "overview" };
 
 /** Parses a URL fragment. `hash` may be any string, because users edit URLs. */
 export function parseLocation(hash: string): PageLocation {
+  const jobs = /^#jobs(?:&cursor=([\w-]+))?$/.exec(hash);
+  if (jobs !== null) return { kind: "jobs", cursor: jobs[1] };
   const [, kind, written = "", cursor, period] =
     /^#(all|find=|lock=|semaphore=|session=)(.*?)(?:&cursor=([^&]+))?(?:&range=([\d-]+))?$/s.exec(hash) ?? [];
   const text = decoded(written);
@@ -55,6 +58,8 @@ export function hashOf(location: PageLocation): string {
       const page = cursor === undefined ? "" : `&cursor=${encodeURIComponent(cursor)}`;
       return `${text === "" ? "#all" : `#find=${encodeURIComponent(text)}`}${page}${formatRange(range)}`;
     }
+    case "jobs":
+      return location.cursor === undefined ? "#jobs" : `#jobs&cursor=${location.cursor}`;
     case "session":
       return `#session=${location.ref}`;
     default:

@@ -159,7 +159,8 @@ function show(fresh: PageData): void {
   seen = upToDate(fresh);
   seenAt = new Date();
   seenAtMs = performance.now();
-  const wallMs = fresh.history && Date.parse(fresh.history.at);
+  const at = fresh.history?.at ?? ("jobs" in fresh.found ? fresh.found.jobs?.at : undefined);
+  const wallMs = at === undefined ? undefined : Date.parse(at);
   if (wallMs !== undefined && wallMs > nodeTime.wallMs) nodeTime = { wallMs, atMs: seenAtMs };
   silentSince = undefined;
   failure = undefined;

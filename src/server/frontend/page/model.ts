@@ -4,6 +4,7 @@ import type {
   FeedEventView,
   HistoryClaimView,
   HistoryView,
+  JobsView,
   ListView,
   LockView,
   SemaphoreView,
@@ -33,12 +34,15 @@ export type PageContent =
       readonly waited: readonly NamedView[];
       /** Resources in lock-delay after their last holder was lost. */
       readonly closed?: readonly NamedView[] | undefined;
+      /** The first few monitored jobs. */
+      readonly jobs?: JobsView | undefined;
       /** The first few semaphores, in name order. */
       readonly semaphores?: ListView<SemaphoreView>;
       /** Undefined if the caller is not allowed to list sessions. */
       readonly sessions: readonly SessionView[] | undefined;
     }
   | NamesContent
+  | { readonly kind: "jobs"; readonly jobs: JobsView }
   | {
       readonly kind: "name";
       readonly item: NamedView;

@@ -155,6 +155,16 @@ tr.selected { background: color-mix(in srgb, var(--link) 12%, transparent); }
 .legend .failed { background: var(--failed); }
 .legend .lost { background: var(--lost); }
 .legend .timeout { width: 12px; height: 12px; border: 2.5px solid var(--wait); }
+.jobs > p { margin: -0.5rem 0 1rem; }
+.strip { display: flex; align-items: flex-end; justify-content: flex-end; gap: 2px; min-height: 1.5rem; }
+.strip i { flex: none; width: 8px; height: 22px; border-radius: 2px; background: var(--failed); }
+.strip .succeeded { height: 11px; background: var(--live); }
+.strip .lost { background: var(--lost); }
+@media (max-width: 40rem) {
+  .strip { gap: 1px; }
+  .strip i { width: 4px; }
+  .jobs td:nth-child(2), .jobs th:not(:first-child) { white-space: normal; overflow-wrap: normal; }
+}
 .details { min-height: 3.9rem; margin-bottom: 0.3rem; padding: 0.5rem 0.7rem; border-radius: 6px; background: var(--back); overflow-wrap: anywhere; }
 `;
 

@@ -20,6 +20,7 @@ import { namePage, sessionPage } from "./detail.ts";
 import { counted, duration, number, untrustedText } from "./format.ts";
 import { healthOf } from "./health.ts";
 import { idleTable } from "./idle-names.ts";
+import { jobsTable } from "./jobs.ts";
 import { hashOf, type PageLocation } from "./location.ts";
 import { itemName, kindOf, type NamedView, type NamesContent, type PageData, rowsMax } from "./model.ts";
 import { scrolling, timelineOf } from "./timeline.ts";
@@ -202,8 +203,9 @@ function contentOf(seen: PageData, state: PageState): Child {
       return [headingOf(location), part("p", { class: "panel" }, found.why), timeline];
     case "overview": {
       const lost = found.closed?.filter(isAfterLoss) ?? [];
-      const { held, waited } = found;
+      const { held, waited, jobs } = found;
       return [
+        jobs !== undefined && jobs.items.length > 0 ? jobsTable(jobs, "all", state.nowMs) : undefined,
         part(
           "div",
           { class: "columns" },
@@ -231,6 +233,8 @@ function contentOf(seen: PageData, state: PageState): Child {
         ),
       ];
     }
+    case "jobs":
+      return [headingOf(location), jobsTable(found.jobs, "next", state.nowMs)];
     case "names":
       return location.kind === "find" ? [namesOf(found, location, zone), timeline] : undefined;
     case "session":
@@ -270,7 +274,13 @@ function namesOf(
 }
 
 function timelineIn({ location, found, history }: PageData, state: PageState): Child {
-  if (history === undefined || location.kind === "overview" || location.kind === "session") return undefined;
+  if (
+    history === undefined ||
+    location.kind === "overview" ||
+    location.kind === "session" ||
+    location.kind === "jobs"
+  )
+    return undefined;
   const { zone = "UTC", nowMs = Date.parse(history.at), selectedBar: selected } = state;
   const live = found.kind === "names" ? found.items : found.kind === "name" ? [found.item] : [];
   return timelineOf({ location, history, live, nowMs, zone, selected });
@@ -288,6 +298,7 @@ function longest(title: string, { length }: readonly NamedView[]): string {
 
 function headingOf(location: PageLocation): Child {
   if (location.kind === "lock" || location.kind === "semaphore") return heading(location.name);
+  if (location.kind === "jobs") return heading("Monitored jobs");
   return location.kind === "session" ? heading(`Session ${location.ref}`) : undefined;
 }
 

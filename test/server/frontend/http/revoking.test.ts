@@ -132,6 +132,8 @@ it("every claim route treats a claim as unknown if the caller is not allowed to 
     "shrink-claim": { sessionId: mine, permits: 1 },
     "write-note": { sessionId: mine, note: "x" },
     "reserve-note": { sessionId: mine, note: "x" },
+    "start-job": { sessionId: mine, overdueAfterMs: 1_000 },
+    "report-job": { sessionId: mine, outcome: "failed" },
     "revoke-claim": { reason: "x" },
     "sign-claim": { sessionId: mine },
   };
@@ -161,6 +163,8 @@ it("every claim route treats a claim as unknown if the caller is not allowed to 
       "get-claim 404",
       "write-note 404",
       "reserve-note 404",
+      "start-job 404",
+      "report-job 404",
       "release-claim 200",
       "shrink-claim 404",
       "revoke-claim 404",

@@ -94,6 +94,10 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
     case "quota": {
       const { limit, max, token } = outcome;
       const tokenSuffix = token === undefined ? "" : ` for token "${token}"`;
+      if (limit === "jobs") {
+        const detail = `Monitored jobs are limited to ${max}${tokenSuffix}. Remove unneeded ones with \`holdfast jobs rm\`, or raise node.jobs.`;
+        return { code: "quota", detail, fields: { limit, max } };
+      }
       const more =
         token === undefined ? "" : ", or ask an operator to raise the limit with `holdfast token set`";
       const remedy =
@@ -151,6 +155,13 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
           errors: [{ path: "/lock", message: "must be a lock that the claim holds exclusively" }],
         },
       };
+    case "not-a-job":
+      return {
+        code: "invalid",
+        detail:
+          "The claim must be held. A monitored job also needs a claim for exactly one lock, in exclusive mode.",
+        fields: { errors: [{ path: "id", message: "must be a held claim for one exclusive lock" }] },
+      };
     case "kind-mismatch":
       return kindMismatch(outcome.name, outcome.is);
     case "semaphore-unknown":
@@ -201,6 +212,9 @@ export function problemForOutcome(outcome: Outcome, view: View, budget?: Respons
     case "noted":
     case "note-reserved":
     case "notes-removed":
+    case "job":
+    case "job-reported":
+    case "job-removed":
     case "revoked":
     case "semaphore":
     case "semaphore-deleted":

@@ -1,7 +1,9 @@
 /** Renders locks and semaphores in their wire format. Read-only and synchronous, like `views.ts`. */
+
 import type { HolderView, LockView, PermitHolderView, SemaphoreView } from "../../../../api/types.ts";
 import { barrierBlock, freePermits } from "../../../../core/locks/barriers.ts";
 import { visibleNote } from "../../../../core/locks/note-store.ts";
+import { firstBlockedWaiter } from "../../../../core/locks/oldest.ts";
 import type { Claim, Lock, Resource, Semaphore } from "../../../../core/locks/records.ts";
 import { claimedPartOf } from "../../../../core/locks/resources.ts";
 import type { View } from "../../../node/contract.ts";
@@ -62,7 +64,7 @@ export function lockSummary(lock: Lock, view: View, budget: ResponseBudget): Loc
     ...(lock.mode === undefined ? undefined : { mode: lock.mode }),
     holders: first(lock.holders, holdersShown, (claim) => holderView(claim, view, budget)),
     queueLength: lock.queue.size,
-    ...waited(lock, clusterTimeMs),
+    ...waited(lock, view),
     ...(leftMs > 0 ? { availableInMs: leftMs } : undefined),
     revision: lock.revision,
   };
@@ -70,7 +72,7 @@ export function lockSummary(lock: Lock, view: View, budget: ResponseBudget): Loc
 
 export function lockView(lock: Lock, view: View, budget: ResponseBudget): LockView {
   const queue = first(lock.queue, queueShown, (claim) => ({
-    ...queuedView(claim, view.clusterTimeMs),
+    ...queuedView(claim, view),
     mode: claimedPartOf(claim, lock)?.mode === "shared" ? ("shared" as const) : ("exclusive" as const),
   }));
   const isDelayed = lockStateOf(lock, view.clusterTimeMs) === "delayed";
@@ -97,7 +99,7 @@ export function semaphoreSummary(semaphore: Semaphore, view: View, budget: Respo
       return { ...holderView(claim, view, budget), ...part };
     }),
     queueLength: semaphore.queue.size,
-    ...waited(semaphore, view.clusterTimeMs),
+    ...waited(semaphore, view),
     revision: semaphore.revision,
   };
 }
@@ -106,7 +108,7 @@ export function semaphoreView(semaphore: Semaphore, view: View, budget: Response
   const queue = first(semaphore.queue, queueShown, (claim) => {
     const claimed = claimedPartOf(claim, semaphore);
     return {
-      ...queuedView(claim, view.clusterTimeMs),
+      ...queuedView(claim, view),
       permits: claimed?.mode === "permits" ? claimed.permits : 0,
     };
   });
@@ -133,19 +135,20 @@ function holderView(claim: Claim, view: View, budget: ResponseBudget): HolderVie
   };
 }
 
-function waited({ queue }: Resource, clusterTimeMs: number): { readonly waitedMs?: number } {
-  for (const { enqueuedAt } of queue) return { waitedMs: Math.max(0, clusterTimeMs - enqueuedAt) };
-  return {};
+function waited(resource: Resource, { state, clusterTimeMs }: View): { readonly waitedMs?: number } {
+  const claim = firstBlockedWaiter(state, resource) ?? resource.queue.first();
+  return claim === undefined ? {} : { waitedMs: Math.max(0, clusterTimeMs - claim.enqueuedAt) };
 }
 
 function queuedView(
   claim: Claim,
-  clusterTimeMs: number,
-): { claimId: string; sessionRef: string; owner?: string; waitedMs: number; label: string; token?: string } {
+  { state, clusterTimeMs }: View,
+): Omit<NonNullable<LockView["queue"]>[number], "mode"> {
   return {
     claimId: claim.id,
     sessionRef: claim.session.ref,
     ...ownerView(claim.terms.owner),
+    ...(state.standbys.has(claim.id) && { standby: true }),
     waitedMs: Math.max(0, clusterTimeMs - claim.enqueuedAt),
     label: claim.session.label,
     ...tokenView(claim.session.realm),

@@ -136,6 +136,8 @@ const holderRoutes: ReadonlySet<RouteId> = new Set([
   "shrink-claim",
   "write-note",
   "reserve-note",
+  "start-job",
+  "report-job",
   "sign-claim",
   "batch",
 ]);

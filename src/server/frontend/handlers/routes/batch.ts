@@ -39,11 +39,7 @@ const translators: Readonly<Record<Operation["op"], (operation: Operation) => Op
     if (pollMs !== 0) throw badRequest("pollMs must be 0 in a batch.");
     return { id: "claim", param: "", body: { ...operation, pollMs, onDisconnect } };
   },
-  release: ({ claimId, sessionId }) => ({
-    id: "release-claim",
-    param: String(claimId),
-    body: { sessionId },
-  }),
+  release: ({ claimId, ...body }) => ({ id: "release-claim", param: String(claimId), body }),
   keepalive: ({ sessionId, seen }) => ({ id: "keep-alive", param: String(sessionId), body: { seen } }),
   get: ({ claimId }) => ({ id: "get-claim", param: String(claimId), query: { pollMs: "0" } }),
 };

@@ -19,7 +19,7 @@ import type {
 import type { ResourceRequest } from "../../../../core/locks/commands.ts";
 import type { Outcome } from "../../../../core/locks/outcomes.ts";
 import type { Claim } from "../../../../core/locks/records.ts";
-import { exitCodeVersion } from "../../../../core/locks/versions.ts";
+import { exitCodeVersion, jobsVersion } from "../../../../core/locks/versions.ts";
 import type { View } from "../../../node/contract.ts";
 import type { AppliedProposal, Exchange, ReadQuery } from "../exchange.ts";
 import { claimUnknown, endedClaim, problemForOutcome } from "../render/outcomes.ts";
@@ -36,6 +36,7 @@ import {
   presentedSession,
   resourcesOf,
 } from "../request/fields.ts";
+import { jobReportOf } from "../request/job-report.ts";
 
 export function acquireLock(exchange: Exchange): void {
   const body = exchange.request.body as AcquireLockBody;
@@ -158,12 +159,18 @@ export function releaseClaim(exchange: Exchange): void {
   const claimId = ownClaimId(exchange, claimIdParam(exchange));
   const body = exchange.request.body as ReleaseBody;
   const sessionId = presentedSession(exchange, body.sessionId);
-  // An older member cannot decode the exit code. Drop it, because a release must not fail for its sake.
-  const exitCode = exchange.node.staleView().state.version >= exitCodeVersion ? body.exitCode : undefined;
-  exchange.write({ kind: "release", sessionId, claimId, exitCode }, ({ outcome, view }) => {
-    if (outcome.kind === "released") exchange.respond(200, claimView(outcome.claim, view));
-    else exchange.problem(problemForOutcome(outcome, view));
-  });
+  // Drop what an older member cannot decode, because a release must not fail for its sake.
+  const { version } = exchange.node.staleView().state;
+  const exitCode = version >= exitCodeVersion ? body.exitCode : undefined;
+  const { outcome: reported } = body;
+  const report = version >= jobsVersion && reported !== undefined ? jobReportOf(reported, body) : undefined;
+  exchange.write(
+    { kind: "release", sessionId, claimId, exitCode, ...(report && { report }) },
+    ({ outcome, view }) => {
+      if (outcome.kind === "released") exchange.respond(200, claimView(outcome.claim, view));
+      else exchange.problem(problemForOutcome(outcome, view));
+    },
+  );
 }
 
 export function shrinkClaim(exchange: Exchange): void {

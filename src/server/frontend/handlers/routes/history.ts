@@ -53,6 +53,7 @@ function parseQuery(parameters: HistoryRequest, caller: Caller): HistoryQuery {
     untilWallMs,
     token,
     fence: fence === undefined ? undefined : Number(fence),
+    isFailedOnly: parameters.failed === "true",
     isLatestOnly: latest === "true",
     before: cursor === undefined ? undefined : parseCursor(cursor),
     limit,
@@ -114,6 +115,7 @@ function pageView(
 /** Leaves out the resources of a multi-lock claim that the caller may not read. */
 function recordView(record: ClaimRecord, mayRead: (name: string) => boolean): HistoryClaimView {
   const { claimId, sessionRef, label, token, waitedMs, hold, reason, exitCode } = record;
+  const { outcome, cause, jobKey, revokeReason } = record;
   return {
     resources: record.resources.filter((resource) => mayRead(recordedName(resource))),
     label,
@@ -124,6 +126,10 @@ function recordView(record: ClaimRecord, mayRead: (name: string) => boolean): Hi
     endedAt: wallTime(record.endedWallMs),
     reason,
     ...(exitCode !== undefined && { exitCode }),
+    ...(outcome !== undefined && { outcome }),
+    ...(cause !== undefined && { cause }),
+    ...(jobKey !== undefined && { jobKey }),
+    ...(revokeReason !== undefined && { revokeReason }),
     claimId,
     sessionRef,
     revision: record.position[0],

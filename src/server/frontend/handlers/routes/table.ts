@@ -12,6 +12,7 @@ import { acquireLock, acquireSemaphore, claim, getClaim, releaseClaim, shrinkCla
 import { getCluster, transferLeadership } from "./cluster.ts";
 import { connect } from "./connect.ts";
 import { getHistory } from "./history.ts";
+import { listJobs, removeJob, reportJob, startJob } from "./jobs.ts";
 import { deleteMember, postMembers } from "./members.ts";
 import { listNotes, removeNotes } from "./note-lists.ts";
 import { reserveNote, writeNote } from "./notes.ts";
@@ -61,6 +62,10 @@ export const handlers: Readonly<
   "reserve-note": reserveNote,
   "list-notes": listNotes,
   "remove-notes": removeNotes,
+  "start-job": startJob,
+  "report-job": reportJob,
+  "list-jobs": listJobs,
+  "remove-job": removeJob,
   "revoke-claim": revokeClaim,
   "sign-claim": signClaim,
   "check-sequencers": checkSequencers,

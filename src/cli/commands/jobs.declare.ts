@@ -1,0 +1,28 @@
+/** Declares `holdfast jobs`. */
+import type { CommandTable } from "../declare.ts";
+
+export const jobCommands: CommandTable = {
+  "jobs [prefix]": {
+    summary: "list monitored jobs, overdue and failing ones first",
+    details: [
+      "A lock becomes a monitored job with `holdfast run --overdue-after`, or the same option in a library. A job is failing if its",
+      "last run did not succeed, and overdue if it has had no success for that long.",
+    ],
+    operands: { prefix: "list only jobs whose names start with this prefix" },
+    options: {
+      "--check": "list only overdue and failing jobs, and exit with 1 if there is one, or no job at all",
+    },
+    examples: {
+      "holdfast jobs": "see when each job last succeeded",
+      "holdfast jobs cron/ --check": "use as a health check",
+    },
+    load: async () => (await import("./jobs.ts")).list,
+  },
+  "jobs rm <name>": {
+    summary: "stop monitoring a job",
+    details: ["The job's next run with --overdue-after monitors it again. Its history and --once keys stay."],
+    operands: { name: "the job's lock" },
+    examples: { "holdfast jobs rm cron/backup": "silence the alerts of a retired job" },
+    load: async () => (await import("./jobs.ts")).remove,
+  },
+};

@@ -1,0 +1,79 @@
+/** `holdfast jobs` and `holdfast jobs rm`. */
+import { encodeLockName, toNfc } from "../../api/names.ts";
+import type { JobsView, JobView, RemovedJobView } from "../../api/types.ts";
+import { printable } from "../../base/printable.ts";
+import { mustSucceed } from "../api-failure.ts";
+import type { Online } from "../declare.ts";
+import { CliError, exitCodes } from "../exit-codes.ts";
+import { type ApiResponse, connect, type HttpClient } from "../http-client.ts";
+import { age } from "../messages.ts";
+import { lockNameOf } from "../operands.ts";
+import { type TableRow, table } from "../output.ts";
+import { formatTime } from "../times.ts";
+
+export async function list({
+  operands: [prefix = ""],
+  options,
+  output,
+}: Online<{ readonly check?: boolean }>): Promise<number> {
+  const { check = false } = options;
+  const all = await fetchJobs(connect(options), toNfc(prefix));
+  const items = check ? all.filter(({ state }) => state === "overdue" || state === "failing") : all;
+  if (output.format === "json") output.line({ items }, "");
+  else if (output.format === "ndjson") for (const item of items) output.line(item, "");
+  else if (items.length > 0) output.line({}, table(items.map(rowOf)));
+  // A check that finds nothing to check has a wrong prefix or token, and must not pass.
+  if (all.length === 0 && (check || output.format === "text"))
+    output.note("none", "no matching jobs are monitored; add --overdue-after to `holdfast run`");
+  return check && (items.length > 0 || all.length === 0) ? exitCodes.failed : exitCodes.ok;
+}
+
+async function fetchJobs(client: HttpClient, prefix: string): Promise<readonly JobView[]> {
+  // A job that changes its state between two pages can be listed twice.
+  const jobs = new Map<string, JobView>();
+  let cursor: string | undefined;
+  do {
+    const query = new URLSearchParams({ prefix, limit: "1000", ...(cursor !== undefined && { cursor }) });
+    const page = bodyOf<JobsView>(
+      await client.request({ method: "GET", path: `/v1/jobs?${query.toString()}` }),
+    );
+    for (const job of page.items) jobs.set(job.name, job);
+    cursor = page.cursor;
+  } while (cursor !== undefined);
+  return [...jobs.values()];
+}
+
+function rowOf({ name, state, lastSuccessAt, failures, runs: [last] }: JobView): TableRow {
+  const why =
+    last?.cause ?? (last?.outcome === "failed" && last.exitCode ? `exit code ${last.exitCode}` : undefined);
+  return {
+    name,
+    state,
+    "last success": lastSuccessAt === undefined ? "never" : formatTime(lastSuccessAt),
+    "last outcome": why === undefined ? last?.outcome : `${last?.outcome} (${why})`,
+    failures,
+    duration: age(last?.durationMs),
+  };
+}
+
+export async function remove({ operands, options, output }: Online): Promise<void> {
+  const name = lockNameOf(operands[0]);
+  const response = await connect(options).request({
+    method: "DELETE",
+    path: `/v1/jobs/${encodeLockName(name)}`,
+  });
+  const body = bodyOf<RemovedJobView>(response);
+  const shown = printable(name);
+  output.line(
+    body,
+    body.removed
+      ? `removed ${shown}`
+      : `${shown} is not monitored; \`holdfast jobs\` lists the jobs that are`,
+  );
+}
+
+function bodyOf<Body extends object>(response: ApiResponse): Body {
+  if (response.status !== 404) return mustSucceed<Body>(response).body;
+  const detail = "job monitoring requires Holdfast 0.5.0 or later on the cluster's nodes: upgrade them";
+  throw new CliError({ exitCode: exitCodes.unavailable, code: "not-found", detail });
+}
