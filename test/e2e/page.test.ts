@@ -2,8 +2,8 @@
 import { accessSync, constants, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Browser, chromium, type Page } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { Cluster, type ClusterNode, eventually } from "../support/cluster.ts";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { bodyOf, Cluster, type ClusterNode, eventually } from "../support/cluster.ts";
 
 const program = process.env["CHROMIUM"] || findChromium();
 
@@ -357,6 +357,64 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       await atFollower.page.close();
       await atLeader.page.close();
     });
+  });
+
+  it("lists 1,000 jobs with hostile names, failing and overdue ones first, on a phone", async () => {
+    const cluster = await Cluster.start({ size: 1 });
+    onTestFinished(() => cluster.destroy());
+    const [url = ""] = cluster.urls;
+    const sessionId = await claim(url, "cron");
+    const attempt = async (lock: string, outcome: string, overdueAfterMs = 3_600_000): Promise<void> => {
+      const { claimId } = await post(url, "/v1/claims", { sessionId, lock });
+      await post(url, `/v1/claims/${claimId}:start-job`, { sessionId, overdueAfterMs });
+      await post(url, "/v1/batch", { operations: [{ op: "release", sessionId, claimId, outcome }] });
+    };
+    const [overdue, ...failing] = [
+      "z/overdue",
+      `z<img src=x onerror="alert(1)">`,
+      "z\u202efdp.exe",
+      "z".repeat(512),
+    ];
+    await attempt(overdue, "succeeded", 1_000);
+    for (const outcome of ["succeeded", "skipped", "lost", "succeeded", "terminated", "failed"])
+      await Promise.all(failing.map((name) => attempt(name, outcome)));
+    for (let group = 0; group < 12; group++)
+      await Promise.all(Array.from({ length: 83 }, (_, i) => attempt(`ok/${group}/${i}`, "succeeded")));
+    await eventually(
+      async () =>
+        ((await bodyOf(`${url}/v1/jobs`))?.["counts"] as { overdue?: number } | undefined)?.overdue === 1,
+      () => "no job is overdue",
+    );
+
+    const { page, complaints } = await open(`${url}/`, 375);
+
+    const jobs = page.getByRole("table", { name: "Jobs: 1 overdue, 3 failing" });
+    await jobs.waitFor();
+    const rows = jobs.locator("tbody tr");
+    expect((await rows.allTextContents()).slice(0, 5)).toEqual([
+      expect.stringMatching(/^z\/overdueoverdue by /),
+      expect.stringContaining(`${failing[0]}failing: 2 runs in a row`),
+      expect.stringContaining(`${failing[2]}failing`),
+      expect.stringContaining("zU+202Efdp.exefailing"),
+      expect.stringMatching(/^ok\/0\/0ok/),
+    ]);
+    expect(await page.evaluate(fitsViewport)).toBe(true);
+    await page.getByRole("link", { name: "All 1,000 jobs" }).click();
+    const names = new Set<string>();
+    for (let pages = 1; pages <= 10; pages++) {
+      const shown = () => rows.locator("td:first-child a").allTextContents();
+      await expect.poll(async () => (await shown()).filter((name) => !names.has(name)).length).toBe(100);
+      for (const name of await shown()) names.add(name);
+      expect(await page.evaluate(fitsViewport)).toBe(true);
+      if (pages < 10) await page.getByRole("link", { name: "More jobs" }).click();
+    }
+    expect(await page.getByRole("link", { name: "More jobs" }).count()).toBe(0);
+    await page.getByRole("link", { name: "Holdfast" }).click();
+    await page.getByRole("link", { name: "2 of the last 5 runs succeeded" }).first().click();
+    await page.getByRole("heading", { name: failing[0] as string }).waitFor();
+    await page.locator(".chart > svg.row").waitFor();
+    expect([await page.locator("img, main script").count(), complaints]).toEqual([0, []]);
+    await page.close();
   });
 
   describe("on a secured cluster", () => {

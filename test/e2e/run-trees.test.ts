@@ -1,12 +1,13 @@
 /**
  * A property of `holdfast run` over real processes. Each seed builds a process tree from what scripts really do,
- * and ends the run by exit, signal, revoke or KILL. Workers append to one log. It must show that none of the
- * run's workers wrote after the next holder started, and that no other process was signaled.
+ * and ends the run by exit (with or without terminating leftovers), signal, revoke or KILL. Workers append to
+ * one log. It must show that none of the run's workers wrote after the next holder started, and that no other
+ * process was signaled.
  *
  * `RUN_TREE_SEED=N` runs one seed. `RUN_TREE_CLI=PATH` tests another build's `bin/holdfast.js`.
  */
 import { spawnSync } from "node:child_process";
-import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { startFile } from "../cli/process.ts";
@@ -67,6 +68,9 @@ class Trial {
     const holdfast = `#!/bin/sh\nexec '${process.execPath}' '${cli}' "$@"\n`;
     for (const [name, text] of Object.entries({ ...scenario.files, holdfast, log: "" }))
       writeFileSync(join(directory, name), text, { mode: 0o755 });
+    // Some workers run as another user.
+    chmodSync(directory, 0o755);
+    chmodSync(join(directory, "log"), 0o666);
     const [file = "", ...args] = scenario.command;
     this.#shell = startFile(file, args, {
       cwd: directory,
@@ -120,7 +124,8 @@ class Trial {
         writeFileSync(join(this.#directory, `stop-${id}`), "");
         await pause(150);
       }
-    } else process.kill(run, ending === "signal" ? "SIGTERM" : "SIGKILL");
+    } else if (ending === "leftovers") writeFileSync(join(this.#directory, "stop-command"), "");
+    else process.kill(run, ending === "signal" ? "SIGTERM" : "SIGKILL");
     // The lock of a killed nested run is held until the outer run ends, which releases it at once.
     if (ending === "KILL") writeFileSync(join(this.#directory, "stop-outer"), "");
   }

@@ -2,7 +2,7 @@
 import { createPrng, type Prng } from "../../src/base/prng.ts";
 
 const places = ["alone", "terminal", "nested", "nested on a terminal"] as const;
-const endings = ["exit", "signal", "revoke", "KILL"] as const;
+const endings = ["exit", "leftovers", "signal", "revoke", "KILL"] as const;
 
 export interface Scenario {
   readonly lock: string;
@@ -61,11 +61,19 @@ const orphaning = {
   "orphan with nohup": "nohup $S > /dev/null 2>&1 &",
 };
 
+/** Ways to start the script `$S` as another user, which only root has. */
+const changingUser = {
+  setpriv: "setpriv --reuid 65534 --regid 65534 --clear-groups $S; :",
+  runuser: "runuser -u nobody -- $S; :",
+  su: "su nobody -s /bin/sh -c $S; :",
+};
+
 /** What the scripts above a script have done to the evidence that it belongs to the run. */
 interface Lineage {
   readonly hasOwnSession: boolean;
   readonly hasMarker: boolean;
   readonly isInNewSession: boolean;
+  readonly isRoot: boolean;
 }
 
 class Builder {
@@ -106,18 +114,25 @@ class Builder {
     const [name, template] = random.pick(Object.entries(formsFor(lineage)));
     const inner = this.tree(depth - 1, {
       ...lineage,
-      hasMarker: lineage.hasMarker && name !== "empty environment",
-      isInNewSession: lineage.isInNewSession || name === "new session",
+      // In a container, even root may not read the environment of another user's process.
+      hasMarker: lineage.hasMarker && name !== "empty environment" && !(name in changingUser),
+      isInNewSession: lineage.isInNewSession || name === "new session" || name === "su",
+      isRoot: lineage.isRoot && !(name in changingUser),
     });
     return this.script(template.replace("$S", inner).replace("$LOCK", `${this.#lock}-${this.#count}`));
   }
 }
 
 /** Leaves out the trees that the manual lists as beyond attribution, and runs that could not find the cluster. */
-function formsFor({ hasOwnSession, hasMarker, isInNewSession }: Lineage): Readonly<Record<string, string>> {
+function formsFor(lineage: Lineage): Readonly<Record<string, string>> {
+  const { hasOwnSession, hasMarker, isInNewSession, isRoot } = lineage;
   const { "nested run": _, ...withoutRun } = foreground;
   const mayOrphan = !isInNewSession && (hasOwnSession || hasMarker);
-  return { ...(hasMarker && !isInNewSession ? foreground : withoutRun), ...(mayOrphan && orphaning) };
+  return {
+    ...(hasMarker && !isInNewSession ? foreground : withoutRun),
+    ...(mayOrphan && orphaning),
+    ...(isRoot && changingUser),
+  };
 }
 
 export function createScenario(seed: number): Scenario {
@@ -129,7 +144,12 @@ export function createScenario(seed: number): Scenario {
     lock,
     ending === "signal" ? ["prompt", "slow"] : ["prompt", "slow", "stubborn"],
   );
-  const lineage = { hasOwnSession: place === "alone", hasMarker: true, isInNewSession: false };
+  const lineage = {
+    hasOwnSession: place === "alone",
+    hasMarker: true,
+    isInNewSession: false,
+    isRoot: process.getuid?.() === 0,
+  };
   const trees = Array.from({ length: random.between(1, 2) }, () =>
     builder.tree(random.between(1, 3), lineage),
   );
@@ -156,9 +176,10 @@ export function createScenario(seed: number): Scenario {
   const orphan = hasNeighbors ? [`( ${builder.bystander()} & )`] : [];
   // A short TTL makes the run notice a revoke soon, and makes its session expire soon after a KILL.
   const ttl = ending === "revoke" || ending === "KILL" ? "--ttl 9s" : "";
+  const leftovers = ending === "leftovers" ? "--leftovers terminate" : "";
   const caller = builder.script(
     [
-      `./holdfast run ${lock} ${isNested ? "" : ttl} --grace 500ms -- ${command} &`,
+      `./holdfast run ${lock} ${isNested ? "" : ttl} ${leftovers} --grace 500ms -- ${command} &`,
       "until [ -e started ] || [ -e stop ]; do sleep 0.1; done",
       ...sibling,
       ...orphan,

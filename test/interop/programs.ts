@@ -17,6 +17,7 @@ type ExternalProgram =
   | "logrotate"
   | "nginx"
   | "node.exe"
+  | "prometheus"
   | "promtool"
   | "python3"
   | "ruff"
