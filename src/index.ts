@@ -29,6 +29,7 @@ export type {
   ObserveOptions,
   PermitOptions,
   ReleaseEvent,
+  ShutdownOptions,
   Term,
   WaitFailedEvent,
   Work,

@@ -15,5 +15,5 @@ app.get("/health", async (_, reply) => {
   return reply.code(health.ok ? 200 : 503).send(health);
 });
 await app.listen({ port: Number(process.env["PORT"] ?? 7790) });
-process.once("SIGTERM", () => void app.close().then(() => holdfast.close()));
+process.once("SIGTERM", () => void app.close().then(() => holdfast.shutdown()));
 console.log("serves");

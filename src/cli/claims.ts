@@ -31,16 +31,12 @@ import { sessionLost } from "./sessions.ts";
 export interface ClaimRequest
   extends Pick<
     AcquireRequest,
-    | "wanted"
-    | "lockDelayMs"
-    | "maxHoldMs"
-    | "minHoldMs"
-    | "latest"
-    | "latestNumber"
-    | "owner"
-    | "isScoped"
-    | "canChangeOwner"
+    "wanted" | "lockDelayMs" | "maxHoldMs" | "minHoldMs" | "latest" | "latestNumber" | "owner"
   > {
+  /** True if the claim is released as soon as the command exits. */
+  readonly isScoped?: boolean;
+  /** True if a scoped claim can be retried under a new owner. */
+  readonly canChangeOwner?: boolean;
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   readonly client: HttpClient;
   readonly session: ClientSession;
@@ -112,7 +108,7 @@ export async function claim(request: ClaimRequest): Promise<HeldClaim> {
         ...request,
         metadata,
         waitMs: deadline.leftMs(),
-        sharesOwner: true,
+        scope: scopeOf(request),
         trackCleanup: (work) => void cleanups.push(work),
         onScopedHold: (blocker) => waiting(waitingBehind(blocker)),
       },
@@ -134,6 +130,11 @@ export async function claim(request: ClaimRequest): Promise<HeldClaim> {
     if (!session.isOwn) await Promise.race([Promise.all(cleanups), sleep(releaseMsMax)]);
     throw error instanceof HoldfastError ? libraryFailure(error, session) : error;
   }
+}
+
+function scopeOf({ isScoped, canChangeOwner }: ClaimRequest): AcquireRequest["scope"] {
+  if (isScoped !== true) return "owner";
+  return canChangeOwner === true ? "separable-run" : "run";
 }
 
 /**

@@ -27,6 +27,9 @@ export interface DriverCommand {
 export class Driver {
   features: readonly Feature[] = [];
   readonly events: Reply[] = [];
+  /** Called for each event. */
+  onEvent: ((event: Reply) => void) | undefined;
+  hasExited = false;
   readonly #child: ChildProcess;
   readonly #pending = new Map<number, (reply: Reply) => void>();
   #lastId = 0;
@@ -46,6 +49,7 @@ export class Driver {
     if (this.#child.stdout !== null)
       createInterface({ input: this.#child.stdout }).on("line", (line) => this.#handleLine(line));
     this.#child.on("close", (code, signal) => {
+      this.hasExited = true;
       const message = `the driver exited with ${signal ?? code}: ${this.#stderr}`;
       for (const [id, resolve] of this.#pending) resolve({ id, error: "exited", message });
     });
@@ -54,7 +58,10 @@ export class Driver {
   #handleLine(line: string): void {
     if (!line.startsWith("{")) return;
     const reply = JSON.parse(line) as Reply;
-    if (reply.event !== undefined) return void this.events.push(reply);
+    if (reply.event !== undefined) {
+      this.events.push(reply);
+      return this.onEvent?.(reply);
+    }
     this.#pending.get(reply.id)?.(reply);
     this.#pending.delete(reply.id);
   }

@@ -18,6 +18,8 @@ export interface Scenario {
   readonly cluster?: () => Promise<Cluster>;
   /** Setup that does not count toward the scenario's time limit. */
   readonly prepare?: (scene: Scene) => Promise<void>;
+  /** Replaces the time limit that detects a hang. */
+  readonly timeoutMs?: number;
   readonly run: (scene: Scene) => Promise<void>;
 }
 
@@ -31,6 +33,7 @@ export interface ClientOptions {
   readonly timeoutMs?: number;
   /** A file for the driver's token supplier. */
   readonly tokenFile?: string;
+  readonly handlesSigterm?: boolean;
   /** If set, the client reaches the proxy by these names. */
   readonly hostNames?: HostNames;
   /** Rewrites each endpoint as the user might have typed it. */
@@ -83,7 +86,7 @@ export class Scene {
   /** Starts a driver behind its own proxy. */
   async client(options: ClientOptions = {}): Promise<{ client: Driver; proxy: ClientProxy }> {
     const { ttlMs = longTtlMs, as, setsClock, nodeUrls = this.cluster.urls, environment } = options;
-    const { timeoutMs, tokenFile, hostNames, spell = (url) => url, laterUrls = [] } = options;
+    const { timeoutMs, tokenFile, handlesSigterm, hostNames, spell = (url) => url, laterUrls = [] } = options;
     const proxy = await ClientProxy.start([...this.cluster.urls, ...laterUrls], hostNames !== undefined);
     const endpoints = nodeUrls.map((url) => spell(proxy.urlOf(url))).join();
     const client = new Driver(hostNames?.wrap(this.#command) ?? this.#command, {
@@ -92,7 +95,7 @@ export class Scene {
     });
     this.defer(() => client.signal("SIGKILL"));
     this.defer(() => proxy.close());
-    const opened = await client.call("open", { ttlMs, as, setsClock, timeoutMs, tokenFile });
+    const opened = await client.call("open", { ttlMs, as, setsClock, timeoutMs, tokenFile, handlesSigterm });
     client.features = opened["features"] as readonly Feature[];
     return { client, proxy };
   }
@@ -121,12 +124,12 @@ export class Scene {
   }
 
   /** Runs the scenario, and then stops everything that it started. */
-  async play({ prepare, run }: Scenario): Promise<void> {
+  async play({ prepare, run, timeoutMs = hangTimeoutMs }: Scenario): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
     try {
       await prepare?.(this);
       const hang = new Promise<never>((_, reject) => {
-        timer = setTimeout(() => reject(new Error(`timed out waiting for ${this.#awaited}`)), hangTimeoutMs);
+        timer = setTimeout(() => reject(new Error(`timed out waiting for ${this.#awaited}`)), timeoutMs);
       });
       await Promise.race([run(this), hang]);
     } finally {

@@ -126,8 +126,8 @@ export const seededBugs: readonly SeededBug[] = [
   },
   {
     name: "closes its session under running callbacks",
-    file: "callbacks.js",
-    change: ["this.#running.set(owner, (this.#running.get(owner) ?? 0) + 1);", ""],
+    file: "holdfast.js",
+    change: ["call.isRunning = true;", ""],
     scenario: "signals its running functions",
     failure: twoHolders,
   },

@@ -50,13 +50,13 @@ interface HolderEvent {
 }
 
 const program = `
-import { createHoldfast } from ${JSON.stringify(new URL("../../lib/index.js", import.meta.url).href)};
 const now = () => Number(process.hrtime.bigint() / 1000n) / 1000;
 const [name, ttlMs, blockMs, maxStallMs, jumpMs] = process.argv.slice(-5);
 // A wall clock that jumps while the lock is held.
 const trueWallMs = Date.now;
 let aheadMs = 0;
 Date.now = () => trueWallMs() + aheadMs;
+const { createHoldfast } = await import(${JSON.stringify(new URL("../../lib/index.js", import.meta.url).href)});
 const holdfast = createHoldfast({ ttlMs: Number(ttlMs), lockDelayMs: 0, label: "holder", maxStallMs: Number(maxStallMs) });
 const lock = await holdfast.lock(name);
 const report = (fields) => process.stdout.write(JSON.stringify({ fence: lock.fence, ...fields }) + "\\n");

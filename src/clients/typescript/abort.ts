@@ -67,3 +67,26 @@ export function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefine
     work.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
   });
 }
+
+/**
+ * Ends one caller's consecutive waits, like an AbortSignal. Every acquire needs one, and an AbortController
+ * would cost a measurable share of its time.
+ */
+export class Interrupt {
+  reason: Error | undefined;
+  #reject: ((reason: Error) => void) | undefined;
+
+  trigger(reason: Error): void {
+    this.reason = reason;
+    this.#reject?.(reason);
+  }
+
+  /** Like `untilAborted`. */
+  race<T>(work: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#reject = reject;
+      if (this.reason !== undefined) reject(this.reason);
+      work.then(resolve, reject);
+    });
+  }
+}

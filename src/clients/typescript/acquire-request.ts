@@ -1,9 +1,10 @@
 /** The inputs to `acquire`: the request, and the services that `acquire` needs from the client. */
 
 import type { HeldClaimView } from "../../api/types.ts";
+import { type Interrupt, untilAborted } from "./abort.ts";
+import type { ClaimScope } from "./claim-scope.ts";
 import type { ElapsedClock } from "./elapsed-clock.ts";
 import type { LockEventListener } from "./lock-events.ts";
-import type { TrackCleanup } from "./owners.ts";
 import type { Queueing } from "./queueing.ts";
 import type { RequestedResources } from "./resources.ts";
 import type { ClientSession } from "./session.ts";
@@ -21,28 +22,20 @@ export interface AcquireRequest {
   readonly latestNumber?: number | undefined;
   readonly metadata: Readonly<Record<string, string>> | undefined;
   readonly owner: string | undefined;
-  /**
-   * True if other processes may use the same owner. If so, the acquire succeeds when that owner already holds
-   * the lock.
-   */
-  readonly sharesOwner?: boolean;
-  /** True if the caller can retry under a new owner, and so need not poll while its owner is waiting. */
-  readonly canChangeOwner?: boolean;
-  /**
-   * True if the permits belong to this process rather than to its named holder. They are then freed when the
-   * process releases them, instead of when the named holder's session ends.
-   */
-  readonly isProcessScoped?: boolean;
-  /**
-   * True if the claim uses a session that was opened elsewhere, and is released as soon as the caller's work
-   * ends (see `isScopedClaim`).
-   */
-  readonly isScoped?: boolean | undefined;
+  readonly scope: ClaimScope;
   /** Called on each poll while a scoped claim of the same named holder blocks the request. */
   readonly onScopedHold?: (claim: HeldClaimView) => void;
   readonly signal: AbortSignal | undefined;
-  readonly trackCleanup: TrackCleanup;
+  /** Cancels the wait, like `signal`. */
+  readonly interrupt?: Interrupt;
+  /** Registers cleanup that continues in the background after the call has failed. */
+  readonly trackCleanup: (work: Promise<unknown>) => void;
   readonly onEvent?: LockEventListener | undefined;
+}
+
+/** Waits for `work`, unless the request is cancelled first. */
+export function untilCancelled<T>(work: Promise<T>, { signal, interrupt }: AcquireRequest): Promise<T> {
+  return untilAborted(interrupt?.race(work) ?? work, signal);
 }
 
 /**

@@ -6,7 +6,7 @@
 import type { ClusterView, HeldClaimView } from "../../api/types.ts";
 import { unreachable } from "../../base/assert.ts";
 import { sleep, untilAborted } from "./abort.ts";
-import type { AcquireContext, AcquireRequest } from "./acquire-request.ts";
+import { type AcquireContext, type AcquireRequest, untilCancelled } from "./acquire-request.ts";
 import { ClaimAttempt, type DeniedAttempt } from "./claim-attempt.ts";
 import { type ClientDenial, denialOf, errorOf } from "./denials.ts";
 import { AlreadyHeldError, LockLostError, NotAcquiredError } from "./errors.ts";
@@ -103,7 +103,7 @@ async function sendClaims(context: AcquireContext, request: AcquireRequest): Pro
   const call: Call = { context, request, startedMs: context.clock.now(), limitMs: claimWaitMsMax };
   const waitOrigin = { since: undefined };
   for (;;) {
-    const session = await untilAborted(context.session(), request.signal);
+    const session = await untilCancelled(context.session(), request);
     const waitMs = Math.floor(Math.min(Math.max(0, leftMsOf(call)), call.limitMs));
     const sentAtMs = context.clock.now();
     const result = await new ClaimAttempt(context, session, request, waitOrigin).run(waitMs);
@@ -172,7 +172,7 @@ async function afterDenial(
     case "already-held":
       return afterAlreadyHeld(call, session, denial.claim, sentAtMs);
     case "already-waiting":
-      if (request.sharesOwner !== true || request.canChangeOwner === true) return "fail";
+      if (request.scope === "caller" || request.scope === "separable-run") return "fail";
       return leftMsOf(call) > 0 ? retryAfter(call, ownerBusyPauseMs) : "fail";
     case "final":
       return "fail";
@@ -187,9 +187,9 @@ async function afterAlreadyHeld(
   claim: HeldClaimView,
   sentAtMs: number,
 ): Promise<Next> {
-  const { wanted, sharesOwner, waitMs, onScopedHold } = call.request;
+  const { wanted, scope, waitMs, onScopedHold } = call.request;
   if (!isScopedClaim(claim.claimId)) {
-    if (sharesOwner !== true) return "fail";
+    if (scope === "caller") return "fail";
     const hold = holdOfOwner(session, wanted, claim, sentAtMs);
     if (hold === undefined) return retryAfter(call, ownerBusyPauseMs);
     return hold instanceof Hold ? { kind: "already-held", hold, claim } : hold;

@@ -3,8 +3,14 @@
  * whether to retry.
  */
 import type { EndedClaimView, HeldClaimView, WaitingClaimView } from "../../api/types.ts";
-import { sleep, untilAborted } from "./abort.ts";
-import type { AcquireContext, AcquireRequest, WaitOrigin } from "./acquire-request.ts";
+import { sleep } from "./abort.ts";
+import {
+  type AcquireContext,
+  type AcquireRequest,
+  untilCancelled,
+  type WaitOrigin,
+} from "./acquire-request.ts";
+import { isRunScope } from "./claim-scope.ts";
 import type { ClaimFields } from "./claims.ts";
 import type { Denied } from "./denials.ts";
 import type { LockLostError } from "./errors.ts";
@@ -57,12 +63,12 @@ export class ClaimAttempt {
     this.#session = session;
     this.#request = request;
     this.#waitOrigin = waitOrigin;
-    this.#claimId = session.nextClaimId(request.isScoped);
+    this.#claimId = session.nextClaimId(isRunScope(request.scope));
     this.#sentAtMs = context.clock.now();
   }
 
   async run(waitMs: number): Promise<AttemptResult> {
-    const response = await untilAborted(this.#decide(this.#fields(waitMs)), this.#request.signal).catch(
+    const response = await untilCancelled(this.#decide(this.#fields(waitMs)), this.#request).catch(
       async (error: unknown) => {
         // The claim may already have been granted, or may be granted later. No caller would release it, so
         // release it here.
@@ -181,7 +187,7 @@ export class ClaimAttempt {
 
   #hold(claim: HeldClaimView): AttemptResult {
     const session = this.#session;
-    const { wanted, onEvent, isProcessScoped } = this.#request;
+    const { wanted, onEvent, scope } = this.#request;
     const name = wantedName(wanted);
     const { clock } = this.#context;
     const grantedAtMs = onEvent === undefined ? 0 : clock.now();
@@ -197,7 +203,7 @@ export class ClaimAttempt {
       claim,
       sentAtMs: this.#sentAtMs,
       ended,
-      isProcessScoped,
+      scope,
     });
     const loss = hold.checkLoss();
     if (loss === undefined) {
@@ -215,8 +221,7 @@ export class ClaimAttempt {
   async #giveUp(): Promise<void> {
     // Do not release a named holder's claim, because another client with the same name may already be working
     // under it. If no client received the grant, the cluster cancels it.
-    const { isProcessScoped, isScoped } = this.#request;
-    if (this.#session.isNamedHolder && isProcessScoped !== true && isScoped !== true) return;
+    if (this.#session.isNamedHolder && this.#request.scope === "owner") return;
     const released = this.#session.releaseInTheEnd(this.#claimId);
     this.#request.trackCleanup(released);
     return released;

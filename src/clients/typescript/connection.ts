@@ -9,11 +9,14 @@ import type { Socket } from "node:net";
 import type { RawData, WebSocket } from "ws";
 import { clusterHeader, frameProtocol, movedCode, passOnHeader, queuedStatus } from "../../api/frames.ts";
 import { classify } from "./attempt.ts";
-import { caFor, tokenFor } from "./credentials.ts";
+import { caFor, recordTokenResult, tokenFor } from "./credentials.ts";
 import { type ClientHost, hostTrusting } from "./host.ts";
+import { monotonicMs } from "./host-clock.ts";
 import { readResponse } from "./http.ts";
 import type { ClientHttpRequest, ClientHttpResponse, Ending, HttpFailure } from "./http-types.ts";
 import { lookup } from "./lookup.ts";
+import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from "./timers.ts";
+import { isUnverified } from "./token-fallback.ts";
 
 /**
  * Creates a host that sends requests over WebSockets. A connection with a pending request is pinged every
@@ -77,7 +80,7 @@ class Connections {
 
   async exchange(url: string, request: ClientHttpRequest): Promise<ClientHttpResponse> {
     const { base: origin = new URL(url).origin } = request;
-    const isOverHttp = this.#isClosed || (this.#httpOnly.get(origin) ?? 0) > performance.now();
+    const isOverHttp = this.#isClosed || (this.#httpOnly.get(origin) ?? 0) > monotonicMs();
     if (isOverHttp || request.isDirect === true) return this.#sendOverHttp(url, request);
     const connection = this.#to(origin, request);
     const response = await connection.send(url.slice(origin.length), request);
@@ -94,7 +97,7 @@ class Connections {
 
   /** False while the client is using the HTTP fallback for any node. */
   get areUsed(): boolean {
-    return ![...this.#httpOnly.values()].some((untilMs) => untilMs > performance.now());
+    return ![...this.#httpOnly.values()].some((untilMs) => untilMs > monotonicMs());
   }
 
   /**
@@ -119,7 +122,7 @@ class Connections {
       closed: () => {
         if (this.#byOrigin.get(origin) === connection) this.#byOrigin.delete(origin);
       },
-      unsupported: () => this.#httpOnly.set(origin, performance.now() + httpOnlyMs),
+      unsupported: () => this.#httpOnly.set(origin, monotonicMs() + httpOnlyMs),
     });
     this.#byOrigin.set(origin, connection);
     return connection;
@@ -223,7 +226,8 @@ class Connection {
   hasOutdatedHandshake({ headers }: ClientHttpRequest, response: ClientHttpResponse): boolean {
     const result = classify(this.#origin, response);
     if (result.kind === "redirect") return !this.#parts.passOn && headers?.[passOnHeader] !== undefined;
-    return result.kind === "response" && result.needsToken && this.#hasOldToken();
+    const needsToken = result.kind === "response" ? result.needsToken : isUnverified(response);
+    return needsToken && this.#hasOldToken();
   }
 
   /**
@@ -315,14 +319,14 @@ class Connection {
     this.#isOpen = true;
     this.#parts.opened();
     this.#flush();
-    this.#beatAtMs = performance.now();
+    this.#beatAtMs = monotonicMs();
     this.#beating = setInterval(() => this.#beat(), this.#beatMs);
     this.#beating.unref();
     if (this.#pending.size === 0) this.#socket?.unref();
   }
 
   #beat(): void {
-    const nowMs = performance.now();
+    const nowMs = monotonicMs();
     // If the event loop was blocked, the pong may have arrived without being processed yet.
     const isLate = nowMs - this.#beatAtMs > 1.5 * this.#beatMs;
     this.#beatAtMs = nowMs;
@@ -376,8 +380,11 @@ class Connection {
   }
 
   #settle({ n, status, location, body }: ResponseFrame): void {
-    if (status !== queuedStatus)
-      return this.#take(n)?.resolve(new FrameResponse({ status, location, body }, this.#clusterId));
+    if (status !== queuedStatus) {
+      const response = new FrameResponse({ status, location, body }, this.#clusterId);
+      recordTokenResult(this.#trust.token, this.#token, response);
+      return this.#take(n)?.resolve(response);
+    }
     const pending = this.#pending.get(n);
     if (pending !== undefined) pending.isQueued = true;
     pending?.request.queued?.();
@@ -402,6 +409,7 @@ class Connection {
     const httpResponse = await readResponse(response).catch(() => undefined);
     socket.destroy();
     const waiting = this.#end();
+    if (httpResponse !== undefined) recordTokenResult(this.#trust.token, this.#token, httpResponse);
     const result = httpResponse && classify(this.#origin, httpResponse);
     // A node's redirect or failure applies to every pending request, with one exception: a node at its
     // connection limit still serves keepalives and releases over HTTP.

@@ -5,6 +5,8 @@
  * tokens.
  */
 import { readFileSync, statSync } from "node:fs";
+import type { ClientHttpResponse } from "./http-types.ts";
+import { TokenFallback } from "./token-fallback.ts";
 
 const marker = "-----BEGIN CERTIFICATE-----";
 
@@ -12,8 +14,13 @@ const marker = "-----BEGIN CERTIFICATE-----";
 export interface TokenSource {
   /** Undefined until the first `refresh` has succeeded. */
   readonly current: string | undefined;
-  /** Calls the function. Rejects only if there is no earlier token to keep. */
-  refresh(): Promise<void>;
+  readonly fallback: TokenFallback;
+  /**
+   * Calls the function, and waits at most `timeoutMs` for it. Rejects only if there is no earlier token to keep.
+   */
+  refresh(timeoutMs?: number): Promise<void>;
+  /** Starts a refresh in the background if the token is a JWT that is about to expire. */
+  maybeRefresh(): void;
 }
 
 interface Content {
@@ -81,6 +88,28 @@ export function caFor(given: string | undefined): string | undefined {
  * that order. Error messages never contain the token.
  */
 export function tokenFor(given: string | TokenSource | undefined): string | undefined {
+  const newest = newestToken(given);
+  return newest && (fallbackOf(given)?.choose(newest) ?? newest);
+}
+
+/** Records the response to a request that carried `sent`, which `tokenFor(given)` had returned. */
+export function recordTokenResult(
+  given: string | TokenSource | undefined,
+  sent: string | undefined,
+  response: ClientHttpResponse,
+): void {
+  if (sent !== undefined && response.headers["holdfast-node"] !== undefined)
+    fallbackOf(given)?.record(sent, response);
+}
+
+const environmentFallback = new TokenFallback();
+
+export function fallbackOf(given: string | TokenSource | undefined): TokenFallback | undefined {
+  if (typeof given === "string") return undefined;
+  return given?.fallback ?? environmentFallback;
+}
+
+function newestToken(given: string | TokenSource | undefined): string | undefined {
   if (typeof given === "object") return given.current;
   const source = given === undefined ? "HOLDFAST_TOKEN" : "the `token` option";
   const token = (given ?? process.env["HOLDFAST_TOKEN"] ?? "").trim();

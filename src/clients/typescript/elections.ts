@@ -6,7 +6,7 @@
  */
 import type { LockView } from "../../api/types.ts";
 import { deriveController, sleep } from "./abort.ts";
-import { HoldfastError, isWorthRetrying } from "./errors.ts";
+import { ClosedError, HoldfastError, isWorthRetrying } from "./errors.ts";
 import type { Lock } from "./hold.ts";
 import type { ClientHost } from "./host.ts";
 import {
@@ -14,6 +14,7 @@ import {
   type Leader,
   type LockOptions,
   type ObserveOptions,
+  signalIn,
   type Term,
   type Work,
   warnOnce,
@@ -21,6 +22,8 @@ import {
 
 export interface ElectionContext {
   readonly host: ClientHost;
+  /** Aborted when the client starts to shut down. */
+  readonly draining: AbortSignal;
   readonly withLock: <T>(name: string, options: LockOptions, work: Work<T>) => Promise<T>;
   /** Fetches the lock's current state. */
   readonly getLock: (name: string, signal: AbortSignal | undefined) => Promise<LockView>;
@@ -43,29 +46,50 @@ const retryMs = 500;
 
 /**
  * Runs `lead` when elected, and campaigns again after losing leadership. Resolves with the result of `lead`.
- * Resolves with undefined if `signal` is aborted while another instance is the leader.
+ * Resolves with undefined if `signal` is aborted or the client shuts down while another instance leads.
  */
 export async function elect<T>(
+  context: ElectionContext,
+  name: string,
+  options: ElectOptions,
+  lead: (term: Term) => Promise<T> | T,
+): Promise<T | undefined> {
+  const { draining } = context;
+  draining.throwIfAborted();
+  const { controller, release } = deriveController(signalIn(options));
+  const stop = (): void => controller.abort(draining.reason);
+  draining.addEventListener("abort", stop);
+  try {
+    return await campaign(context, name, { ...options, signal: controller.signal }, lead);
+  } finally {
+    release();
+    draining.removeEventListener("abort", stop);
+  }
+}
+
+async function campaign<T>(
   { host, withLock }: ElectionContext,
   name: string,
-  { value, signal, ...options }: ElectOptions,
+  { value, signal, ...options }: ElectOptions & { readonly signal: AbortSignal },
   lead: (term: Term) => Promise<T> | T,
 ): Promise<T | undefined> {
   const metadata = { ...options.metadata, ...(value === undefined ? undefined : { value }) };
-  const lockOptions = { ...options, metadata, ...(signal === undefined ? undefined : { signal }) };
-  const isStopped = (): boolean => signal?.aborted === true;
-  while (!isStopped()) {
+  while (!signal.aborted) {
     let lock: Lock | undefined;
+    let hasFailed = false;
     try {
-      return await withLock(name, lockOptions, async (held) => {
+      return await withLock(name, { ...options, metadata, signal }, (held) => {
         lock = held;
-        return serve(held, signal, lead);
+        return serve(held, signal, lead).catch((error: unknown) => {
+          // Aborted work may throw anything, such as a database's "query canceled".
+          hasFailed = !held.signal.aborted;
+          throw error;
+        });
       });
     } catch (error) {
+      if (signal.aborted && (lock === undefined || isAbort(error))) return undefined;
       // If `lead` throws while this instance is still the leader, the error propagates to the caller.
-      const isOver = lock === undefined || lock.signal.aborted;
-      if (isStopped() && (lock === undefined || isAbort(error))) return undefined;
-      if (!isOver || !isWorthRetrying(error)) throw error;
+      if (hasFailed || (lock === undefined && !isWorthRetrying(error))) throw error;
       if (lock === undefined) warnRetrying("elect", error);
     }
     await sleep(retryMs, signal, host).catch(() => undefined);
@@ -106,7 +130,7 @@ function warnRetrying(call: string, error: unknown): void {
 }
 
 function isAbort(error: unknown): boolean {
-  return error instanceof Error && error.name === "AbortError";
+  return error instanceof ClosedError || (error instanceof Error && error.name === "AbortError");
 }
 
 const observedMs = 1_000;

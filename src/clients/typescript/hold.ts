@@ -8,6 +8,7 @@
 import type { HeldClaimView } from "../../api/types.ts";
 import { trimName } from "../../base/trim-name.ts";
 import type { ApiResponse } from "./attempt.ts";
+import type { ClaimScope } from "./claim-scope.ts";
 import { expectView, HoldfastError, LockLostError, RefusedError } from "./errors.ts";
 import type { Job, JobCheck, JobHold } from "./jobs.ts";
 import { type LockResource, normalizeName, type PermitsResource } from "./resources.ts";
@@ -114,8 +115,8 @@ export interface HoldOptions {
   readonly sentAtMs: number;
   /** Called once, when the hold is lost or released. */
   readonly ended?: ((loss?: LockLostError) => void) | undefined;
-  /** See `AcquireRequest.isProcessScoped`. */
-  readonly isProcessScoped?: boolean | undefined;
+  /** Default: `owner`. */
+  readonly scope?: ClaimScope;
 }
 
 export class Hold implements Lock, Dependent {
@@ -129,6 +130,8 @@ export class Hold implements Lock, Dependent {
   readonly #options: HoldOptions;
   /** The `maxHoldMs` deadline on the session's clock, or Infinity if there is none. */
   readonly untilMs: number;
+  /** Called when the hold is lost, and when its release has settled. */
+  onEnd: ((isReleased: boolean) => void) | undefined;
   /** Created lazily, when `signal` is first read. */
   #lost: AbortController | undefined;
   #cancelTimer: (() => void) | undefined;
@@ -179,6 +182,7 @@ export class Hold implements Lock, Dependent {
       this.#cancelTimer?.();
       this.#lost?.abort(this.#loss);
       this.#options.ended?.(this.#loss);
+      this.onEnd?.(false);
     }
     return this.#loss;
   }
@@ -261,6 +265,7 @@ export class Hold implements Lock, Dependent {
     this.#cancelTimer?.();
     this.#lost?.abort(this.#loss);
     this.#options.ended?.();
+    this.onEnd?.(false);
   }
 
   get sequencers(): Readonly<Record<string, string>> {
@@ -367,7 +372,7 @@ export class Hold implements Lock, Dependent {
     if (this.#releasing !== undefined) return this.#releasing;
     const loss = this.checkLoss();
     // `checkLoss` may have run an abort listener that already called `release`.
-    this.#releasing ??= this.#release(loss);
+    this.#releasing ??= this.#release(loss).finally(() => this.onEnd?.(true));
     const { ended } = this.#options;
     if (ended === undefined || loss !== undefined) return this.#releasing;
     this.#releasing = this.#releasing.then(
@@ -381,7 +386,7 @@ export class Hold implements Lock, Dependent {
   }
 
   async #release(loss: LockLostError | undefined): Promise<void> {
-    const { session, isProcessScoped } = this.#options;
+    const { session, scope } = this.#options;
     this.#cancelTimer?.();
     if (loss === undefined && this.#writing !== undefined) await this.#writing;
     // The caller has stopped using this hold, so the session may acknowledge that it has ended.
@@ -392,7 +397,7 @@ export class Hold implements Lock, Dependent {
         throw loss;
       }
       // The hold belongs to a named holder, and other processes may be working under it.
-      if (isProcessScoped !== true) return;
+      if (scope !== "process") return;
     }
     if (loss !== undefined) {
       // The hold is no longer in use, so release it and acknowledge its end. The cluster may still consider

@@ -13,8 +13,9 @@ import { sleep } from "./abort.ts";
 import { acquire, holdOf, waitMsMaxIn } from "./acquire.ts";
 import type { AcquireContext } from "./acquire-request.ts";
 import type { ApiRequest, ApiResponse } from "./attempt.ts";
-import { Callbacks } from "./callbacks.ts";
+import { Calls, type ClientCall } from "./calls.ts";
 import { eachChange, follow, type MissedChanges, pollChanges } from "./changes.ts";
+import type { ClaimScope } from "./claim-scope.ts";
 import { type Claims, createClaims, failureOf } from "./claims.ts";
 import { createConnectedHost } from "./connection.ts";
 import { caFor, tokenFor } from "./credentials.ts";
@@ -54,6 +55,8 @@ import {
   observeOptions,
   type PermitOptions,
   permitOptions,
+  type ShutdownOptions,
+  shutdownOptions,
   signalIn,
   type Term,
   type Work,
@@ -62,7 +65,7 @@ import {
   workIn,
   workOptions,
 } from "./options.ts";
-import { type ClientOwner, heldAlready, Owners, runInOrder } from "./owners.ts";
+import { enclosingOwner, heldAlready, Nesting } from "./owners.ts";
 import { persistentQueueing } from "./queueing.ts";
 import { createRequests, learnEveryMs, type Requests } from "./requests.ts";
 import {
@@ -136,7 +139,7 @@ export interface Holdfast {
   semaphore(name: string, options?: PermitOptions): Semaphore;
   /**
    * Campaigns for leadership, runs `lead` once elected, and campaigns again if leadership is lost. Resolves
-   * with the result of `lead`, or with undefined if `signal` is aborted.
+   * with the result of `lead`, or with undefined if `signal` is aborted or the client shuts down.
    */
   elect<T>(name: string, lead: (term: Term) => Promise<T> | T): Promise<T | undefined>;
   elect<T>(name: string, options: ElectOptions, lead: (term: Term) => Promise<T> | T): Promise<T | undefined>;
@@ -170,10 +173,20 @@ export interface Holdfast {
   /** The same locks, exposed through the Web Locks API (`navigator.locks`). */
   readonly locks: WebLocks;
   /**
-   * Closes the client: `process.once("SIGTERM", () => holdfast.close())`. Every lock that is still held counts
-   * as lost, and its signal is aborted. The locks are released once no callback of `withLock`, `withPermits`,
-   * `once` or `elect` is running. This waits up to 5 s for that, but not for a callback that calls it. If a
-   * callback never returns, the session expires.
+   * Drains the client and then closes it: `process.once("SIGTERM", () => holdfast.shutdown())`. Waits and
+   * campaigns end, leader terms are signaled, and new calls are rejected unless a running callback makes them.
+   * All other holds stay valid. Resolves with true when the last one has been released. Inside a callback, it
+   * does not wait for that callback.
+   *
+   * Resolves with false after `timeoutMs`, or on `close`. At the deadline, the remaining holds are signaled and
+   * the session is left to expire.
+   */
+  shutdown(options?: ShutdownOptions): Promise<boolean>;
+  /**
+   * Closes the client without draining it. Every lock that is still held counts as lost, and its signal is
+   * aborted. The locks are released once no callback of `withLock`, `withPermits`, `once` or `elect` is running.
+   * This waits up to 5 s for that, but not for a callback that calls it. If a callback never returns, the
+   * session expires.
    */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -213,9 +226,15 @@ const retryBaseMs = 100;
 const closeGraceMs = 1_000;
 /** How long `close` waits for running callbacks. */
 const callbacksMsMax = 5_000;
+const defaultShutdownMs = 30_000;
 
 type AnyOptions = LockOptions & PermitOptions;
 type HoldWork<T> = (hold: Hold) => Promise<T> | T;
+/**
+ * How a hold is used: the caller releases an `open` one, and the end of a callback releases the others. A
+ * `web-lock` never joins the owner of an enclosing callback.
+ */
+type Form = "open" | "callback" | "web-lock";
 
 class Client implements Holdfast {
   readonly #options: HoldfastOptions;
@@ -224,18 +243,23 @@ class Client implements Holdfast {
   readonly #requests: Requests;
   readonly #claims: Claims;
   readonly #clock: ElapsedClock;
-  readonly #owners = new Owners();
+  readonly #nesting = new Nesting();
+  readonly #calls = new Calls();
+  readonly #draining = new AbortController();
   readonly #ended = new AbortController();
   readonly locks: WebLocks;
   #session: Promise<ClientSession> | undefined;
   #lastSession: ClientSession | undefined;
   /** Sessions that accept no new claims but still have holds. */
   #retired: readonly ClientSession[] = [];
-  /** Set by `close`. Resolves once the holders have been notified. */
+  /** Set by `close`, and at the end of a shutdown. Resolves once the holders have been notified. */
   #closing: Promise<readonly ClientSession[]> | undefined;
   #stopped: readonly ClientSession[] = [];
   #closed: Promise<void> | undefined;
-  readonly #callbacks = new Callbacks();
+  /** True if the sessions were stopped while a call was still in progress. */
+  #isAborted = false;
+  /** True after the deadline of a shutdown. Open holds then keep the sessions from being closed. */
+  #isExpiring = false;
   readonly #ownsHost: boolean;
   #unnamed: Client | undefined;
 
@@ -249,7 +273,7 @@ class Client implements Holdfast {
     this.#timeoutMs = timeoutMs;
     const { signal: ended } = this.#ended;
     // Every request that is waiting to retry listens to this signal, so remove the listener limit.
-    setMaxListeners(0, ended);
+    setMaxListeners(0, ended, this.#draining.signal);
     this.#requests = createRequests({
       endpoints: originsOf(endpoints),
       timeoutMs,
@@ -260,16 +284,23 @@ class Client implements Holdfast {
     });
     this.#claims = createClaims({ requests: this.#requests, host, timeoutMs });
     this.locks = createWebLocks({
-      withLock: (name, given, work) => this.#owners.detached(() => this.withLock(name, given, work)),
+      withLock: (name, given, work) =>
+        this.#with(requestedResources(name, given.mode), given, work, "web-lock"),
       get: (path) => this.#get(path),
     });
+  }
+
+  /** Throws ClosedError unless the client accepts a call from inside these callbacks. */
+  #checkOpen(enclosing = this.#nesting.enclosing()): void {
+    if (this.#closing !== undefined || (this.#calls.isDraining && enclosing.length === 0))
+      throw new ClosedError("the client is closed");
   }
 
   async #get(
     path: string,
     limits: Pick<ApiRequest, "timeoutMs" | "pollMs" | "signal"> = {},
   ): Promise<ApiResponse> {
-    if (this.#closing !== undefined) throw new ClosedError("the client is closed");
+    this.#checkOpen();
     return this.#requests.request({ method: "GET", path, ...limits }).catch((error: unknown) => {
       throw failureOf(error);
     });
@@ -328,52 +359,107 @@ class Client implements Holdfast {
 
   // ---- acquiring and holding ------------------------------------------------------------------------------
 
-  /** `isProcessScoped` is true if the hold is released when its callback ends. */
+  #begin(): ClientCall {
+    const enclosing = this.#nesting.enclosing();
+    this.#checkOpen(enclosing);
+    return this.#calls.begin(enclosing);
+  }
+
+  /** Acquires the call's hold. If that fails, the call has ended. */
   async #acquire(
+    call: ClientCall,
     wanted: RequestedResources,
     options: AnyOptions,
-    owner: ClientOwner | undefined,
-    isProcessScoped = false,
+    form: Form,
   ): Promise<Hold> {
-    const names = namesIn(wanted);
-    for (const name of names.length === 0 ? [""] : names) {
-      const problem = typeof name === "string" ? lockNameErrorOf(name) : "must be a string";
-      if (problem !== undefined) throw new RefusedError({ code: "invalid", detail: `The name ${problem}.` });
-    }
-    const signal = signalIn(options);
-    const { waitMs, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, metadata } = options;
-    const beside = options.beside?.claimId;
-    const limits = { waitMs, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, beside };
-    const onEvent = createEventListener(this.#options);
-    const request = { wanted, ...limits, metadata, signal, onEvent };
-    const { as } = this.#options;
-    if (as !== undefined) {
-      const isScopedPermits = isProcessScoped && isOnlyPermits(wanted);
-      if (owner !== undefined) owner.hasPermits ||= isScopedPermits;
-      // Once a callback holds permits, its nested claims use the same owner, so that the cluster knows that
-      // the permits stay held while those claims wait.
-      const around = owner?.hasPermits === true ? owner.id : ownerOf(as);
-      const named = {
-        ...request,
-        sharesOwner: true,
-        isProcessScoped: isScopedPermits,
-        trackCleanup: () => undefined,
-      };
-      const isOwnerless = isOnlyPermits(wanted) && !isScopedPermits;
-      return holdOf(await acquire(this.#context(), { ...named, owner: isOwnerless ? undefined : around }));
-    }
-    return runInOrder(owner, signal, async (trackCleanup) => {
-      const held = owner && heldAlready(owner, locksIn(wanted));
-      if (held !== undefined) throw alreadyHeld(held);
-      const hold = holdOf(await acquire(this.#context(), { ...request, owner: owner?.id, trackCleanup }));
-      owner?.holds.add(hold);
+    const cleanups: Promise<unknown>[] = [];
+    try {
+      checkNames(wanted);
+      const { waitMs, maxHoldMs, minHoldMs, lockDelayMs, latest, latestNumber, metadata } = options;
+      const signal = signalIn(options);
+      signal?.throwIfAborted();
+      const { scope, owner } = this.#assignOwner(call, wanted, form);
+      const result = await acquire(this.#context(), {
+        wanted,
+        waitMs,
+        maxHoldMs,
+        minHoldMs,
+        lockDelayMs,
+        latest,
+        latestNumber,
+        beside: options.beside?.claimId,
+        metadata,
+        scope,
+        owner,
+        signal,
+        interrupt: call.interrupt,
+        onEvent: createEventListener(this.#options),
+        trackCleanup: (work) => void cleanups.push(work),
+      });
+      const hold = holdOf(result);
+      const { reason } = call.interrupt;
+      if (reason !== undefined) {
+        // The grant overtook a shutdown, which no longer waits for this call.
+        await lossUntilRelease(hold);
+        throw reason;
+      }
+      // The cluster counts a named holder's lock as the name's, whichever owner waited for it.
+      if (scope === "owner") call.owner?.claims.delete(call);
+      call.hold = hold;
       return hold;
-    });
+    } catch (error) {
+      this.#calls.end(call);
+      const disown = (): void => void call.owner?.claims.delete(call);
+      if (cleanups.length === 0) disown();
+      else void Promise.allSettled(cleanups).then(disown);
+      throw error;
+    }
+  }
+
+  /** Adds the call to its owner, if it has one. Throws AlreadyHeldError if it would wait for its own callback. */
+  #assignOwner(
+    call: ClientCall,
+    wanted: RequestedResources,
+    form: Form,
+  ): { readonly scope: ClaimScope; readonly owner: string | undefined } {
+    const { as } = this.#options;
+    const isPermits = isOnlyPermits(wanted);
+    if (as !== undefined && isPermits && form === "open") return { scope: "owner", owner: undefined };
+    const scope = as === undefined ? "caller" : isPermits ? "process" : "owner";
+    if (form !== "web-lock" && call.enclosing.length > 0) {
+      const held = as === undefined ? heldAlready(call, locksIn(wanted)) : undefined;
+      if (held !== undefined) throw alreadyHeld(held);
+      // A named holder's lock joins the owner of enclosing permits, which stay held while it waits.
+      call.owner = enclosingOwner(call);
+    }
+    if (form !== "open" && scope !== "owner")
+      call.owner ??= { id: randomHex(this.#host, 8), claims: new Set() };
+    call.owner?.claims.add(call);
+    return { scope, owner: call.owner?.id ?? (as === undefined ? undefined : ownerOf(as)) };
+  }
+
+  /** Ends a call whose hold has ended. */
+  #end(call: ClientCall): void {
+    call.owner?.claims.delete(call);
+    this.#calls.end(call);
+  }
+
+  /** Acquires a hold that the caller must release. */
+  async #acquireOpen(wanted: RequestedResources, options: AnyOptions): Promise<Lock> {
+    const call = this.#begin();
+    const hold = await this.#acquire(call, wanted, options, "open");
+    hold.onEnd = (isReleased) => {
+      // A hold that the client itself has signaled is still in use.
+      if (!isReleased && this.#closing !== undefined) return;
+      this.#end(call);
+      if (this.#isExpiring && this.#canCloseSessions) void this.#closeSessions();
+    };
+    return hold;
   }
 
   async #try(wanted: RequestedResources, options: AnyOptions): Promise<Lock | undefined> {
     try {
-      return await this.#acquire(wanted, { ...options, waitMs: 0 }, this.#owners.current());
+      return await this.#acquireOpen(wanted, { ...options, waitMs: 0 });
     } catch (error) {
       if (error instanceof NotAcquiredError) return undefined;
       throw error;
@@ -384,11 +470,12 @@ class Client implements Holdfast {
     wanted: RequestedResources,
     options: AnyOptions & WorkOptions,
     work: HoldWork<T>,
+    form: Form = "callback",
   ): Promise<T> {
     const { attempts = 1, signal } = options;
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.#attempt(wanted, options, work);
+        return await this.#attempt(wanted, options, work, form);
       } catch (error) {
         const isNotAcquired = error instanceof NotAcquiredError;
         if (!isWorthRetrying(error) || isNotAcquired || attempt >= attempts || this.#closing !== undefined)
@@ -398,36 +485,45 @@ class Client implements Holdfast {
     }
   }
 
-  async #attempt<T>(wanted: RequestedResources, options: AnyOptions, work: HoldWork<T>): Promise<T> {
-    const around = this.#owners.current();
-    const owner = around ?? this.#owners.create(randomHex(this.#host, 8));
-    const hold = await this.#acquire(wanted, options, owner, true);
+  async #attempt<T>(
+    wanted: RequestedResources,
+    options: AnyOptions,
+    work: HoldWork<T>,
+    form: Form,
+  ): Promise<T> {
+    const call = this.#begin();
+    const hold = await this.#acquire(call, wanted, options, form);
     let result: T;
     try {
-      result = await this.#run(owner, hold, work);
+      result = await this.#run(call, hold, work);
     } catch (error) {
-      const loss = await lossUntilRelease(hold);
+      const loss = await this.#finish(call, hold);
       // If `work` was aborted because the lock was lost, throw the LockLostError instead. Any other error
       // from `work` is more informative than the loss, so rethrow it.
       throw loss !== undefined && isAbort(error, loss) ? loss : error;
-    } finally {
-      if (around === undefined) owner.isOver = true;
     }
-    const loss = await lossUntilRelease(hold);
+    const loss = await this.#finish(call, hold);
     if (loss !== undefined) throw loss;
     return result;
   }
 
-  async #run<T>(owner: ClientOwner, hold: Hold, work: HoldWork<T>): Promise<T> {
+  async #run<T>(call: ClientCall, hold: Hold, work: HoldWork<T>): Promise<T> {
     // The client may have been closed since the grant, and then no longer waits for callbacks.
     if (this.#closing !== undefined) throw new ClosedError("the client is closed");
-    this.#callbacks.begin(owner);
+    call.isRunning = true;
     try {
-      return await this.#owners.run(owner, async () => work(hold));
+      return await this.#nesting.run(call, () => work(hold));
     } finally {
-      this.#callbacks.end(owner);
-      if (this.#closing !== undefined && !this.#callbacks.areRunning) await this.#closeSessions();
+      this.#calls.stopRunning(call);
     }
+  }
+
+  /** Releases a callback's hold, and returns its loss, if any. */
+  async #finish(call: ClientCall, hold: Hold): Promise<LockLostError | undefined> {
+    const loss = await lossUntilRelease(hold);
+    this.#end(call);
+    if (this.#closing !== undefined && this.#canCloseSessions) await this.#closeSessions();
+    return loss;
   }
 
   async holders(name: string): Promise<readonly Holder[]> {
@@ -442,7 +538,7 @@ class Client implements Holdfast {
 
   async lock(resources: string | readonly Resource[], options: LockOptions = {}): Promise<Lock> {
     checkOptions("lock", options, lockOptions);
-    return this.#acquire(requestedResources(resources, options.mode), options, this.#owners.current());
+    return this.#acquireOpen(requestedResources(resources, options.mode), options);
   }
 
   async tryLock(
@@ -499,7 +595,7 @@ class Client implements Holdfast {
       acquire: async (options = {}) => {
         checkOptions("acquire", options, permitOptions);
         const all = { ...common, ...omitUndefined(options) };
-        return this.#acquire(permitsOf(name, all), all, this.#owners.current());
+        return this.#acquireOpen(permitsOf(name, all), all);
       },
       tryAcquire: async (options = {}) => {
         checkOptions("tryAcquire", options, permitOptions);
@@ -518,6 +614,7 @@ class Client implements Holdfast {
   #elections(): ElectionContext {
     return {
       host: this.#host,
+      draining: this.#draining.signal,
       withLock: (name, options, work) => this.withLock(name, options, work),
       getLock: async (name, signal) => {
         const path = `/v1/locks/${encodeURIComponent(name)}`;
@@ -569,7 +666,7 @@ class Client implements Holdfast {
   async releaseAll(): Promise<void> {
     const { as } = this.#options;
     if (as === undefined) throw new TypeError("releaseAll: requires the `as` option of createHoldfast");
-    if (this.#closing !== undefined) throw new ClosedError("the client is closed");
+    this.#checkOpen();
     await this.#lastSession?.close();
     const request = this.#requests.request.bind(this.#requests);
     const { response, lost } = await closeNamed(request, as).catch((error) => {
@@ -593,12 +690,57 @@ class Client implements Holdfast {
     return { ok: false, session, reason: `the session's lease is in the "${session}" phase` };
   }
 
+  async shutdown(options: ShutdownOptions = {}): Promise<boolean> {
+    checkOptions("shutdown", options, shutdownOptions);
+    const own = this.#markClosing();
+    this.#calls.drain();
+    this.#draining.abort(new ClosedError("the client is closed"));
+    const finished = this.#drain(timeoutIn(options) ?? defaultShutdownMs);
+    const isLast = (): boolean => !this.#calls.some(({ isClosing }) => !isClosing);
+    if (own.length === 0) await finished;
+    else await this.#calls.until(() => this.#closing !== undefined || isLast(), Infinity, this.#host);
+    return !this.#isAborted;
+  }
+
+  async #drain(timeoutMs: number): Promise<void> {
+    const isOver = (): boolean => this.#closing !== undefined || this.#calls.isIdle;
+    await this.#calls.until(isOver, timeoutMs, this.#host);
+    this.#isExpiring ||= !isOver();
+    await this.#stop();
+    await this.#maybeCloseSessions();
+  }
+
   async close(): Promise<void> {
-    const own = this.#owners.current();
-    await (this.#closing ??= this.#stopSessions());
-    await this.#callbacks.finished(own, callbacksMsMax, this.#host);
-    if (!this.#callbacks.areRunning) return this.#closeSessions();
-    // The last callback to return closes the sessions. If one never returns, they expire.
+    const isInside = this.#markClosing().length > 0;
+    await this.#stop();
+    const isAwaited = ({ isRunning, isClosing }: ClientCall): boolean =>
+      isRunning && !(isInside && isClosing);
+    await this.#calls.until(() => !this.#calls.some(isAwaited), callbacksMsMax, this.#host);
+    await this.#maybeCloseSessions();
+  }
+
+  /** Marks and returns the calls whose callbacks enclose a `close` or `shutdown`. */
+  #markClosing(): readonly ClientCall[] {
+    const own = this.#nesting.enclosing();
+    for (const call of own) call.isClosing = true;
+    return own;
+  }
+
+  #stop(): Promise<unknown> {
+    if (this.#closing !== undefined) return this.#closing;
+    this.#isAborted = !this.#calls.isIdle;
+    this.#closing = this.#stopSessions();
+    this.#calls.notify();
+    return this.#closing;
+  }
+
+  get #canCloseSessions(): boolean {
+    return this.#isExpiring ? this.#calls.isIdle : !this.#calls.some(({ isRunning }) => isRunning);
+  }
+
+  async #maybeCloseSessions(): Promise<void> {
+    if (this.#canCloseSessions) return this.#closeSessions();
+    // The last call to end closes the sessions. If one never ends, they expire.
     this.#disconnectSoon();
   }
 
@@ -610,7 +752,7 @@ class Client implements Holdfast {
     cancelTimer();
     this.#stopped = session === undefined ? this.#retired : [...this.#retired, session];
     for (const one of this.#stopped) one.stop();
-    if (this.#unnamed !== undefined) await (this.#unnamed.#closing ??= this.#unnamed.#stopSessions());
+    if (this.#unnamed !== undefined) await this.#unnamed.#stop();
     this.#clock.stop();
     return this.#stopped;
   }
@@ -645,9 +787,17 @@ class Client implements Holdfast {
  * Returns the configured timeout. NaN counts as unset, because otherwise no call would ever time out. A
  * missing setting can produce NaN through `Number(undefined)`.
  */
-function timeoutIn({ timeoutMs }: HoldfastOptions): number | undefined {
+function timeoutIn({ timeoutMs }: ShutdownOptions | HoldfastOptions): number | undefined {
   const given = Number(timeoutMs ?? Number.NaN);
   return Number.isNaN(given) ? undefined : given;
+}
+
+function checkNames(wanted: RequestedResources): void {
+  const names = namesIn(wanted);
+  for (const name of names.length === 0 ? [""] : names) {
+    const problem = typeof name === "string" ? lockNameErrorOf(name) : "must be a string";
+    if (problem !== undefined) throw new RefusedError({ code: "invalid", detail: `The name ${problem}.` });
+  }
 }
 
 function endpointsFromEnvironment(): readonly string[] {

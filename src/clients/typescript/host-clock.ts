@@ -3,8 +3,16 @@
  */
 import type { ClockSample } from "./elapsed.ts";
 
+// Captured at import, for the same reason as in `timers.ts`.
+const { now: wallMs } = Date;
+const monotonicNs = process.hrtime.bigint;
+
+export function monotonicMs(): number {
+  return Number(monotonicNs() / 1_000n) / 1_000;
+}
+
 export function readHostClocks(): ClockSample {
-  return { monotonicMs: Number(process.hrtime.bigint() / 1_000n) / 1_000, wallMs: Date.now() };
+  return { monotonicMs: monotonicMs(), wallMs: wallMs() };
 }
 
 /**

@@ -8,6 +8,7 @@ import type { ClockSample } from "./elapsed.ts";
 import { readHostClocks } from "./host-clock.ts";
 import { exchange } from "./http.ts";
 import type { ClientHttpRequest, ClientHttpResponse } from "./http-types.ts";
+import { clearInterval, clearTimeout, setInterval, setTimeout } from "./timers.ts";
 
 export interface ClientHost {
   readClocks(): ClockSample;
@@ -65,20 +66,28 @@ export function jitter(host: ClientHost): number {
  */
 const timerMsMax = 2 ** 31 - 1;
 
-export const machineHost: ClientHost = {
-  readClocks: readHostClocks,
-  after(ms, run, isIdle = false) {
+/** Implements `ClientHost.after` with the given timers. */
+export function afterOn(timers: {
+  setTimeout(run: () => void, ms: number): NodeJS.Timeout;
+  clearTimeout(timer: NodeJS.Timeout): void;
+}): ClientHost["after"] {
+  return (ms, run, isIdle = false) => {
     let timer: NodeJS.Timeout;
     const wait = (leftMs: number): void => {
-      timer = setTimeout(
+      timer = timers.setTimeout(
         () => (leftMs > timerMsMax ? wait(leftMs - timerMsMax) : run()),
         Math.min(leftMs, timerMsMax),
       );
       if (isIdle) timer.unref();
     };
     wait(ms);
-    return () => clearTimeout(timer);
-  },
+    return () => timers.clearTimeout(timer);
+  };
+}
+
+export const machineHost: ClientHost = {
+  readClocks: readHostClocks,
+  after: afterOn({ setTimeout, clearTimeout }),
   stay() {
     const timer = setInterval(() => undefined, timerMsMax);
     return () => clearInterval(timer);

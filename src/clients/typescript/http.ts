@@ -4,7 +4,7 @@
  * with 0.03 s for this module.
  */
 import { Agent, type IncomingMessage, request } from "node:http";
-import { caFor, type TokenSource, tokenFor } from "./credentials.ts";
+import { caFor, recordTokenResult, type TokenSource, tokenFor } from "./credentials.ts";
 import type { ClientHttpRequest, ClientHttpResponse, HttpFailure } from "./http-types.ts";
 import { lookup } from "./lookup.ts";
 
@@ -103,11 +103,17 @@ export async function exchange(
   url: string,
   options: ClientHttpRequest & OpenOptions = {},
 ): Promise<ClientHttpResponse> {
-  const { ending, signal } = options;
-  if (ending === undefined) return readResponse(await open(url, { ...options, signal }));
-  const controller = new AbortController();
-  ending.end = () => controller.abort();
-  return readResponse(await open(url, { ...options, signal: controller.signal }));
+  const { ending, token: given, isAnonymous } = options;
+  let { signal } = options;
+  if (ending !== undefined) {
+    const controller = new AbortController();
+    ending.end = () => controller.abort();
+    signal = controller.signal;
+  }
+  const token = isAnonymous === true ? undefined : tokenFor(given);
+  const response = await readResponse(await open(url, { ...options, signal, token: token ?? given }));
+  recordTokenResult(given, token, response);
+  return response;
 }
 
 export async function readResponse(message: IncomingMessage): Promise<ClientHttpResponse> {

@@ -5,7 +5,8 @@
  */
 import dns from "node:dns";
 import type { LookupFunction } from "node:net";
-import { performance } from "node:perf_hooks";
+import { monotonicMs } from "./host-clock.ts";
+import { clearTimeout, setTimeout } from "./timers.ts";
 
 type LookupResult = Parameters<Parameters<LookupFunction>[2]>;
 
@@ -34,11 +35,11 @@ export const lookup: LookupFunction = (host, options, done) => {
 };
 
 function find(key: string, host: string, options: Parameters<LookupFunction>[1]): Promise<LookupResult> {
-  const beganMs = performance.now();
+  const beganMs = monotonicMs();
   const pending = new Promise<LookupResult>((resolve) => {
     dns.lookup(host, options, (...result) => {
       const forget = (): boolean => lookups.delete(key);
-      if (result[0] === null && performance.now() - beganMs > slowMs) setTimeout(forget, cacheMs).unref();
+      if (result[0] === null && monotonicMs() - beganMs > slowMs) setTimeout(forget, cacheMs).unref();
       else forget();
       if (result[0] === null) lastKnown.set(key, result);
       resolve(result);

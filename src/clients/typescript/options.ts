@@ -22,8 +22,8 @@ export interface HoldfastOptions {
   readonly ca?: string | undefined;
   /**
    * The access token sent with each request. Default: the HOLDFAST_TOKEN environment variable, or else the
-   * contents of the file at HOLDFAST_TOKEN_FILE. A function is called for the first request, and again
-   * whenever a node rejects the token.
+   * contents of the file at HOLDFAST_TOKEN_FILE. A function is called for the first request, before a JWT
+   * expires, and whenever a node rejects the token. It has 10 s to return.
    */
   readonly token?: string | (() => string | Promise<string>) | undefined;
   /**
@@ -178,10 +178,15 @@ export interface ElectOptions extends Pick<LockOptions, "lockDelayMs" | "metadat
 export interface Term extends Pick<Lock, "name" | "fence" | "sequencer" | "note"> {
   /** Writes the note that the next leader receives as `note`. See `Lock.write`. */
   write(message: string): Promise<void>;
-  /** Aborted when this instance loses leadership, or when the signal passed to `elect` is aborted. */
+  /** Aborted when this instance loses leadership, on `shutdown`, and with the signal passed to `elect`. */
   readonly signal: AbortSignal;
   /** Throws LockLostError if this instance is no longer the leader. Call it before each irreversible step. */
   assertLeading(): void;
+}
+
+export interface ShutdownOptions {
+  /** How long to wait for the holds to be released. Default: 30 s. */
+  readonly timeoutMs?: number | undefined;
 }
 
 export interface ObserveOptions {
@@ -261,6 +266,8 @@ export const electOptions: OptionTypes<ElectOptions> = {
   metadata: ["object"],
   signal: ["object"],
 };
+
+export const shutdownOptions: OptionTypes<ShutdownOptions> = { timeoutMs: ["number"] };
 
 export const observeOptions: OptionTypes<ObserveOptions> = { signal: ["object"], everyMs: ["number"] };
 

@@ -5,6 +5,7 @@
  */
 import { type MessagePort, parentPort } from "node:worker_threads";
 import { createConnectedHost } from "./connection.ts";
+import { fallbackOf } from "./credentials.ts";
 import { createElapsedClock } from "./elapsed-clock.ts";
 import type { ClientHost } from "./host.ts";
 import { passedMs, readHostClocks } from "./host-clock.ts";
@@ -35,6 +36,7 @@ const known = new Map<string, Requests>();
 function requestsTo(task: RenewalTask): Requests {
   const { configured: endpoints, clusterId, isAnonymous, grant, trust, hasSupplier, port } = task;
   const create = (token: ClientHost["token"]): Requests => {
+    if (task.acceptedToken !== undefined) fallbackOf(token)?.accept(task.acceptedToken);
     const host = createConnectedHost(undefined, { ca: trust.ca, token });
     if (hasSupplier) port.once("close", () => host.close?.());
     const requests = createRequests({

@@ -209,8 +209,11 @@ class RotatingRequests implements Requests {
 
   async request(request: ApiRequest): Promise<ApiResponse> {
     const { token } = this.#host;
-    const { signal = this.#options.ended } = request;
-    if (typeof token === "object" && token.current === undefined) await untilAborted(token.refresh(), signal);
+    const { signal = this.#options.ended, timeoutMs = this.#options.timeoutMs } = request;
+    if (typeof token === "object") {
+      if (token.current === undefined) await untilAborted(token.refresh(timeoutMs), signal);
+      else token.maybeRefresh();
+    }
     this.#inFlight++;
     try {
       return await this.#request(request, signal);
@@ -276,7 +279,7 @@ class RotatingRequests implements Requests {
       }
       if (result.kind === "response") {
         if (result.needsToken && typeof token === "object" && !hasNewToken) {
-          if (token.current === sentToken) await untilAborted(token.refresh(), signal);
+          if (token.current === sentToken) await untilAborted(token.refresh(time.leftMs), signal);
           hasNewToken = token.current !== sentToken;
           if (hasNewToken) time.restart();
           if (hasNewToken) continue;

@@ -3,6 +3,7 @@
  * session ends.
  */
 import { SHARE_ENV, type TransferListItem, Worker } from "node:worker_threads";
+import { clearInterval, setInterval } from "./timers.ts";
 
 export interface SharedThread {
   post(message: unknown, transfer: readonly TransferListItem[]): void;

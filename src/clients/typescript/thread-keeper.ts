@@ -6,7 +6,8 @@
  */
 import { existsSync } from "node:fs";
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
-import { WakeableSleep } from "./abort.ts";
+import { sleep, WakeableSleep } from "./abort.ts";
+import { fallbackOf } from "./credentials.ts";
 import type { ClockSample } from "./elapsed.ts";
 import { createElapsedClock, type ElapsedClock } from "./elapsed-clock.ts";
 import { machineHost } from "./host.ts";
@@ -37,8 +38,10 @@ export interface RenewalTask {
   readonly sentAt: ClockSample;
   readonly maxStallMs: number;
   readonly trust: { readonly ca: string | undefined; readonly token: string | undefined };
-  /** True if the token comes from a function. After a rejection, the worker posts `tokenWanted`. */
+  /** True if the token comes from a function. To get a new one, the worker posts `tokenWanted`. */
   readonly hasSupplier: boolean;
+  /** The fallback if the token is replaced before the worker has used it. */
+  readonly acceptedToken: string | undefined;
 }
 
 /** The worker's request for a new token. The main thread responds with the token as a string. */
@@ -62,7 +65,8 @@ export interface Renewal {
   readonly seen: number | undefined;
 }
 
-export interface ThreadKeeperOptions extends Omit<RenewalTask, "port" | "trust" | "hasSupplier"> {
+export interface ThreadKeeperOptions
+  extends Omit<RenewalTask, "port" | "trust" | "hasSupplier" | "acceptedToken"> {
   /** The main thread's clock. */
   readonly clock: ElapsedClock;
   /** Sends a keepalive from the main thread. Used if the worker has exited. */
@@ -106,6 +110,8 @@ class ThreadKeeper implements LeaseKeeper {
   /** Renews from the main thread. Set if the worker has exited unexpectedly. */
   #inline: LeaseKeeper | undefined;
   #isEnded = false;
+  /** The last token that the worker has received. */
+  #workerToken: string | undefined;
   readonly #timer = new WakeableSleep();
 
   constructor(thread: URL, { send, learned, clock, ...task }: ThreadKeeperOptions) {
@@ -136,7 +142,11 @@ class ThreadKeeper implements LeaseKeeper {
     const { ca, token } = clock.host;
     const hasSupplier = typeof token === "object";
     const trust = { ca, token: hasSupplier ? token.current : token };
-    this.#thread.post({ ...task, trust, hasSupplier, port: port2 } satisfies RenewalTask, [port2]);
+    this.#workerToken = trust.token;
+    const acceptedToken = fallbackOf(token)?.lastAccepted;
+    this.#thread.post({ ...task, trust, hasSupplier, acceptedToken, port: port2 } satisfies RenewalTask, [
+      port2,
+    ]);
     this.#port.on("message", (report: LeaseReport | typeof tokenWanted) => {
       this.#accept(report);
       this.#timer.wake();
@@ -147,7 +157,8 @@ class ThreadKeeper implements LeaseKeeper {
   async #supplyToken(): Promise<void> {
     const { token } = this.#clock.host;
     if (typeof token !== "object") return;
-    await token.refresh();
+    if (token.current === this.#workerToken) await token.refresh();
+    this.#workerToken = token.current;
     if (!this.#isEnded) this.#port.postMessage(token.current);
   }
 
@@ -200,7 +211,7 @@ class ThreadKeeper implements LeaseKeeper {
       if (isOver(lease) || this.#report.renewals >= renewal) return lease;
       if (this.#inline !== undefined) return this.#inline.renew(options);
       options.signal?.throwIfAborted();
-      await new Promise((resolve) => setTimeout(resolve, 10));
+      await sleep(10);
     }
   }
 

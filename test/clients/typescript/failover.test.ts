@@ -1,8 +1,8 @@
 /** How requests get past a node that is silent or unreachable, against scripted nodes on a fake clock. */
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { machineHost } from "../../../src/clients/typescript/host.ts";
 import type { ClientHttpRequest, ClientHttpResponse } from "../../../src/clients/typescript/http-types.ts";
 import { createRequests } from "../../../src/clients/typescript/requests.ts";
+import { fakeTimeHost } from "./fake-time-host.ts";
 
 const [n1, n2, n3] = ["http://n1:1", "http://n2:1", "http://n3:1"] as const;
 const endpoints = [n1, n2, n3];
@@ -78,7 +78,7 @@ function exchange(
 
 /** Returns a client that has talked to the leader n1, which then goes silent. */
 async function clientOfSilentLeader() {
-  const requests = createRequests({ endpoints, timeoutMs: 30_000, host: { ...machineHost, exchange } });
+  const requests = createRequests({ endpoints, timeoutMs: 30_000, host: { ...fakeTimeHost, exchange } });
   await requests.learnMembers();
   cluster.silent = n1;
   sent = [];
@@ -138,7 +138,7 @@ it("a request proxied by an unresponsive follower is resent to the node that rep
 
 it("a new client abandons an unresponsive first endpoint as soon as another node reports it as down", async () => {
   cluster = { ...cluster, leader: n2, silent: n1, down: n1 };
-  const requests = createRequests({ endpoints, timeoutMs: 30_000, host: { ...machineHost, exchange } });
+  const requests = createRequests({ endpoints, timeoutMs: 30_000, host: { ...fakeTimeHost, exchange } });
 
   const pending = requests.request(listLocks);
   await vi.advanceTimersByTimeAsync(251);
@@ -201,7 +201,7 @@ it.each([
   const requests = createRequests({
     endpoints: aliases,
     timeoutMs: 30_000,
-    host: { ...machineHost, exchange },
+    host: { ...fakeTimeHost, exchange },
   });
   await requests.learnMembers();
   cluster.silent = n1;

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { machineHost } from "../../../src/clients/typescript/host.ts";
+import { fakeTimeHost } from "./fake-time-host.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -8,9 +8,9 @@ const monthMs = 30 * 86_400_000;
 
 it("a timer fires on time even if its delay exceeds the setTimeout maximum", () => {
   const [ran, never] = [vi.fn<() => void>(), vi.fn<() => void>()];
-  machineHost.after(monthMs, ran);
-  machineHost.after(Infinity, never);
-  const cancel = machineHost.after(monthMs, never);
+  fakeTimeHost.after(monthMs, ran);
+  fakeTimeHost.after(Infinity, never);
+  const cancel = fakeTimeHost.after(monthMs, never);
 
   vi.advanceTimersByTime(monthMs - 1);
   expect(ran).not.toHaveBeenCalled();

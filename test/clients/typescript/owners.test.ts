@@ -1,17 +1,19 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { afterEach, expect, it, vi } from "vitest";
-import { Owners } from "../../../src/clients/typescript/owners.ts";
+import { Calls } from "../../../src/clients/typescript/calls.ts";
+import { Nesting } from "../../../src/clients/typescript/owners.ts";
 
 afterEach(() => vi.restoreAllMocks());
 
-it("nested clients share one AsyncLocalStorage to track owners, since each extra instance slows down all promises", async () => {
+it("nested clients share one AsyncLocalStorage to track owners, since each extra instance slows down all promises", () => {
   const run = vi.spyOn(AsyncLocalStorage.prototype, "run");
-  const [one, two, idle] = [new Owners(), new Owners(), new Owners()];
+  const [one, two, idle] = [new Nesting(), new Nesting(), new Nesting()];
+  const running = () => ({ ...new Calls().begin([]), isRunning: true });
 
-  const ids = await one.run(one.create("outer"), () =>
-    two.run(two.create("inner"), async () => [one, two, idle].map((client) => client.current()?.id)),
+  const depths = one.run(running(), () =>
+    two.run(running(), () => [one, two, idle].map((client) => client.enclosing().length)),
   );
 
-  expect(ids).toEqual(["outer", "inner", undefined]);
+  expect(depths).toEqual([1, 1, 0]);
   expect(new Set(run.mock.contexts).size).toBe(1);
 });

@@ -1,10 +1,11 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { createElapsedClock } from "../../../src/clients/typescript/elapsed-clock.ts";
-import { type ClientHost, machineHost } from "../../../src/clients/typescript/host.ts";
+import { type ClientHost } from "../../../src/clients/typescript/host.ts";
 import type { ClientHttpResponse } from "../../../src/clients/typescript/http-types.ts";
 import { renewalOver } from "../../../src/clients/typescript/keepalive.ts";
 import { createLeaseKeeper } from "../../../src/clients/typescript/lease-keeper.ts";
 import { createRequests } from "../../../src/clients/typescript/requests.ts";
+import { fakeTimeHost } from "./fake-time-host.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -29,7 +30,7 @@ async function phaseWith(responseTimesMs: readonly number[]): Promise<string> {
         reject(new Error("aborted"));
       };
     });
-  const host = { ...machineHost, readClocks, exchange };
+  const host = { ...fakeTimeHost, readClocks, exchange };
   const clock = createElapsedClock(host);
   const send = renewalOver(createRequests({ endpoints, timeoutMs: grant.leaseMs, host }), "s1", host);
   const keeper = createLeaseKeeper({ clock, grant, sentAtMs: clock.now(), send });

@@ -3,10 +3,11 @@ import { connect } from "../../../src/cli/http-client.ts";
 import { failureOf as failureOfRequest } from "../../../src/clients/typescript/claims.ts";
 import { createConnectedHost } from "../../../src/clients/typescript/connection.ts";
 import { createHoldfastOn } from "../../../src/clients/typescript/holdfast.ts";
-import { type ClientHost, machineHost } from "../../../src/clients/typescript/host.ts";
+import { type ClientHost } from "../../../src/clients/typescript/host.ts";
 import type { ClientHttpRequest, ClientHttpResponse } from "../../../src/clients/typescript/http-types.ts";
 import { NoResponse } from "../../../src/clients/typescript/request-failures.ts";
 import { createRequests } from "../../../src/clients/typescript/requests.ts";
+import { fakeTimeHost } from "./fake-time-host.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -46,7 +47,7 @@ it("http:// endpoints of a TLS-only cluster fail fast with a hint to use https:/
     return { status: 426, headers, text: JSON.stringify({ code: "tls-required", detail }) };
   };
   const endpoints = ["http://127.0.0.1:1", "http://127.0.0.1:2"];
-  const requests = createRequests({ endpoints, timeoutMs: 10_000, host: { ...machineHost, exchange } });
+  const requests = createRequests({ endpoints, timeoutMs: 10_000, host: { ...fakeTimeHost, exchange } });
 
   const failed = expect(requests.request({ method: "GET", path: "/v1/locks" })).rejects.toThrow(detail);
   await vi.advanceTimersByTimeAsync(100);
@@ -63,7 +64,7 @@ const ok: ClientHttpResponse = { status: 200, headers: { "holdfast-node": "n1" }
 
 describe("when every endpoint refuses connections", () => {
   it("each request fails independently and lists the endpoints it tried", async () => {
-    const host = { ...machineHost, exchange: refuseConnection };
+    const host = { ...fakeTimeHost, exchange: refuseConnection };
     const requests = createRequests({ endpoints: three, timeoutMs: 600_000, host });
 
     const failed = Promise.all(
@@ -80,7 +81,7 @@ describe("when every endpoint refuses connections", () => {
       tried.push(new URL(url).origin);
       return refuseConnection();
     };
-    const host = { ...machineHost, exchange };
+    const host = { ...fakeTimeHost, exchange };
     const requests = createRequests({ endpoints: three, timeoutMs: 60_000, refusedRounds: 1, host });
 
     const failed = expect(requests.request(listLocks)).rejects.toThrow(NoResponse);
@@ -94,7 +95,7 @@ describe("when every endpoint refuses connections", () => {
     const startedMs = performance.now();
     const exchange = async (): Promise<ClientHttpResponse> =>
       performance.now() - startedMs < 50_000 ? refuseConnection() : ok;
-    const host = { ...machineHost, exchange };
+    const host = { ...fakeTimeHost, exchange };
     const requests = createRequests({ endpoints: three, timeoutMs: 60_000, usesFullTimeout: true, host });
 
     const response = requests.request(listLocks);
@@ -112,7 +113,7 @@ it.each([
   async (_what, forMs, first) => {
     let busyMs = 0;
     const readClocks = () => {
-      const { monotonicMs, wallMs } = machineHost.readClocks();
+      const { monotonicMs, wallMs } = fakeTimeHost.readClocks();
       return { monotonicMs: monotonicMs + busyMs, wallMs };
     };
     const tried: string[] = [];
@@ -121,7 +122,7 @@ it.each([
       busyMs = forMs;
       return tried.length < three.length ? first() : Promise.resolve(ok);
     };
-    const host = { ...machineHost, readClocks, exchange };
+    const host = { ...fakeTimeHost, readClocks, exchange };
 
     const response = createRequests({ endpoints: three, timeoutMs: 10_000, host }).request(listLocks);
     await vi.advanceTimersByTimeAsync(100);
@@ -144,7 +145,7 @@ it("a request tries other nodes when a follower redirects it to a dead leader", 
   const response = createRequests({
     endpoints: three,
     timeoutMs: 10_000,
-    host: { ...machineHost, exchange },
+    host: { ...fakeTimeHost, exchange },
   }).request(listLocks);
   await vi.advanceTimersByTimeAsync(1_000);
 
@@ -167,7 +168,7 @@ it("a request abandons a hung leader after an election, but keeps waiting for a 
   const requests = createRequests({
     endpoints: three,
     timeoutMs: 10_000,
-    host: { ...machineHost, exchange },
+    host: { ...fakeTimeHost, exchange },
   });
   await requests.learnMembers();
 
@@ -201,7 +202,7 @@ it("an unconfigured client tries the three local nodes that `npm start` runs", a
     tried.add(new URL(url).origin);
     return refuseConnection();
   };
-  const holdfast = createHoldfastOn({ ...machineHost, exchange }, {});
+  const holdfast = createHoldfastOn({ ...fakeTimeHost, exchange }, {});
 
   const failed = holdfast.lock("a").catch((error: Error) => error.message);
   await vi.advanceTimersByTimeAsync(10_000);
@@ -240,7 +241,7 @@ async function failureOf(codeOf: (attempts: number) => string | undefined): Prom
       else fail();
     });
   };
-  const host: ClientHost = { ...machineHost, exchange: (_, request) => exchange(request) };
+  const host: ClientHost = { ...fakeTimeHost, exchange: (_, request) => exchange(request) };
   const requests = createRequests({ endpoints: ["http://127.0.0.1:1"], timeoutMs: 1000, host });
   const failed = requests.request({ method: "GET", path: "/v1/locks" }).catch((error: unknown) => error);
   await vi.advanceTimersByTimeAsync(1500);
@@ -274,7 +275,7 @@ it("an untrusted certificate is a fatal error until the client has connected onc
     return { status: 200, headers: { "holdfast-node": "n1" }, text: "{}" };
   };
   const endpoints = ["https://127.0.0.1:1", "https://127.0.0.1:2"];
-  const requests = createRequests({ endpoints, timeoutMs: 5_000, host: { ...machineHost, exchange } });
+  const requests = createRequests({ endpoints, timeoutMs: 5_000, host: { ...fakeTimeHost, exchange } });
   const countAttempts = async (): Promise<number> => {
     tried = 0;
     const ended = requests.request(listLocks).catch(() => undefined);
@@ -303,7 +304,11 @@ describe("the endpoints of a client", () => {
       const headers = { "holdfast-node": "n1" };
       return { status: 200, headers, text: JSON.stringify({ clusterId, name: clusterId.slice(0, 4) }) };
     };
-    return createRequests({ endpoints, timeoutMs: 1_000, host: { ...machineHost, exchange } }).checkCluster();
+    return createRequests({
+      endpoints,
+      timeoutMs: 1_000,
+      host: { ...fakeTimeHost, exchange },
+    }).checkCluster();
   };
 
   it("must all belong to the same cluster, but unreachable endpoints are not checked", async () => {

@@ -1,10 +1,10 @@
 /** How requests treat load balancers, other services and other clusters, against scripted hosts on a fake clock. */
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { endpointOf } from "../../../src/api/endpoints.ts";
-import { machineHost } from "../../../src/clients/typescript/host.ts";
 import type { ClientHttpRequest, ClientHttpResponse } from "../../../src/clients/typescript/http-types.ts";
 import { createRequests, type RequestsOptions } from "../../../src/clients/typescript/requests.ts";
 import { createTokenSource } from "../../../src/clients/typescript/token-supplier.ts";
+import { fakeTimeHost } from "./fake-time-host.ts";
 
 const [gateway, n1, n2] = ["http://gateway", "http://n1", "http://n2"] as const;
 const listLocks = { method: "GET", path: "/v1/locks" } as const;
@@ -65,7 +65,7 @@ const proxyPage =
   () => ({ status, headers: {}, text: '{"code":"no-leader"}' });
 
 function client(endpoints: readonly string[], more: Partial<RequestsOptions> = {}) {
-  return createRequests({ endpoints, timeoutMs: 10_000, host: { ...machineHost, exchange }, ...more });
+  return createRequests({ endpoints, timeoutMs: 10_000, host: { ...fakeTimeHost, exchange }, ...more });
 }
 
 /** Returns the result or the error after `ms`, or "pending". */
@@ -164,7 +164,7 @@ it("concurrent requests share one call of the token function after a node's 401"
   const token = createTokenSource(() => `t${++calls}`);
   const rejection = { status: 401, headers: { "holdfast-node": "n" }, text: "{}" };
   services = { [n1]: (...request) => (token.current === "t1" ? rejection : node("leader")(...request)) };
-  const requests = client([n1], { host: { ...machineHost, exchange, token } });
+  const requests = client([n1], { host: { ...fakeTimeHost, exchange, token } });
 
   const responses = await after(10, Promise.all([1, 2, 3].map(() => requests.request(listLocks))));
 

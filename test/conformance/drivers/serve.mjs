@@ -17,8 +17,12 @@ export function serve(operations, errorOf) {
     .on("close", () => process.exit());
 }
 
+// Replaced before a driver imports its client, which may capture the clock.
+const { now } = Date;
+let shiftMs = 0;
+Date.now = () => now() + shiftMs;
+
 /** Shifts the wall clock of this thread. */
 export function setClock({ byMs }) {
-  const now = Date.now;
-  Date.now = () => now() + byMs;
+  shiftMs += byMs;
 }

@@ -6,7 +6,7 @@ const { createHoldfast } = await import(process.env.CONFORMANCE_LIBRARY ?? "../.
 
 const features =
   `shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd
-  position failover tls clock invalid callbacks break inspect supplier`.split(/\s+/);
+  position failover tls clock invalid callbacks break inspect supplier shutdown refresh`.split(/\s+/);
 
 let holdfast;
 let renewalThread;
@@ -20,20 +20,28 @@ function signalOf(id) {
   return controllers.get(id).signal;
 }
 
-const aborted = (signal) => new Promise((resolve) => signal.addEventListener("abort", resolve));
+const aborted = (signal) =>
+  new Promise((resolve) => (signal.aborted ? resolve() : signal.addEventListener("abort", resolve)));
 const abort = ({ hold }) => controllers.get(hold).abort();
 
+async function supply(tokenFile) {
+  const token = await readFile(tokenFile, "utf8");
+  emit({ event: "token" });
+  return token === "stall" ? new Promise(() => undefined) : token;
+}
+
 const operations = {
-  open({ ttlMs, as, setsClock, timeoutMs = 30_000, tokenFile }) {
+  open({ ttlMs, as, setsClock, timeoutMs = 30_000, tokenFile, handlesSigterm }) {
     // `set-clock` does not reach the renewal thread, so do without it.
     holdfast = createHoldfast({
       ttlMs,
       as,
       timeoutMs,
       maxStallMs: setsClock ? 0 : undefined,
-      token: tokenFile && (() => readFile(tokenFile, "utf8")),
+      token: tokenFile && (() => supply(tokenFile)),
       onWaitFailed: ({ name }) => emit({ event: "wait-failed", name }),
     });
+    if (handlesSigterm) process.once("SIGTERM", () => holdfast.shutdown().then(() => process.exit()));
     return { features };
   },
   async acquire({ id, resources, waitMs, maxHoldMs, invalid, deadlineMs, exits }) {
@@ -57,19 +65,23 @@ const operations = {
       await aborted(signalOf(id));
       await holdfast.withLock(inner, () => undefined);
     }),
-  async work({ id, name, via, closes }) {
-    const resumed = aborted(signalOf(id));
+  async work({ id, name, via, key = "k", closes, shutsDown, inner, fails, failsOnSignal }) {
     const work = async ({ signal }) => {
-      signal.addEventListener("abort", () => emit({ event: "signaled", id }));
+      const resumed = aborted(signalOf(id));
+      const signaled = aborted(signal).then(() => emit({ event: "signaled", id }));
       if (closes) await holdfast.close();
+      if (shutsDown) await holdfast.shutdown({ timeoutMs: 600_000 });
       emit({ event: "working", id });
-      await resumed;
+      await (failsOnSignal ? signaled : resumed);
+      if (inner !== undefined) await holdfast.withLock(inner, () => undefined);
+      if (fails || failsOnSignal) throw new Error("the work failed");
     };
-    if (via === "once") await holdfast.once(name, "k", work);
+    if (via === "once") await holdfast.once(name, key, work);
     else await (via === "elect" ? holdfast.elect(name, work) : holdfast.withLock(name, work));
   },
   resume: abort,
   close: () => holdfast.close(),
+  shutdown: async ({ timeoutMs }) => ({ drained: await holdfast.shutdown({ timeoutMs }) }),
   holders: async ({ name }) => ({ labels: (await holdfast.holders(name)).map(({ label }) => label) }),
   revocation: ({ hold }) => ({ reason: holds.get(hold).revocation?.reason ?? null }),
   // The renewal thread dies without a word.

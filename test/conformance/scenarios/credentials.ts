@@ -5,7 +5,7 @@ import { expect } from "vitest";
 import { Cluster, holdfast } from "../../support/cluster.ts";
 import { claimsAt, issuerConfig, Signer } from "../../support/jwt.ts";
 import { pause } from "../../support/wait.ts";
-import { succeeded } from "../driver.ts";
+import { type Driver, succeeded } from "../driver.ts";
 import { type Scenario, type Scene, shortTtlMs } from "../scene.ts";
 
 const signer = new Signer("conformance");
@@ -37,6 +37,27 @@ async function issueToken(scene: Scene, fields: object = {}): Promise<string> {
 }
 
 const jwtLifeMs = 3_000;
+
+/** Lets the issuer's JWTs acquire the scenario's locks. Returns a token file, and a function that replaces it. */
+async function admitJwts(scene: Scene) {
+  const grants = [{ role: "acquire", names: scene.prefix }];
+  await scene.until("the issuer's token", async () => {
+    return "grants" in (await scene.operator.request("PUT", "tokens/ci.12.deploy", { grants }));
+  });
+  const tokenFile = join(scene.cluster.directory, "jwt");
+  const supply = (text: string): string => {
+    writeFileSync(`${tokenFile}.new`, text);
+    renameSync(`${tokenFile}.new`, tokenFile);
+    return text;
+  };
+  return { tokenFile, supply };
+}
+
+function jwtFor(lifeMs: number, by = signer): string {
+  return by.sign({ ...claimsAt(Date.now()), exp: Math.ceil((Date.now() + lifeMs) / 1_000) });
+}
+
+const supplierCalls = ({ events }: Driver): number => events.filter(({ event }) => event === "token").length;
 
 const caOf = ({ cluster }: Scene): string => join(cluster.directory, "tls/ca.crt");
 const overTls = (url: string): string => url.replace("http:", "https:");
@@ -172,20 +193,8 @@ export const credentials: readonly Scenario[] = [
     needs: ["supplier"],
     cluster: startSecuredCluster,
     async run(scene) {
-      const grants = [{ role: "acquire", names: scene.prefix }];
-      await scene.until("the issuer's token", async () => {
-        return "grants" in (await scene.operator.request("PUT", "tokens/ci.12.deploy", { grants }));
-      });
-      const tokenFile = join(scene.cluster.directory, "jwt");
-      const issue = (): string => {
-        const jwt = signer.sign({
-          ...claimsAt(Date.now()),
-          exp: Math.ceil((Date.now() + jwtLifeMs) / 1_000),
-        });
-        writeFileSync(`${tokenFile}.new`, jwt);
-        renameSync(`${tokenFile}.new`, tokenFile);
-        return jwt;
-      };
+      const { tokenFile, supply } = await admitJwts(scene);
+      const issue = (): string => supply(jwtFor(jwtLifeMs));
       issue();
       const issuing = setInterval(issue, 200);
       scene.defer(() => clearInterval(issuing));
@@ -217,6 +226,63 @@ export const credentials: readonly Scenario[] = [
         .then(untilExpiry)
         .finally(() => (isRunning = false));
       await Promise.all([expiries, ...Array.from({ length: 16 }, work)]);
+    },
+  },
+  {
+    title: "refreshes a JWT in the background, and keeps renewing while its supplier stalls",
+    needs: ["refresh"],
+    cluster: startSecuredCluster,
+    async run(scene) {
+      const { tokenFile, supply } = await admitJwts(scene);
+      const ttlMs = 9_000;
+      const options = { ttlMs, tokenFile, environment: { HOLDFAST_CA: caOf(scene) }, spell: overTls };
+      const { client } = await scene.client(options);
+      supply(jwtFor(2 * jwtLifeMs));
+      const hold = await client.lock(scene.name("a"));
+      const calls = supplierCalls(client);
+
+      supply("stall");
+
+      // Nodes renew with an expired JWT for another hour, so no rejection causes these calls.
+      await scene.until("a refresh", () => supplierCalls(client) > calls);
+      supply(jwtFor(600_000));
+      await scene.until("a refresh after the stalled one", () => supplierCalls(client) > calls + 1);
+      expect(await client.holds(hold)).toBe(true);
+      await client.lock(scene.name("b"));
+    },
+  },
+  {
+    title: "fails a call whose token supplier stalls, and calls the supplier again later",
+    needs: ["refresh"],
+    async run(scene) {
+      const tokenFile = join(scene.cluster.directory, scene.prefix.replace("/", ".token"));
+      writeFileSync(tokenFile, "stall");
+      const { client } = await scene.client({ tokenFile, timeoutMs: 3_000, spell: withoutScheme });
+
+      expect((await client.request(scene.name("a")).reply).error).toBe("other");
+
+      writeFileSync(tokenFile, "hft_secret");
+      await scene.until("a grant", async () => "fence" in (await client.request(scene.name("a")).reply));
+    },
+  },
+  {
+    title: "uses its last accepted JWT while the node cannot verify the new one",
+    needs: ["refresh"],
+    cluster: startSecuredCluster,
+    async run(scene) {
+      const { tokenFile, supply } = await admitJwts(scene);
+      supply(jwtFor(600_000));
+      const environment = { HOLDFAST_CA: caOf(scene), HOLDFAST_TOKEN_FILE: tokenFile };
+      const ttlMs = 9_000;
+      const { client, proxy } = await scene.client({ ttlMs, environment, spell: overTls });
+      const hold = await client.lock(scene.name("a"));
+
+      supply(jwtFor(600_000, new Signer("unpublished")));
+      proxy.reset();
+      await pause(ttlMs + 1_000);
+
+      expect(await client.holds(hold)).toBe(true);
+      await client.lock(scene.name("b"));
     },
   },
 ];

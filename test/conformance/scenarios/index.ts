@@ -12,6 +12,7 @@ import { otherClusters } from "./other-clusters.ts";
 import { outages } from "./outages.ts";
 import { overload } from "./overload.ts";
 import { proxies } from "./proxies.ts";
+import { restarts } from "./restarts.ts";
 import { shutdown } from "./shutdown.ts";
 
 /** The slowest groups come first, so that the others run while they wait. */
@@ -22,6 +23,7 @@ export const scenarios: readonly Scenario[] = [
   ...otherClusters,
   ...overload,
   ...addresses,
+  ...restarts,
   ...shutdown,
   ...loss,
   ...lostResponses,

@@ -1,6 +1,7 @@
-/** Closing a client, or exiting, neither hands a lock over too early nor leaves one behind. */
+/** Shutting down, closing or exiting neither hands a lock over too early nor leaves one behind. */
 import { expect } from "vitest";
 import { pause } from "../../support/wait.ts";
+import { type Call, type Driver, succeeded } from "../driver.ts";
 import { type Scenario, type Scene, shortTtlMs } from "../scene.ts";
 
 /** Fails if a rival gets the lock within a second. Returns the rival, which is still waiting. */
@@ -11,7 +12,138 @@ async function expectStillHeld({ operator }: Scene, name: string) {
   return rival;
 }
 
+/** No scenario reaches this deadline. */
+const patient = { timeoutMs: 600_000 };
+
+/** Starts a function under the lock that is named after `via`, and waits until it runs. */
+async function startWork(scene: Scene, client: Driver, via: string, options: object = {}): Promise<Call> {
+  const call = client.send("work", { name: scene.name(via), via, ...options });
+  await scene.untilEvent(client, call, "working");
+  return call;
+}
+
+async function isRecorded({ operator, prefix }: Scene): Promise<boolean> {
+  return (await operator.lock(`${prefix}once`)).note === "k";
+}
+
 export const shutdown: readonly Scenario[] = [
+  {
+    title: "keeps holds of every form valid during a shutdown, allows nested calls, and records a job",
+    needs: ["shutdown"],
+    async run(scene) {
+      const { client, proxy } = await scene.client({ ttlMs: 2 * shortTtlMs });
+      const open = await client.lock(scene.name("open"));
+      const term = await startWork(scene, client, "elect");
+      const calls = [
+        await startWork(scene, client, "lock", { inner: scene.name("inner") }),
+        await startWork(scene, client, "once"),
+      ];
+
+      const shutdowns = [client.send("shutdown", patient), client.send("shutdown", patient)];
+
+      await scene.untilEvent(client, term, "signaled");
+      await proxy.response(/"leaseMs"/);
+      const names = ["open", "elect", "lock", "once"];
+      const rivals = await Promise.all(names.map((name) => expectStillHeld(scene, scene.name(name))));
+      expect(await client.holds(open)).toBe(true);
+      for (const { id } of [term, ...calls]) await client.call("resume", { hold: id });
+      for (const call of calls) await succeeded(call);
+      for (const call of calls) expect(client.eventsOf(call)).toMatchObject([{ event: "working" }]);
+      for (const rival of rivals.slice(1)) await rival.granted();
+      expect(await isRecorded(scene)).toBe(true);
+      expect(await client.holds(open)).toBe(true);
+      await client.release(open);
+      for (const call of shutdowns) expect((await succeeded(call))["drained"]).toBe(true);
+      await rivals[0]?.granted();
+    },
+  },
+  {
+    title: "ends its waits and campaigns at the start of a shutdown, and rejects new calls",
+    needs: ["shutdown"],
+    async run(scene) {
+      const { client } = await scene.client();
+      const [open, taken] = [await client.lock(scene.name("open")), scene.name("taken")];
+      await scene.operator.compete(taken);
+      const [wait, campaign] = [client.request(taken), client.send("work", { name: taken, via: "elect" })];
+      await scene.untilQueued(taken, 2);
+
+      const call = client.send("shutdown", patient);
+
+      expect((await wait.reply).error).toBe("other");
+      await campaign.reply;
+      await scene.until("an empty queue", async () => (await scene.operator.lock(taken)).queueLength === 0);
+      expect((await client.request(scene.name("free")).reply).error).toBe("other");
+      await client.release(open);
+      expect((await succeeded(call))["drained"]).toBe(true);
+      expect((await client.call("shutdown", patient))["drained"]).toBe(true);
+    },
+  },
+  {
+    title: "signals its holders at the deadline of a shutdown, records no job, and lets its session expire",
+    needs: ["shutdown"],
+    async run(scene) {
+      const { client } = await scene.client({ ttlMs: 3 * shortTtlMs });
+      const open = await client.lock(scene.name("open"));
+      const job = await startWork(scene, client, "once");
+
+      expect((await client.call("shutdown", { timeoutMs: 300 }))["drained"]).toBe(false);
+
+      await scene.untilEvent(client, open, "lost");
+      await scene.untilEvent(client, job, "signaled");
+      await client.call("resume", { hold: job.id });
+      expect((await job.reply).error).toBeDefined();
+      await (await expectStillHeld(scene, scene.name("open"))).granted();
+      expect(await isRecorded(scene)).toBe(false);
+    },
+  },
+  {
+    title: "aborts a shutdown when it is closed",
+    needs: ["shutdown"],
+    async run(scene) {
+      const { client } = await scene.client();
+      const [work, term] = [await startWork(scene, client, "lock"), await startWork(scene, client, "elect")];
+      const call = client.send("shutdown", patient);
+      await scene.untilEvent(client, term, "signaled");
+
+      const closed = client.call("close");
+
+      await scene.untilEvent(client, work, "signaled");
+      for (const { id } of [work, term]) await client.call("resume", { hold: id });
+      await closed;
+      expect((await succeeded(call))["drained"]).toBe(false);
+      await (await scene.operator.compete(scene.name("lock"))).granted();
+    },
+  },
+  {
+    title: "can be shut down by its own job, which is then recorded",
+    needs: ["shutdown"],
+    async run(scene) {
+      const { client } = await scene.client();
+      const job = await startWork(scene, client, "once", { shutsDown: true });
+
+      const rival = await expectStillHeld(scene, scene.name("once"));
+      await client.call("resume", { hold: job.id });
+
+      await succeeded(job);
+      await rival.granted();
+      expect(await isRecorded(scene)).toBe(true);
+    },
+  },
+  {
+    title: "campaigns again after a lost term, even if the aborted work fails with its own error",
+    needs: ["shutdown"],
+    async run(scene) {
+      const { client } = await scene.client({ ttlMs: shortTtlMs });
+      const campaign = await startWork(scene, client, "elect", { failsOnSignal: true });
+      const { claimId } = await scene.operator.holderOf(scene.name("elect"));
+
+      await scene.operator.request("POST", `claims/${claimId}:revoke`, { reason: "test" });
+
+      const terms = () => client.eventsOf(campaign).filter(({ event }) => event === "working");
+      const elected = scene.until("a second term", () => terms().length > 1);
+      expect(await Promise.race([elected, campaign.reply]), "the campaign has ended").toBeUndefined();
+    },
+  },
   {
     title: "signals its running functions when it is closed, and keeps their locks until they return",
     needs: ["callbacks"],

@@ -282,7 +282,7 @@ describe("inside a withLock callback", () => {
     expect(await Promise.all(tasks)).toEqual(["ran", "ran"]);
   });
 
-  it("an aborted acquire is cancelled on the server before the next acquire is sent", async () => {
+  it("an aborted acquire that is still being cancelled does not fail the next one", async () => {
     const url = await startProxy((requestLine) =>
       requestLine.startsWith("DELETE") ? { delayMs: 100 } : undefined,
     );

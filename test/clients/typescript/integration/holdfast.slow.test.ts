@@ -128,7 +128,7 @@ describe("a lock", () => {
 });
 
 describe("a withLock callback", () => {
-  it("gets AlreadyHeldError when it reacquires its own lock, and acquires other locks sequentially", async () => {
+  it("gets AlreadyHeldError when it reacquires its own lock, and acquires other locks", async () => {
     const one = client();
 
     const result = await one.withLock("outer", async () => {
@@ -142,25 +142,6 @@ describe("a withLock callback", () => {
     expect(result).toEqual([expect.any(AlreadyHeldError), expect.any(AlreadyHeldError), "b"]);
     expect(await one.withLock("outer", () => "free again")).toBe("free again");
   });
-});
-
-it("acquires made inside one withLock callback stay in order when one of them is aborted", async () => {
-  const [one, holder] = [client(), await client().lock("taken")];
-  const decided: string[] = [];
-
-  await one.withLock("outer", async () => {
-    const controller = new AbortController();
-    const first = one.lock("taken").then(() => decided.push("first"));
-    await until(() => state().waitingCount === 1);
-    const second = failureOf(one.lock("free", { signal: controller.signal }));
-    const third = one.lock("free").then(() => decided.push("third"));
-    controller.abort("enough");
-    expect(await second).toBe("enough");
-    await holder.release();
-    await Promise.all([first, third]);
-  });
-
-  expect(decided).toEqual(["first", "third"]);
 });
 
 describe("a hold", () => {

@@ -1,0 +1,111 @@
+/**
+ * Tracks a client's acquiring calls, each from its start until its hold is released. `shutdown` waits for all
+ * of them, and `close` for those whose callback is running.
+ */
+import { Interrupt } from "./abort.ts";
+import { ClosedError } from "./errors.ts";
+import type { Hold } from "./hold.ts";
+import type { ClientHost } from "./host.ts";
+
+export interface ClientCall {
+  /** The calls whose callbacks made this call, outermost first. Cleared at the end, to free them. */
+  enclosing: readonly ClientCall[];
+  /** Ends the wait. */
+  readonly interrupt: Interrupt;
+  owner: ClientOwner | undefined;
+  /** Undefined until the grant. */
+  hold: Hold | undefined;
+  /** True while the callback runs. Async work that it leaves running is no longer nested in it. */
+  isRunning: boolean;
+  /** True once the callback has called `close` or `shutdown`, which therefore must not wait for it. */
+  isClosing: boolean;
+}
+
+/** The unit of deadlock detection (`owners.ts`). */
+export interface ClientOwner {
+  readonly id: string;
+  /** The calls whose claims may be waiting or held in the cluster. */
+  readonly claims: Set<ClientCall>;
+}
+
+export class Calls {
+  readonly #calls = new Set<ClientCall>();
+  readonly #listeners = new Set<() => void>();
+  #isDraining = false;
+
+  get isDraining(): boolean {
+    return this.#isDraining;
+  }
+
+  get isIdle(): boolean {
+    return this.#calls.size === 0;
+  }
+
+  some(predicate: (call: ClientCall) => boolean): boolean {
+    for (const call of this.#calls) if (predicate(call)) return true;
+    return false;
+  }
+
+  begin(enclosing: readonly ClientCall[]): ClientCall {
+    const call = {
+      enclosing,
+      interrupt: new Interrupt(),
+      owner: undefined,
+      hold: undefined,
+      isRunning: false,
+      isClosing: false,
+    };
+    this.#calls.add(call);
+    return call;
+  }
+
+  /** Records that the call's callback has returned. */
+  stopRunning(call: ClientCall): void {
+    call.isRunning = false;
+    if (this.#isDraining) this.#interruptWaits();
+    this.notify();
+  }
+
+  end(call: ClientCall): void {
+    call.enclosing = [];
+    this.#calls.delete(call);
+    this.notify();
+  }
+
+  /** From now on, a call may wait only while a running callback encloses it. */
+  drain(): void {
+    this.#isDraining = true;
+    this.#interruptWaits();
+    this.notify();
+  }
+
+  #interruptWaits(): void {
+    for (const call of this.#calls) {
+      if (call.hold !== undefined || call.enclosing.some(({ isRunning }) => isRunning)) continue;
+      this.#calls.delete(call);
+      call.interrupt.trigger(new ClosedError("the client is closed"));
+    }
+  }
+
+  /** Makes `until` check its conditions. */
+  notify(): void {
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** Resolves when `condition` holds, or after `timeoutMs`. */
+  until(condition: () => boolean, timeoutMs: number, host: ClientHost): Promise<void> {
+    return new Promise((resolve) => {
+      const finish = (): void => {
+        cancelTimer();
+        this.#listeners.delete(check);
+        resolve();
+      };
+      const check = (): void => {
+        if (condition()) finish();
+      };
+      const cancelTimer = host.after(timeoutMs, finish);
+      this.#listeners.add(check);
+      check();
+    });
+  }
+}
