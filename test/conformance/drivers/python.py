@@ -4,25 +4,35 @@ import asyncio
 import json
 import os
 import pathlib
+import signal
 import socket
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from holdfast import Holdfast, LockLost, NotAcquired, NotRecorded
 
 FEATURES = (
     "shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd "
-    "position failover tls clock invalid callbacks break inspect supplier"
+    "position failover tls clock invalid callbacks break inspect supplier shutdown refresh"
 )
 
 
 def emit(**message):
-    print(json.dumps(message), flush=True)
+    os.write(1, f"{json.dumps(message)}\n".encode())
 
 
 def seconds(ms):
     return None if ms is None else ms / 1000
+
+
+def supply(path):
+    token = pathlib.Path(path).read_text()
+    emit(event="token")
+    if token == "stall":
+        threading.Event().wait()
+    return token
 
 
 class Driver:
@@ -34,10 +44,18 @@ class Driver:
             ttl=seconds(request["ttlMs"]),
             as_=request.get("as"),
             timeout=seconds(request.get("timeoutMs", 30_000)),
-            token=pathlib.Path(request["tokenFile"]).read_text if "tokenFile" in request else None,
+            token=(lambda: supply(request["tokenFile"])) if "tokenFile" in request else None,
             on_wait_failed=lambda failure: emit(event="wait-failed", name=failure.name),
         )
+        if request.get("handlesSigterm"):
+            asyncio.get_running_loop().add_signal_handler(
+                signal.SIGTERM, lambda: self.watchers.append(asyncio.ensure_future(self.terminate()))
+            )
         return {"features": FEATURES.split()}
+
+    async def terminate(self):
+        await self.client.shutdown_async()
+        os._exit(0)
 
     async def acquire(self, request):
         resources = request["resources"]
@@ -107,25 +125,36 @@ class Driver:
             emit(event="signaled", id=request["id"])
 
         def work(hold):
-            self.watchers.append(asyncio.run_coroutine_threadsafe(report_signal(hold), loop))
             if request.get("closes"):
                 self.client.close()
-            loop.call_soon_threadsafe(lambda: emit(event="working", id=request["id"]))
-            resumed.wait()
+            if request.get("shutsDown"):
+                self.client.shutdown(600)
+            resumed.clear()
+            emit(event="working", id=request["id"])
+            self.watchers.append(asyncio.run_coroutine_threadsafe(report_signal(hold), loop))
+            (hold.lost if request.get("failsOnSignal") else resumed).wait()
+            if "inner" in request:
+                with self.client.lock(request["inner"]):
+                    pass
+            if request.get("fails") or request.get("failsOnSignal"):
+                raise OSError("the work failed")
 
         def run():
             if request["via"] == "once":
-                self.client.once(request["name"], "k", work)
+                self.client.once(request["name"], request.get("key", "k"), work)
             elif request["via"] == "elect":
                 self.client.elect(request["name"], work)
             else:
                 with self.client.lock(request["name"]) as hold:
                     work(hold)
 
-        await loop.run_in_executor(None, run)
+        await loop.run_in_executor(ThreadPoolExecutor(1), run)
 
     async def close(self, _):
         await self.client.close_async()
+
+    async def shutdown(self, request):
+        return {"drained": await self.client.shutdown_async(seconds(request["timeoutMs"]))}
 
     async def holders(self, request):
         return {"labels": [each.label for each in await self.client.holders_async(request["name"])]}

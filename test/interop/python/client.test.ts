@@ -1,9 +1,9 @@
 /**
- * Tests what is specific to the Python client; test/conformance has the rules for all clients. Most tests run
- * concurrently, so each uses its own lock names. Skipped if python3 is not installed.
+ * Tests whole Python programs: forks, exits, and cooperation with other clients. The client's own tests are in
+ * src/clients/python/tests. Most tests run concurrently, so each uses its own lock names.
  */
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { join } from "node:path";
@@ -13,11 +13,6 @@ import { createHoldfast, type Holdfast } from "../../../src/index.ts";
 import { hasPython, Program } from "../../clients/python/python-program.ts";
 import { bodyOf, Cluster, holdfast as command, eventually } from "../../support/cluster.ts";
 import { root } from "../../support/root.ts";
-
-const scenariosFile = join(root, "test/interop/python/scenarios.py");
-const scenarios = [...readFileSync(scenariosFile, "utf8").matchAll(/def (test_\w+)\(\):\n +"""(.*)"""/g)].map(
-  ([, name = "", title = ""]) => [title, name] as const,
-);
 
 let cluster: Cluster;
 let library: Holdfast;
@@ -39,13 +34,6 @@ afterAll(async () => {
 });
 
 describe.skipIf(!hasPython).concurrent("the Python client", () => {
-  it.each(scenarios)("%s", async (_, name) => {
-    const program = new Program([scenariosFile, name], { HOLDFAST_ENDPOINTS: cluster.urls.join() });
-
-    expect(await program.ended, program.output).toBe(0);
-    expect(program.output).toBe("");
-  });
-
   it("runs the example from the docs, which acquires and releases a lock", async () => {
     const program = new Program([join(root, "docs/examples/lock.py"), "1"], {
       HOLDFAST_ENDPOINTS: cluster.urls.join(),

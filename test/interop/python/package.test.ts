@@ -59,6 +59,10 @@ describe.skipIf(!hasTools).concurrent("the Python package", () => {
     expect(await run("ruff", ["format", "--check", ...args], source, source)).toBe("");
   });
 
+  it("passes its own tests", async () => {
+    expect(await run("pytest", ["-q", "-p", "no:cacheprovider"], "", source)).toMatch(/\d+ passed/);
+  });
+
   it("passes mypy --strict", async () => {
     const files = [join(source, "holdfast"), join(source, "build_backend.py"), ...examples];
 
@@ -133,6 +137,27 @@ with start_worker(tasks.app, pool="threads", concurrency=4, perform_ping_check=F
       "invoices for monday",
       "invoices for tuesday",
     ]);
+  });
+
+  it("finishes and records a running task after SIGTERM, in the Celery recipe", async () => {
+    saveRecipe("Celery", "terminated");
+    const program = `
+import os, signal, threading, terminated
+from celery import signals
+from holdfast import Holdfast
+app, holdfast, is_stopping = terminated.app, terminated.holdfast, threading.Event()
+app.conf.update(broker_url="memory://", worker_redirect_stdouts=False)
+signals.worker_shutting_down.connect(lambda **_: is_stopping.set(), weak=False)
+def work(hold):
+    os.kill(os.getpid(), signal.SIGTERM)
+    is_stopping.wait()
+@app.task(name="job")
+def job(): holdfast.once("terminated", "monday", work)
+job.delay()
+try: app.worker_main(["--quiet", "worker", "--pool=threads", "--without-mingle", "--without-gossip"])
+finally: print(holdfast.health().reason, Holdfast().once("terminated", "monday", id, wait=0).ran)`;
+
+    expect(await run("python", ["-c", program])).toMatch(/the client is closed False\n$/);
   });
 
   it("responds with 409 while another request has the lock, in the Django recipe", async () => {

@@ -78,6 +78,12 @@ class Acquisition:
         current = self._current
         return current is not None and current[0].give_up(current[1])
 
+    def wake(self) -> None:
+        """Ends the Pause of a cancelled acquisition."""
+        current = self._current
+        if current is not None:
+            current[1].changed.set()
+
     def release(self) -> None:
         """Releases the cancelled claim now, rather than after the next renewal."""
         current = self._current

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from ._errors import Json
 from ._http import Response
+from ._signals import reraise_if_from_handler
 
 # These statuses say nothing about the request. 502 and 504 come from a proxy without a live node.
 TRANSIENT = (408, 502, 503, 504)
@@ -66,12 +67,13 @@ def classify(response: Response, cluster_id: str, has_prefix: bool) -> Reply:
         verdict = Verdict.RETRYABLE
     else:
         verdict = Verdict.FINAL
-    return Reply(verdict, status, headers, body, reported, needs_token)
+    return Reply(verdict, status, headers, body, reported, needs_token or body.get("reason") == "jwt-key")
 
 
 def _parse(text: bytes) -> Json | None:
     try:
         body = json.loads(text)
-    except ValueError:
+    except ValueError as error:
+        reraise_if_from_handler(error)
         return None
     return body if isinstance(body, dict) else None

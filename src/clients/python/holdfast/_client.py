@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import atexit
 import contextlib
+import contextvars
 import inspect
 import math
 import numbers
@@ -32,18 +33,19 @@ from ._arguments import (
     without_none,
 )
 from ._changes import ChangeSource, Holder, Leader, LeaderSource
-from ._concurrency import run_in_thread
+from ._concurrency import is_held_by_caller, run_in_thread
 from ._errors import HoldfastError, Json, lost_earlier_error, rejection_error
 from ._events import FailedWait, Hook, Hooks
 from ._fork import PerProcess, in_child
 from ._health import Health, check_health
-from ._hold import Hold
+from ._hold import Hold, enclosing_blocks, registry
 from ._lock import Lock
 from ._nodes import Nodes
 from ._once import Job, OnceResult
 from ._owners import Caller
-from ._runtime import Runtime, closed_error
+from ._runtime import Lifecycle, Runtime, closed_error
 from ._session import Session
+from ._shutdown import holds_in_use, stop_waits_and_terms, wait_until
 
 T = TypeVar("T")
 
@@ -94,7 +96,7 @@ class Holdfast:
             raise TypeError("on_wait_failed must be a synchronous function that takes a FailedWait")
         nodes = self._nodes = Nodes(endpoints, token, ca, seconds("timeout", timeout))
         name = self._name = as_ or None
-        closed = self._closed = threading.Event()
+        lifecycle = self._lifecycle = Lifecycle()
         self._hooks = Hooks(on_lock, on_wait_failed)
         common = {
             "lockDelayMs": milliseconds("lock_delay", lock_delay),
@@ -102,9 +104,9 @@ class Holdfast:
             "metadata": metadata_field(metadata),
         }
         fields = without_none({**common, "ttlMs": milliseconds("ttl", ttl)})
-        self._runtime = PerProcess(lambda: Runtime(nodes, fields, name, closed))
+        self._runtime = PerProcess(lambda: Runtime(nodes, fields, name, lifecycle))
         # A named holder's `once` takes its guard lock in a session that no other process shares.
-        self._guard_runtime = PerProcess(lambda: Runtime(nodes, without_none(common), None, closed))
+        self._guard_runtime = PerProcess(lambda: Runtime(nodes, without_none(common), None, lifecycle))
 
     def lock(
         self,
@@ -118,6 +120,7 @@ class Holdfast:
         *,
         lock_delay: Duration | None = None,
         metadata: Mapping[str, str] | None = None,
+        beside: Hold | None = None,
     ) -> Lock:
         """Returns a lock, which is not yet acquired. Acquiring raises NotAcquired after `wait`.
 
@@ -126,10 +129,12 @@ class Holdfast:
 
         Of all waiters with the same `latest` key, only the newest stays queued, or the one with the highest
         `latest_number`. The others raise NotAcquired.
+
+        With `beside`, a hold of this client, the claim bypasses the queues of that hold's shared locks.
         """
         check_type("latest", latest, str, "a string")
         check_type("latest_number", latest_number, numbers.Number, "an integer")
-        fields = _claim_fields(max_hold, min_hold, lock_delay, metadata)
+        fields = _claim_fields(max_hold, min_hold, lock_delay, metadata, beside)
         return self._create(
             lock_target(name, shared, {**fields, "latest": latest, "latestNumber": latest_number}), wait
         )
@@ -146,6 +151,7 @@ class Holdfast:
         min_hold: Duration | None = None,
         lock_delay: Duration | None = None,
         metadata: Mapping[str, str] | None = None,
+        beside: Hold | None = None,
     ) -> Lock:
         """Returns permits of a semaphore, to be used like a lock. `capacity` creates a missing semaphore.
 
@@ -153,7 +159,7 @@ class Holdfast:
         """
         check_type("count", count, numbers.Number, "an integer")
         check_type("capacity", capacity, numbers.Number, "an integer")
-        fields = _claim_fields(max_hold, min_hold, lock_delay, metadata)
+        fields = _claim_fields(max_hold, min_hold, lock_delay, metadata, beside)
         fields.update(permits=count, capacity=capacity, slots=slots or None)
         return self._create(semaphore_target(name, fields), wait)
 
@@ -220,30 +226,35 @@ class Holdfast:
 
     def observe(self, name: str) -> Iterator[Leader | None]:
         """Yields an election's current leader and then each new one, or None while there is no leader."""
-        return _changes.iterate(LeaderSource(self._nodes, normalize("name", name)), self._closed)
+        return _changes.iterate(LeaderSource(self._nodes, normalize("name", name)), self._end_of_call())
 
     def observe_async(self, name: str) -> AsyncIterator[Leader | None]:
-        return _changes.iterate_async(LeaderSource(self._nodes, normalize("name", name)), self._closed)
+        return _changes.iterate_async(LeaderSource(self._nodes, normalize("name", name)), self._end_of_call())
 
     def changes(self, prefix: str = "", since: int | None = None) -> Iterator[Json]:
         """Yields every change below `prefix` after the revision `since`, or from the start of iteration."""
-        return _changes.iterate(self._change_source(prefix, since), self._closed)
+        return _changes.iterate(self._change_source(prefix, since), self._end_of_call())
 
     def changes_async(self, prefix: str = "", since: int | None = None) -> AsyncIterator[Json]:
-        return _changes.iterate_async(self._change_source(prefix, since), self._closed)
+        return _changes.iterate_async(self._change_source(prefix, since), self._end_of_call())
 
     def holders(self, name: str) -> list[Holder]:
         """Lists the lock's current holders. The result may be out of date by the time it arrives."""
-        if self._closed.is_set():
+        if self._end_of_call().is_set():
             raise closed_error()
         return _changes.list_holders(self._nodes, normalize("name", name))
 
     async def holders_async(self, name: str) -> list[Holder]:
-        return await self._runtime.get().workers.submit(lambda: self.holders(name)).result()
+        context = contextvars.copy_context()  # It shows whether the call is nested.
+        return await self._runtime.get().workers.submit(lambda: context.run(self.holders, name)).result()
 
     def health(self) -> Health:
         """Reports whether a node responds within two seconds and knows a leader. Does not raise."""
-        return Health(False, "the client is closed") if self._closed.is_set() else check_health(self._nodes)
+        return (
+            Health(False, "the client is closed")
+            if self._lifecycle.draining.is_set()
+            else check_health(self._nodes)
+        )
 
     async def health_async(self) -> Health:
         return await run_in_thread(self.health).result()
@@ -272,8 +283,75 @@ class Holdfast:
     async def release_all_async(self) -> None:
         await run_in_thread(self.release_all).finish()
 
+    def shutdown(self, timeout: Duration | None = 30) -> bool:
+        """Drains the client, and then closes it. Use it for SIGTERM. A `timeout` of None is unlimited.
+
+        Waits and campaigns end, `lost` is set on leaders' terms, and new calls are rejected unless they are
+        inside a `with` block. All other holds stay valid. Returns True once they are released. It does not
+        wait for the calling thread's own holds; the client then closes after their release.
+
+        Returns False after `timeout`, or on `close`. At the deadline, the remaining holds are marked as lost,
+        and the session is left to expire.
+        """
+        thread = threading.get_ident()
+        return self._begin_shutdown(timeout, lambda caller: caller.thread == thread)()
+
+    async def shutdown_async(self, timeout: Duration | None = 30) -> bool:
+        """Like `shutdown`, but does not wait for the calling task's own holds."""
+        task = asyncio.current_task()
+        return await run_in_thread(self._begin_shutdown(timeout, lambda caller: caller.task is task)).result()
+
+    def _begin_shutdown(
+        self, timeout: Duration | None, is_own: Callable[[Caller], bool]
+    ) -> Callable[[], bool]:
+        """Starts to drain, and returns a function that waits for the result."""
+        lifecycle, limit = self._lifecycle, seconds("timeout", timeout)
+        deadline = math.inf if limit is None else time.monotonic() + limit
+        own = [hold for hold in holds_in_use(lifecycle) if hold._caller and is_own(hold._caller)]
+        own += enclosing_blocks(lifecycle)
+        for hold in own:
+            hold._is_closing = True
+        lifecycle.draining.set()
+        try:
+            drain = run_in_thread(lambda: self._drain(deadline))
+        except RuntimeError:  # The interpreter is exiting, or is out of threads.
+            drain = None
+
+        def is_last() -> bool:
+            holds = holds_in_use(lifecycle)
+            if drain is None:
+                stop_waits_and_terms(holds)
+            return lifecycle.closed.is_set() or all(hold._is_closing for hold in holds)
+
+        def wait() -> bool:
+            if is_held_by_caller(registry.mutex) or self._runtime.get().is_locked_by_caller():
+                return False  # A signal handler has interrupted code that the other holders need.
+            if own:
+                return wait_until(is_last, deadline) and not lifecycle.is_aborted
+            if drain is None:
+                self._drain(deadline)
+            else:
+                drain.wait()
+            return not lifecycle.is_aborted
+
+        return wait
+
+    def _drain(self, deadline: float) -> None:
+        lifecycle, runtimes = self._lifecycle, (self._runtime.get(), self._guard_runtime.get())
+
+        def is_over() -> bool:
+            stop_waits_and_terms(holds_in_use(lifecycle))
+            is_idle = not holds_in_use(lifecycle) and not any(runtime.releasing for runtime in runtimes)
+            return is_idle or lifecycle.closed.is_set()
+
+        if not wait_until(is_over, deadline):
+            for hold in holds_in_use(lifecycle):
+                if hold._runtime is not None:
+                    hold._runtime.overdue.add(hold)
+        self._close(lambda _: True)
+
     def close(self) -> None:
-        """Marks all holds as lost, and releases them, except a named holder's locks.
+        """Marks all holds as lost, and releases them, except a named holder's locks. See also `shutdown`.
 
         The release happens once no `with` block, `once` or `elect` uses a hold. This waits up to five seconds
         for those of other threads. If one never ends, the session expires.
@@ -288,7 +366,11 @@ class Holdfast:
         ).finish()
 
     def _close(self, is_own: Callable[[Caller], bool]) -> None:
-        self._closed.set()
+        lifecycle = self._lifecycle
+        if not lifecycle.closed.is_set() and holds_in_use(lifecycle):
+            lifecycle.is_aborted = True
+        lifecycle.draining.set()
+        lifecycle.closed.set()
         runtimes = self._runtime.get(), self._guard_runtime.get()
         deadline = time.monotonic() + _BLOCKS_SECONDS
         for runtime in runtimes:
@@ -331,7 +413,13 @@ class Holdfast:
             text = "All processes of a named holder would lead at the same time. Use a client without as_."
             raise HoldfastError("invalid", text)
         check_type("value", value, str, "a string")
-        return self.lock(normalize("name", name), metadata=None if value is None else {"value": value})
+        lock = self.lock(normalize("name", name), metadata=None if value is None else {"value": value})
+        lock._state.is_campaign = True
+        return lock
+
+    def _end_of_call(self) -> threading.Event:
+        """Returns the event after which the caller gets no more service. Nested calls outlast a drain."""
+        return self._lifecycle.closed if enclosing_blocks(self._lifecycle) else self._lifecycle.draining
 
     def _change_source(self, prefix: str, since: int | None) -> ChangeSource:
         check_type("since", since, int, "a revision")
@@ -343,8 +431,11 @@ def _claim_fields(
     min_hold: Duration | None,
     lock_delay: Duration | None,
     metadata: Mapping[str, str] | None,
+    beside: Hold | None,
 ) -> Json:
+    check_type("beside", beside, Hold, "a Hold")
     return {
+        "beside": None if beside is None else beside._claim,
         "maxHoldMs": milliseconds("max_hold", max_hold),
         "minHoldMs": milliseconds("min_hold", min_hold),
         "lockDelayMs": milliseconds("lock_delay", lock_delay),

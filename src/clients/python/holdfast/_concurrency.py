@@ -33,6 +33,11 @@ def start_thread(work: Callable[[], object], role: str) -> threading.Thread:
     return thread
 
 
+def is_held_by_caller(mutex: Any) -> bool:
+    """For an RLock or a Condition. `threading.Condition` relies on the same method."""
+    return bool(mutex._is_owned())
+
+
 class AwaitableEvent(threading.Event):
     """A `threading.Event` that asyncio tasks can also await, on any event loop."""
 

@@ -5,64 +5,85 @@ from __future__ import annotations
 import os
 import re
 import ssl
-import threading
 import time
 from typing import Callable
 
+from ._classify import Reply
 from ._errors import HoldfastError
-from ._events import logger
+from ._signals import reraise_if_from_handler
+from ._supplier import Supplier
 
 # Checking the files costs two system calls, each of which hands the GIL to another thread.
 _CHECK_SECONDS = 1.0
-_SUPPLY_SECONDS = 5.0  # How long to wait for another thread's call of the token function.
+_FALLBACK_SECONDS = 30.0  # How long until a JWT that a node could not verify is tried again.
 _PEM = re.compile(r"-----BEGIN ([A-Z ]*CERTIFICATE)-----.*?-----END \1-----", re.DOTALL)
 
 
 class Credentials:
     def __init__(
-        self, token: str | Callable[[], str] | None, ca: str | os.PathLike[str] | None, token_file: str | None
+        self,
+        token: str | Callable[[], str] | None,
+        ca: str | os.PathLike[str] | None,
+        token_file: str | None,
+        timeout: float,
     ) -> None:
         self._token, self._ca, self._token_file = token, ca, token_file
         self._loaded: tuple[list[int], ssl.SSLContext | None, str] | None = None
         self._system_tls: ssl.SSLContext | None = None
         self._check_at = 0.0
-        self._supplied = ""  # The last result of a token function.
-        self._supplying = threading.RLock()
+        self._timeout = timeout
+        self._supplier = Supplier(lambda: _check_token(token(), "its result")) if callable(token) else None
+        # The last two accepted tokens, newest first. One node may accept a JWT that another cannot verify.
+        self._accepted = "", ""
+        self._unverified = "", 0.0  # A JWT whose key a node lacks, and when to try it again.
         self.is_anonymous = False  # If true, no token may be sent.
+
+    def prepare(self, timeout: float) -> None:
+        """Gets a token function's first token, or refreshes a JWT in the background."""
+        if self._supplier is None:
+            return
+        if self._supplier.token:
+            self._supplier.maybe_refresh()
+        else:
+            self._supplier.refresh("", timeout)
 
     def current(self, origin: str) -> tuple[ssl.SSLContext | None, str]:
         """Returns the TLS context, if `origin` needs one, and the token, which may be empty."""
         loaded = self._loaded
         _, tls, token = self.load() if loaded is None or time.monotonic() >= self._check_at else loaded
-        if callable(self._token):
-            token = self._supplied or self._supply(self._token, "")
+        if self._supplier is not None:
+            if not self._supplier.token:
+                self._supplier.refresh("", self._timeout)
+            token = self._supplier.token
+        token = self._choose(token)
         if not origin.startswith("https:"):
             return None, token
         if tls is None:  # Loading the system's CAs is slow, so it waits until they are needed.
             tls = self._system_tls = self._system_tls or ssl.create_default_context()
         return tls, token
 
-    def has_new_token(self, rejected: str, status: int) -> bool:
-        if not callable(self._token):
-            return self.load()[2] != rejected
-        return self._supplied != rejected or (
-            status == 401 and self._supply(self._token, rejected) != rejected
-        )
+    def _choose(self, newest: str) -> str:
+        """Falls back to the last accepted JWT while a node cannot verify the newest."""
+        unverified, retry_at = self._unverified
+        if newest != unverified or time.monotonic() >= retry_at:
+            return newest
+        return next((each for each in self._accepted if each and each != newest), newest)
 
-    def _supply(self, supplier: Callable[[], str], stale: str) -> str:
-        """Concurrent callers share one new token."""
-        has_turn = self._supplying.acquire(timeout=_SUPPLY_SECONDS)
-        try:
-            if self._supplied == stale:
-                self._supplied = _check_token(supplier(), "its result")
-        except Exception as error:
-            if not self._supplied:
-                raise HoldfastError("setup", f"The token function failed: {error}") from error
-            logger.warning("The token function failed, so the last token stays in use: %s", error)
-        finally:
-            if has_turn:
-                self._supplying.release()
-        return self._supplied
+    def record(self, token: str, reply: Reply) -> None:
+        if reply.status < 300 and reply.headers:
+            if token != self._accepted[0]:
+                self._accepted = token, self._accepted[0]
+        elif reply.status == 401:
+            self._unverified = "", 0.0
+        elif reply.body.get("reason") == "jwt-key":
+            self._unverified = token, time.monotonic() + _FALLBACK_SECONDS
+
+    def has_new_token(self, rejected: str, status: int) -> bool:
+        if self._supplier is None:
+            return self._choose(self.load()[2]) != rejected
+        if status == 401:
+            self._supplier.refresh(rejected, self._timeout)
+        return self._choose(self._supplier.token) != rejected
 
     def expire(self) -> None:
         """Makes the next request check the files, which may have been replaced since the last check."""
@@ -77,6 +98,7 @@ class Credentials:
                 self._loaded = times, tls, self._read_token()
             self._check_at = time.monotonic() + _CHECK_SECONDS
         except (OSError, ValueError) as error:
+            reraise_if_from_handler(error)
             # The file may be half written. The next request tries again.
             if self._loaded is None:
                 text = f"HOLDFAST_CA, HOLDFAST_TOKEN or HOLDFAST_TOKEN_FILE: {error}"
@@ -85,7 +107,7 @@ class Credentials:
 
     def renewed(self) -> Credentials:
         """Returns a copy with new TLS contexts, because one created before gevent's patch would block."""
-        copy = Credentials(self._token, self._ca, self._token_file)
+        copy = Credentials(self._token, self._ca, self._token_file, self._timeout)
         if self._loaded is not None:  # The fallback if the files are no longer readable.
             copy._loaded = [], self._loaded[1], self._loaded[2]
         copy.is_anonymous = self.is_anonymous

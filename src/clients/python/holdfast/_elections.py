@@ -11,6 +11,8 @@ from ._errors import HoldfastError, LockLost
 from ._events import logger
 from ._hold import Hold
 from ._lock import Lock
+from ._runtime import closed_error
+from ._signals import reraise_if_from_handler
 
 T = TypeVar("T")
 
@@ -60,6 +62,8 @@ async def _lead_until_lost(term: Hold, lead: Callable[[Hold], Awaitable[T]]) -> 
         await _cancel_and_wait(leading)
     if leading.cancelled():
         term.check()
+        if term._is_asked_to_stop:
+            raise closed_error()
     return leading.result()
 
 
@@ -76,6 +80,9 @@ async def _cancel_and_wait(task: asyncio.Future[T]) -> None:
 
 
 def _should_campaign_again(lock: Lock, term: Hold | None, error: Exception) -> bool:
+    reraise_if_from_handler(error)
+    if term is not None and term._is_asked_to_stop:
+        return False
     if term is not None:  # An error of the current leader's own work propagates.
         return term.lost.is_set()
     if isinstance(error, LockLost):  # Lost before the grant arrived.

@@ -7,6 +7,7 @@ import logging
 from typing import Callable, Literal, NamedTuple
 
 from ._errors import Json
+from ._signals import reraise_if_from_handler
 
 logger = logging.getLogger("holdfast")
 logger.addHandler(logging.NullHandler())
@@ -58,5 +59,6 @@ def emit(hook: Hook | None, event: LockEvent) -> None:
     if hook is not None:
         try:
             hook(event)
-        except Exception:  # A broken hook must not leak or lose a lock.
+        except Exception as error:  # A broken hook must not leak or lose a lock.
+            reraise_if_from_handler(error)
             logger.exception("The on_lock hook failed")

@@ -9,8 +9,9 @@ import functools
 import sys
 import time
 import warnings
+import weakref
 from types import FrameType
-from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Callable, Literal, NamedTuple, Protocol
 
 from ._acquire import Grant
 from ._arguments import Target, name_of, normalize, trim
@@ -21,12 +22,23 @@ from ._events import Hooks, LockEvent, emit
 from ._fork import PerProcess, detect_fork
 from ._owners import Caller, Owner, Registry, current_caller, identify
 from ._pairing import Pair, PairedExit, pair_for
-from ._runtime import Runtime
+from ._runtime import Lifecycle, Runtime
 from ._session import Session
 
 _RELEASED = "it was released"
 
 registry: Registry[Hold] = Registry()
+
+# The holds whose `with` blocks were entered in this context. Tasks that a block starts inherit them.
+_entered: contextvars.ContextVar[tuple[weakref.ref[Hold], ...]] = contextvars.ContextVar(
+    "holdfast_entered", default=()
+)
+
+
+def enclosing_blocks(lifecycle: Lifecycle | None = None) -> list[Hold]:
+    """Returns the holds whose `with` blocks enclose the caller, optionally only those of one client."""
+    holds = [hold for each in _entered.get() if (hold := each()) is not None and hold._blocks > 0]
+    return [hold for hold in holds if lifecycle is None or hold._lifecycle is lifecycle]
 
 
 class Revocation(NamedTuple):
@@ -49,7 +61,10 @@ class Hold:
         """The numbers of the permits, with `slots=True`."""
         self.notes: dict[str, str] = {}
         self.lost = AwaitableEvent()
-        """Set when the hold is lost, before another client can be granted the lock."""
+        """Set when the hold is lost, before another client can be granted the lock.
+
+        A shutdown also sets it for a leader's term, which stays valid until the leader has returned.
+        """
         self._state = state
         self._grant: Grant | None = None
         self._why: str | None = "it was not acquired"  # None exactly while the hold is valid.
@@ -62,7 +77,11 @@ class Hold:
         self._waited = self._granted_at = 0.0
         self._is_left = False
         self._blocks = 0  # The `with` blocks that use the hold.
-        self._runtime: Runtime | None = None  # Where the hold's `with` block is registered.
+        self._runtime: Runtime | None = None  # Set when the acquire starts.
+        self._interrupt: Callable[[], None] | None = None  # Ends the acquire. None once that is over.
+        self._enclosing: list[Hold] = []  # The blocks around the acquire, until that is over.
+        self._is_asked_to_stop = False  # Whether a shutdown has set `lost`.
+        self._is_closing = False  # Whether its holder has called `shutdown`, which must not wait for it.
         self._frame: object = None  # Identifies the frame of the outermost `with` statement.
         # The caller's context, until the release or the loss has been reported. `pop` decides who does so.
         self._unreported: list[contextvars.Context] = []
@@ -155,6 +174,8 @@ class Hold:
         """Must precede the check for a loss, so that a concurrent `close` either waits or is noticed."""
         self._runtime = self._state.runtime.get()
         self._runtime.blocks.setdefault(self, current_caller())
+        outer = [weakref.ref(each) for each in enclosing_blocks() if each is not self]
+        _entered.set((*outer, weakref.ref(self)))
         if self._frame is None and pair.is_statement and frame is not None:
             self._frame = identify(frame)
 
@@ -185,6 +206,10 @@ class Hold:
         return self._grant.session
 
     @property
+    def _lifecycle(self) -> Lifecycle | None:
+        return None if self._runtime is None else self._runtime.lifecycle
+
+    @property
     def _claim(self) -> str:
         assert self._grant is not None
         return self._grant.claim.id
@@ -195,7 +220,7 @@ class Hold:
             loss = self._session.loss_of(self._grant.claim)
             if loss is None and self._guard is not None and not self._guard._is_left:
                 loss = self._guard._loss()
-            if loss or self.lost.is_set():
+            if loss or (self.lost.is_set() and not self._is_asked_to_stop):
                 self.lose(loss or "`lost` was set")
         return self._why
 
@@ -261,6 +286,7 @@ class Hold:
         self._state.holds.pop(self, None)
         if self._runtime is not None:
             self._runtime.blocks.pop(self, None)
+            self._runtime.overdue.discard(self)
         if self._owner is not None:
             self._owner.suspend(self)
 
@@ -272,6 +298,7 @@ class Hold:
                 return None
             self._is_left, loss, self._why = True, self._why, self._why or _RELEASED
         self._state.last = self
+        self._state.runtime.get().releasing.add(self)
         self._unregister()
         return Release(self, loss, self._session.give_up(self._grant.claim))
 
@@ -307,6 +334,7 @@ class LockState:
         self.last = Hold(self)
         self.unpaired: list[Hold] = []  # Holds that no `with` statement or ExitStack will release.
         self.unpaired_exits = 0
+        self.is_campaign = False
 
     def leave_block(self, hold: Hold | None, error_type: object) -> None:
         if hold is None or hold._leave():
@@ -340,6 +368,7 @@ class LockState:
     def _stop(self, hold: Hold | None) -> list[Release]:
         """Ends the holds that an exit releases. Without `hold`, it ends none that may still be in use."""
         detect_fork()
+        hold = hold or self._own_lost_hold()
         with registry.mutex:
             ending = [] if hold is None else [hold]
             if hold is None:
@@ -355,6 +384,11 @@ class LockState:
             warnings.warn(text, RuntimeWarning, stacklevel=_outside_stacklevel())
         return [release for each in ending if (release := each._stop()) is not None]
 
+    def _own_lost_hold(self) -> Hold | None:
+        """A loss belongs to the caller that acquired the hold. A valid hold may have been passed on."""
+        own = [each for each in list(self.unpaired) if each._caller == current_caller()]
+        return own[0] if len(own) == 1 and own[0]._loss() is not None else None
+
 
 class Release:
     """The rest of a release after `Hold._stop`. Only `send` blocks."""
@@ -365,7 +399,10 @@ class Release:
     def send(self, timeout: float | None = None) -> bool:
         """Returns false if no node responded."""
         hold = self._hold
-        response = hold._session.release(hold._claim, timeout) if self._is_needed else None
+        try:
+            response = hold._session.release(hold._claim, timeout) if self._is_needed else None
+        finally:
+            hold._state.runtime.get().releasing.discard(hold)
         if response is None:
             hold._state.runtime.get().finish_closing()
             return not self._is_needed

@@ -21,6 +21,7 @@ from typing import Callable, NamedTuple, TypeVar
 
 from ._fork import in_child
 from ._lookup import lookup
+from ._signals import reraise_if_from_handler
 from ._version import __version__
 
 T = TypeVar("T")
@@ -68,8 +69,8 @@ class Pool:
         if connection is not None:
             try:
                 return self._exchange(connection, request, tick)
-            except (ConnectionError, ssl.SSLError):
-                pass
+            except (ConnectionError, ssl.SSLError) as error:
+                reraise_if_from_handler(error)
         return self._exchange(_Connection(origin, tls), request, tick)
 
     def close(self) -> None:
@@ -139,6 +140,7 @@ class _Connection:
             while response.status < 200:
                 response = self._read_response()
         except ValueError as error:
+            reraise_if_from_handler(error)
             raise NotHttp(str(error)) from None
         self.is_reusable &= not self._buffer  # Surplus bytes must not become the next response.
         self.used_at, self._tick = time.monotonic(), _never
@@ -151,7 +153,8 @@ class _Connection:
             try:
                 stream = self._connect(family, address, time.monotonic() + _ADDRESS_SECONDS)
                 break
-            except OSError:
+            except OSError as error:
+                reraise_if_from_handler(error)
                 self.close()
         else:
             stream = self._connect(last[0], last[4], math.inf)
@@ -185,8 +188,8 @@ class _Connection:
         while True:
             try:
                 return operation()
-            except socket.timeout:
-                pass
+            except socket.timeout as error:
+                reraise_if_from_handler(error)
             self._tick()
 
     def _read_response(self) -> Response:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import inspect
 import sys
@@ -16,10 +17,10 @@ from ._concurrency import AwaitableEvent
 from ._errors import HoldfastError, NotAcquired
 from ._events import FailedWait, Hooks, LockEvent, emit, emit_failed_wait
 from ._fork import PerProcess, detect_fork
-from ._hold import Hold, LockState, registry
+from ._hold import Hold, LockState, enclosing_blocks, registry
 from ._owners import Caller, choose_owner, current_caller, named_owner, stack_of
 from ._pairing import Pair, PairedExit, pair_for
-from ._runtime import Runtime
+from ._runtime import Runtime, closed_error
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -146,6 +147,7 @@ class Lock:
     def _take(self, pair: Pair | None, frame: FrameType | None, wait: float | None) -> Hold:
         call = _Call(self, pair, frame, wait)
         try:
+            call.admit()
             while (pause := call.acquisition.step()) is not None:
                 call.report(pause)
                 pause.event.wait(pause.seconds)
@@ -160,6 +162,7 @@ class Lock:
         runtime = self._state.runtime.get()
         call = _Call(self, pair, frame, self._wait)
         try:
+            call.admit()
             while (pause := await runtime.workers.submit(call.acquisition.step).result()) is not None:
                 call.report(pause)
                 await pause.event.wait_async(pause.seconds)
@@ -213,11 +216,34 @@ class _Call:
             hold._owner.add(hold, frame, target)
             owner = hold._owner.id
         is_own = lock._holder is None or not target.lock_names
-        self.acquisition = Acquisition(lock._state.runtime.get(), target, wait, owner, is_own)
+        runtime = self._runtime = hold._runtime = lock._state.runtime.get()
+        self.acquisition = Acquisition(runtime, target, wait, owner, is_own)
+        self._undecided = [True]  # `pop` decides between the grant and a shutdown.
+        hold._interrupt = self._interrupt
+        if not lock._state.is_campaign:
+            hold._enclosing = enclosing_blocks(runtime.lifecycle)
         if not lock._state.holds:
             lock._state.lost.clear()
         hold._caller, lock._state.holds[hold] = caller, None
         registry.add(caller, hold)
+
+    def admit(self) -> None:
+        """Follows the registration, so that a concurrent shutdown either finds the call or is noticed."""
+        if self._runtime.lifecycle.draining.is_set() and not self._hold._enclosing:
+            raise closed_error()
+
+    def _interrupt(self) -> None:
+        """Withdraws the claim from another thread, because the caller's may be inside a signal handler."""
+        try:
+            self._undecided.pop()
+        except IndexError:
+            return
+        needs_release = self.acquisition.cancel()
+        self._hold._interrupt = None
+        self.acquisition.wake()
+        if needs_release:
+            with contextlib.suppress(RuntimeError):  # Without a thread, the caller releases it.
+                self._runtime.releasers.submit(self.acquisition.release)
 
     def report(self, pause: Pause) -> None:
         if not self._has_waited:
@@ -228,6 +254,10 @@ class _Call:
             )
 
     def complete(self) -> Hold:
+        try:
+            self._undecided.pop()
+        except IndexError:
+            raise closed_error() from None
         assert self.acquisition.grant is not None
         if self._pair is not None:
             self._hold._begin_block(self._pair, self._frame)
@@ -237,13 +267,14 @@ class _Call:
         else:
             with registry.mutex:
                 self._lock._state.unpaired.append(self._hold)
+        self._hold._interrupt, self._hold._enclosing = None, []
         return self._hold
 
     def cancel(self, error: BaseException) -> bool:
         """Returns true if the claim may still exist, and needs a release."""
         needs_release = self.acquisition.cancel()
         hold = self._hold
-        hold._why = hold._why or "it was not acquired"
+        hold._why, hold._interrupt, hold._enclosing = hold._why or "it was not acquired", None, []
         hold._unregister()
         if hold._owner is not None and not needs_release:
             hold._owner.remove(hold)

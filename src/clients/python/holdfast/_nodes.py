@@ -25,6 +25,7 @@ from ._fork import PerProcess
 from ._http import Pool, Request
 from ._identity import REPLACED, Cluster, Identity
 from ._routes import Detour
+from ._signals import reraise_if_from_handler
 from ._transport import ATTEMPT_SECONDS, Abandoned, Rerouted, Transport
 
 _SERVED_BY_ANY_NODE = ("/v1/cluster", "/v1/changes")
@@ -61,7 +62,7 @@ class Nodes:
         self._has_responded = False
         self._discover_at = 0.0
         self._outage: tuple[float, str] | None = None  # The last timeout, unless a node has responded since.
-        credentials = self._credentials = Credentials(token, ca, token_file)
+        credentials = self._credentials = Credentials(token, ca, token_file, self._timeout)
         credentials.load()
         self.identity: Identity = Identity(
             addresses, lambda each: self._transport.get().probe(each), self._reset
@@ -95,6 +96,7 @@ class Nodes:
             headers["content-type"] = "application/json"
         request = Request(method, path, headers, b"" if body is None else encode_json(body))
         seconds = (self._timeout if timeout is None else timeout) + held
+        transport.credentials.prepare(seconds - held)
         send = functools.partial(
             self._retry, transport, request, held, time.monotonic() + seconds, stop, hedge, cluster
         )
@@ -167,6 +169,7 @@ class Nodes:
                 if time.monotonic() < deadline:
                     continue
             except (OSError, ValueError) as error:
+                reraise_if_from_handler(error)
                 if lacks_tls(error) and time.monotonic() < deadline and self._fall_back(transport):
                     origin = self._pick(transport, tried)
                     continue

@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 import threading
 
-from ._concurrency import Job, Workers, run_in_thread, submitted_at
+from ._concurrency import Job, Workers, is_held_by_caller, run_in_thread, submitted_at
 from ._errors import HoldfastError, Json
 from ._nodes import Nodes
 from ._owners import Caller
@@ -13,14 +13,26 @@ from ._session import Session
 from ._transport import REQUESTS_MAX
 
 
+class Lifecycle:
+    """How far a client has got in shutting down."""
+
+    def __init__(self) -> None:
+        self.draining = threading.Event()  # Only nested calls are accepted.
+        self.closed = threading.Event()  # Implies `draining`.
+        self.is_aborted = False  # Whether it was closed while a hold was in use.
+
+
 class Runtime:
-    def __init__(self, nodes: Nodes, fields: Json, name: str | None, closed: threading.Event) -> None:
+    def __init__(self, nodes: Nodes, fields: Json, name: str | None, lifecycle: Lifecycle) -> None:
+        self.lifecycle = lifecycle
         self.session: Session | None = None
         self.workers = Workers(REQUESTS_MAX)
         self.releasers = Workers(REQUESTS_MAX)  # Releases must not queue behind acquires.
         self.notifier = Workers(1)  # Reports losses, which happen just when the workers are stuck.
         self.blocks: dict[object, Caller] = {}  # The holds that a `with` block is using.
-        self._nodes, self._fields, self._name, self._closed = nodes, fields, name, closed
+        self.overdue: set[object] = set()  # The holds that have outlasted a shutdown's deadline.
+        self.releasing: set[object] = set()  # The holds whose release is in flight.
+        self._nodes, self._fields, self._name, self._closed = nodes, fields, name, lifecycle.closed
         self._mutex = threading.RLock()  # A signal handler may call `close`.
         self._closing = threading.RLock()
         self._opening: Job[Session] | None = None
@@ -64,13 +76,18 @@ class Runtime:
             raise closed_error()
         return session
 
+    def is_locked_by_caller(self) -> bool:
+        session = self.session
+        return is_held_by_caller(self._mutex) or (session is not None and is_held_by_caller(session._mutex))
+
     def stop_session(self) -> None:
         """Notifies the holders of a client that is closing. The cluster keeps the locks."""
         with self._mutex:
             session = self.session
         if session is not None:
             session.stop()
-            if self.blocks:  # The session may be left to expire, so its waiting claims must be withdrawn.
+            # The session may be left to expire, so its waiting claims must be withdrawn.
+            if self.blocks or self.overdue:
                 session.release_pending()
 
     def finish_closing(self) -> None:
@@ -82,7 +99,7 @@ class Runtime:
                 session = self.session
             if session is not None:
                 session.stop()
-                if not self.blocks:
+                if not self.blocks and not self.overdue:
                     self.session = None
                     session.close()
 

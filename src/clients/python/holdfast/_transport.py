@@ -18,6 +18,7 @@ from ._failover import Attempt, FailoverWatch
 from ._http import Pool, Request, Tick
 from ._identity import Cluster, Identity
 from ._routes import Routes
+from ._signals import reraise_if_from_handler
 
 REQUESTS_MAX = 16
 ATTEMPT_SECONDS = 5.0
@@ -129,6 +130,7 @@ class Transport:
                     self._identity.maybe_survey()
                 raise Unusable(origin, reply)
         except (OSError, ValueError) as error:
+            reraise_if_from_handler(error)
             self.routes.mark_failed(
                 origin, explain_failure(origin, error)[0], isinstance(error, socket.timeout)
             )
@@ -155,6 +157,7 @@ class Transport:
             self.credentials.expire()
             raise
         reply = classify(response, self._identity.cluster.id, has_prefix=base.count("/") > 2)
+        self.credentials.record(token, reply)
         if may_retry and reply.needs_token and self.credentials.has_new_token(token, reply.status):
             return self._send(pool, base, request, cluster, tick, may_retry=False)
         return reply

@@ -3,13 +3,17 @@
  * docs/examples. Also checks that each example runs.
  */
 
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
-import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { transformSync } from "rolldown/experimental";
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { createHoldfast } from "../../../../src/index.ts";
 import { type ServerFixture, startServer } from "../../../server/frontend/http/harness.ts";
 import { readManual } from "../../../support/manual.ts";
 import { freePorts } from "../../../support/ports.ts";
+import { root } from "../../../support/root.ts";
 import { until } from "../../../support/wait.ts";
 
 const docs = new URL("../../../../docs/", import.meta.url);
@@ -104,6 +108,23 @@ it.each(examples)("the example %s runs and leaves no locks held", async (name) =
   // The jobs in pool.ts finish in any order.
   expect(name === "pool.ts" ? lines.sort() : lines).toEqual(printed[name]);
   await until(() => server.node.staleView().state.sessions.size === 0);
+});
+
+it("the Fastify example withdraws its waits, closes its session and exits on a real SIGTERM", async () => {
+  const { code } = transformSync("api.ts", readFileSync(new URL("examples/api.ts", docs), "utf8"));
+  const child = spawn(process.execPath, ["--input-type=module", "-e", code], { cwd: root });
+  onTestFinished(() => void child.kill("SIGKILL"));
+  const another = createHoldfast();
+  await Promise.all([once(child.stdout, "data"), another.lock("customer/ann")]);
+  const state = () => server.node.staleView().state;
+  void fetch(`http://127.0.0.1:${port}/charge/ann?wait=1`, { method: "POST" }).catch(() => undefined);
+  await until(() => state().sessions.size === 2);
+
+  child.kill("SIGTERM");
+
+  expect(await once(child, "exit")).toEqual([0, null]);
+  expect([state().sessions.size, state().waitingCount]).toEqual([1, 0]);
+  await another.close();
 });
 
 it("the tracing example records each wait and hold under the span of its own caller", async () => {

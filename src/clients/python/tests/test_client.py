@@ -1,7 +1,6 @@
-"""Scenarios for client.test.ts, which runs each in its own process: `scenarios.py NAME`.
+"""Tests what is specific to the Python client. test/conformance has the rules for all clients.
 
-A scenario is a function whose name starts with `test_`. Its docstring is the test's title. Scenarios share a
-cluster, so `A` and `B` are lock names that no other process uses.
+conftest.py runs each test as `test_client.py NAME`. `A` and `B` are lock names that no other process uses.
 """
 
 import asyncio
@@ -164,40 +163,6 @@ def test_interrupt():
         with raises(KeyboardInterrupt), h.lock(A):
             pass
         wait_for_queue(A, 0)
-
-
-def test_lost_responses():
-    """retries idempotently when the first response to every request is lost"""
-    send, seen = _http.Pool.send, set()
-
-    def drop_first(pool, origin, tls, request, tick):
-        response, key = send(pool, origin, tls, request, tick), (request.method, request.path, request.body)
-        if request.method != "GET" and response.status != 307 and key not in seen:
-            seen.add(key)
-            raise ConnectionResetError
-        return response
-
-    _http.Pool.send = drop_first
-    with h.permits(B, capacity=1, wait=0), h.lock(A, wait=0) as hold:
-        hold.write("1")
-    assert (view(A)["state"], view(A)["note"]) == ("free", "1")
-
-
-def test_unreachable_leader():
-    """renews and releases through a follower when it cannot reach the leader"""
-    client, send = Holdfast(), _http.Pool.send
-    with client.lock(A) as hold:
-        leader, before = client._nodes._current, client._session.until
-
-        def cut(pool, origin, *rest):
-            if origin == leader:
-                raise ConnectionRefusedError
-            return send(pool, origin, *rest)
-
-        _http.Pool.send = cut
-        until(lambda: client._session.until > before or hold.lost.is_set())
-    _http.Pool.send = send
-    assert view(A)["state"] == "free"
 
 
 async def test_outage():
@@ -420,19 +385,11 @@ def test_named_once():
     clients[0].release_all()
 
 
-def test_election():
-    """elects a leader, reports it to observers, and campaigns again after a loss"""
-    leaders, terms = other.observe(A), []
+def test_observer():
+    """reports the absence of a leader, and a leader's value, label and fencing token"""
+    leaders = other.observe(A)
     assert next(leaders) is None
-
-    def lead(term):
-        terms.append(term.fence)
-        assert next(filter(None, leaders)) == Leader("10.0.0.1", "h", term.fence)
-        if len(terms) == 1:
-            term.lose("a test")
-        return len(terms)
-
-    assert h.elect(A, lead, value="10.0.0.1") == 2
+    assert h.elect(A, lambda term: next(filter(None, leaders)) == Leader("x", "h", term.fence), value="x")
     assert next(leaders) is None
 
 
@@ -686,6 +643,122 @@ def test_simulated_loss():
     with raises(LockLost, "revoked by a test"), h.lock(A) as hold:
         testing.revoke(os.environ["HOLDFAST_ENDPOINTS"].split(","), A)
         hold.lost.wait()
+
+
+def test_shutdown_in_signal_handler():
+    """finishes and records the main thread's job after SIGTERM, and then closes"""
+    results = []
+    signal.signal(signal.SIGTERM, lambda *_: results.append(h.shutdown(None)))
+
+    def work(hold):
+        signal.raise_signal(signal.SIGTERM)
+        hold.check()
+        with h.lock(B):
+            pass
+
+    assert h.once(A, "monday", work).ran
+    assert (results, view(A)["note"]) == ([True], "monday")
+    until(lambda: h._session is None)
+
+
+def test_shutdown_during_own_wait():
+    """withdraws the claim of a thread whose signal handler is waiting for other holders"""
+    signal.signal(signal.SIGTERM, lambda *_: h.shutdown(None))
+    hold = spawn(h.lock(B).acquire).result()
+
+    def terminate():
+        wait_for_queue(A)
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGTERM)
+        wait_for_queue(A, 0)
+        hold.release()
+
+    with other.lock(A):
+        terminating = spawn(terminate)
+        with raises(HoldfastError, "closed"):
+            h.lock(A).acquire()
+    terminating.result()
+
+
+async def test_async_shutdown():
+    """cancels an async leader, and serves the tasks that a running block has started"""
+    terms = []
+
+    async def lead(term):
+        terms.append(term)
+        await asyncio.Event().wait()
+
+    async def use(name):
+        async with h.lock(name):
+            pass
+
+    async def work():
+        async with h.lock(B):
+            terms.append(None)
+            with raises(HoldfastError, "closed"):
+                await campaign
+            await asyncio.gather(use(f"{B}/1"), use(f"{B}/2"))
+
+    campaign = asyncio.ensure_future(h.elect_async(A, lead))
+    working = asyncio.ensure_future(work())
+    await until_async(lambda: len(terms) == 2)
+    assert await h.shutdown_async(None)
+    await working
+    assert view(A)["state"] == view(B)["state"] == "free"
+
+
+def test_close_after_deadline():
+    """does not hand over a hold that has outlasted a shutdown, until it is released"""
+    hold = spawn(h.lock(A).acquire).result()
+    assert not h.shutdown(0)
+    h.close()
+    assert hold.lost.is_set() and view(A)["state"] == "held"
+    with raises(LockLost):
+        hold.release()
+    assert view(A)["state"] == "free"
+
+
+def test_handler_exceptions():
+    """propagates a signal handler's exception from inside a request, even if a socket could have raised it"""
+    for error_type in (TimeoutError, ConnectionResetError, ValueError):
+
+        def handler(*_, error_type=error_type):
+            raise error_type("from the handler")
+
+        def interrupt(server):
+            peer = server.accept()[0]
+            peer.recv(1)
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGALRM)
+            return peer
+
+        signal.signal(signal.SIGALRM, handler)
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            accepted = spawn(interrupt, silent)
+            with raises(error_type, "from the handler"):
+                Holdfast(f"127.0.0.1:{silent.getsockname()[1]}").holders(A)
+            accepted.result().close()
+
+
+def test_loss_of_a_shared_lock_object():
+    """reports a loss to the thread that acquired the lost hold"""
+    lock, second = h.lock(A, shared=True), ThreadPoolExecutor(1)
+    lock.acquire().lose("a test")
+    valid = second.submit(lock.acquire).result()
+    with raises(LockLost, "a test"):
+        lock.release()
+    valid.check()
+    second.submit(lock.release).result()
+    assert view(A)["state"] == "free"
+
+
+def test_beside():
+    """joins its own shared lock ahead of a queued writer"""
+    with h.lock(A, shared=True) as first:
+        writer = spawn(lambda: other.lock(A).acquire().release())
+        wait_for_queue(A)
+        with raises(NotAcquired):
+            h.lock(A, shared=True, wait=0).acquire()
+        h.lock(A, shared=True, wait=0, beside=first).acquire().release()
+    writer.result()
 
 
 if __name__ == "__main__":

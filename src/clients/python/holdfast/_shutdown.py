@@ -1,0 +1,45 @@
+"""Drains a client: ends its waits, asks its leaders to stop, and waits until its holds are released.
+
+It polls without a mutex, because `shutdown` may run in a signal handler that has interrupted the client.
+"""
+
+from __future__ import annotations
+
+import time
+from typing import Callable
+
+from ._hold import Hold, registry
+from ._runtime import Lifecycle
+
+_POLL_SECONDS = 0.01
+
+
+def holds_in_use(lifecycle: Lifecycle) -> list[Hold]:
+    """Returns the holds that are being acquired, are valid, or have a running `with` block."""
+    holds = [hold for holds in list(registry.holds.values()) for hold in holds]
+    return [
+        hold
+        for hold in holds
+        # In this order, because `_interrupt` is cleared last when a grant is delivered.
+        if hold._lifecycle is lifecycle and (hold._interrupt or hold._blocks > 0 or hold._why is None)
+    ]
+
+
+def stop_waits_and_terms(holds: list[Hold]) -> None:
+    for hold in holds:
+        interrupt = hold._interrupt
+        if interrupt is not None:
+            if not any(each._blocks > 0 for each in hold._enclosing):
+                interrupt()
+        elif hold._state.is_campaign and not hold.lost.is_set():
+            hold._is_asked_to_stop = True
+            hold.lost.set()
+
+
+def wait_until(condition: Callable[[], bool], deadline: float) -> bool:
+    """Returns false if the deadline comes first."""
+    while not condition():
+        if time.monotonic() >= deadline:
+            return False
+        time.sleep(_POLL_SECONDS)
+    return True

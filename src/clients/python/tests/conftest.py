@@ -1,0 +1,46 @@
+"""Runs each test in a process of its own, because tests patch modules, handle signals and count threads.
+
+The processes share a temporary cluster and run ahead concurrently, since most of their time is spent waiting.
+The cluster needs a built checkout: `npm run build`.
+"""
+
+import os
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from holdfast.testing import dev_cluster
+
+PACKAGE = Path(__file__).resolve().parents[1]
+COMMAND = ["node", str(PACKAGE.parents[2] / "bin" / "holdfast.js")]
+HANG_SECONDS = 180
+
+
+@pytest.fixture(scope="session", autouse=True)
+def processes(request):
+    """Maps each selected test to the future of its process."""
+    with dev_cluster(COMMAND, nodes=3) as endpoints, ThreadPoolExecutor(8) as pool:
+        environment = {**os.environ, "HOLDFAST_ENDPOINTS": ",".join(endpoints), "PYTHONPATH": str(PACKAGE)}
+
+        def run(item):
+            command = [sys.executable, "-B", str(item.path), item.name]
+            return subprocess.run(
+                command, env=environment, capture_output=True, text=True, timeout=HANG_SECONDS
+            )
+
+        futures = {item: pool.submit(run, item) for item in request.session.items}
+        yield futures
+        for future in futures.values():
+            future.cancel()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_pyfunc_call(pyfuncitem):
+    process = pyfuncitem.funcargs["processes"][pyfuncitem].result()
+    output = process.stdout + process.stderr
+    if process.returncode != 0 or output:
+        pytest.fail(f"exit code {process.returncode}\n{output}", pytrace=False)
+    return True
