@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// verdict is what a response means for routing. Those from redirected on come from a node of this cluster.
+// verdict is what a response means for routing. Those from retryable on come from a node of this cluster.
 type verdict int
 
 const (
@@ -27,6 +27,8 @@ const (
 func classify(r response, clusterID string, hasPrefix bool) (v verdict, needsToken bool) {
 	needsToken = r.status == http.StatusUnauthorized // Also from an authenticating proxy.
 	switch {
+	case r.node == "" && r.status == http.StatusTemporaryRedirect && r.location != "": // A gateway's, such as from http to https.
+		return redirected, false
 	case r.node == "":
 		return notNode, needsToken
 	case r.Code == "wrong-cluster" || clusterID != "" && r.reportedCluster() != "" && r.reportedCluster() != clusterID:
@@ -44,7 +46,7 @@ func classify(r response, clusterID string, hasPrefix bool) (v verdict, needsTok
 func isTransientStatus(status int) bool { return slices.Contains([]int{408, 502, 503, 504}, status) }
 
 // exchange sends the request to one address, classifies the response, and records what it shows about the address. It returns an error,
-// and no body, unless a node of this cluster responded.
+// and no body, unless a node of this cluster responded or a gateway redirected.
 func (n *nodes) exchange(ctx context.Context, address string, r request, timeout time.Duration) (response, error) {
 	n.mutex.Lock()
 	base, cluster := address, n.cluster
@@ -74,6 +76,9 @@ func (n *nodes) record(address string, hasPrefix bool, r request, result respons
 	if err == nil {
 		result.verdict, result.needsToken = classify(result, n.cluster.id, hasPrefix)
 	}
+	if result.verdict == notNode && hasPrefix && !route.hasWorkingPrefix && !result.needsToken && !isTransientStatus(result.status) {
+		result.verdict = noRoute // The path may be a stray one, at a gateway that routes only /v1/.
+	}
 	switch result.verdict {
 	case noResponse:
 		var failure net.Error
@@ -99,6 +104,7 @@ func (n *nodes) record(address string, hasPrefix bool, r request, result respons
 	if n.cluster.id == "" {
 		n.cluster.id = result.cluster
 	}
+	route.hasWorkingPrefix = route.hasWorkingPrefix || hasPrefix && result.node != ""
 	if r.isDirect { // A follower may proxy any other request.
 		route.nodeID = result.node
 	}

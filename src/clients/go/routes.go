@@ -19,14 +19,15 @@ const (
 
 // route is what the client knows about one address. The mutex of nodes guards it.
 type route struct {
-	nodeID        string
-	ignoresPrefix bool // A node has shown that it has no route under the address's path.
-	respondedAt   time.Time
-	failure       error // Nil if a node of this cluster has responded since.
-	failedAt      time.Time
-	isSilent      bool          // The failure was a timeout, so another attempt would be expensive.
-	probe         chan struct{} // Closed when the probe in flight ends. Nil if there is none.
-	probedAt      time.Time
+	nodeID           string
+	ignoresPrefix    bool // A node or gateway has shown that it has no route under the address's path.
+	hasWorkingPrefix bool // A node has served a request under that path.
+	respondedAt      time.Time
+	failure          error // Nil if a node of this cluster has responded since.
+	failedAt         time.Time
+	isSilent         bool          // The failure was a timeout, so another attempt would be expensive.
+	probe            chan struct{} // Closed when the probe in flight ends. Nil if there is none.
+	probedAt         time.Time
 }
 
 // detour exists while followers must proxy all requests, because the client cannot use the leader's address.

@@ -156,11 +156,14 @@ func (t *transport) send(ctx context.Context, base string, r request, clusterID 
 	if err != nil {
 		return result, err
 	}
-	result.node, result.cluster = received.Header.Get("Holdfast-Node"), received.Header.Get("Holdfast-Cluster")
-	if err = json.Unmarshal(text, &result); err != nil && received.StatusCode < 300 && result.node != "" {
+	result.status, result.location = received.StatusCode, received.Header.Get("Location")
+	if result.node = received.Header.Get("Holdfast-Node"); result.node == "" {
+		return result, nil
+	}
+	if err = json.Unmarshal(text, &result); err != nil && received.StatusCode < 300 {
 		return response{}, fmt.Errorf("the response is not JSON: %w", err)
 	}
-	result.status, result.location = received.StatusCode, received.Header.Get("Location")
+	result.cluster = received.Header.Get("Holdfast-Cluster")
 	result.term, _ = strconv.ParseInt(received.Header.Get("Holdfast-Term"), 10, 64)
 	return result, nil
 }

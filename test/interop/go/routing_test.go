@@ -1,6 +1,9 @@
 package holdfast
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 )
@@ -43,4 +46,24 @@ func TestAloneReleasesWhileAcquiresUseEverySlot(t *testing.T) {
 	if err := lock.Unlock(); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestAloneFollowsAGatewaysRedirect(t *testing.T) {
+	t.Parallel()
+	node := between(t, func(w http.ResponseWriter, r *http.Request, leader http.Handler) { leader.ServeHTTP(w, r) })
+	gateway := httptest.NewServer(http.RedirectHandler(node.URL, http.StatusTemporaryRedirect))
+	t.Cleanup(gateway.Close)
+	check(t, mustLock(t, newClient(t, Options{Endpoints: []string{gateway.URL}}), "redirected").Unlock())
+}
+
+func TestAloneIgnoresAStrayPathAtAGateway(t *testing.T) {
+	t.Parallel()
+	gateway := between(t, func(w http.ResponseWriter, r *http.Request, leader http.Handler) {
+		if strings.HasPrefix(r.URL.Path, "/v1/") {
+			leader.ServeHTTP(w, r)
+		} else {
+			http.NotFound(w, r)
+		}
+	})
+	check(t, mustLock(t, newClient(t, Options{Endpoints: []string{gateway.URL + "/stray"}}), "stray").Unlock())
 }

@@ -52,6 +52,9 @@ def classify(response: Response, cluster_id: str, has_prefix: bool) -> Reply:
     status, headers = response.status, response.headers
     needs_token = status in (401, 403)
     if not headers.get("holdfast-node"):
+        if status == 307 and "location" in headers:  # A gateway's redirect, such as from http to https.
+            kept = {"location": headers["location"], "holdfast-node": ""}
+            return Reply(Verdict.REDIRECT, status, kept, {}, "", False)
         return Reply(Verdict.NOT_NODE, status, {}, {}, "", needs_token)
     parsed = _parse(response.body)
     body = parsed or {}

@@ -612,6 +612,7 @@ def test_classification():
         (200, node, {}, False, ("FINAL", False)),
         (200, {}, {}, False, ("NOT_NODE", False)),
         (307, {}, {}, False, ("NOT_NODE", False)),
+        (307, {"location": "https://gateway/v1/claims"}, {}, False, ("REDIRECT", False)),
         (401, {}, {}, False, ("NOT_NODE", True)),
         (404, {}, {"code": "not-found"}, True, ("NOT_NODE", False)),
         (401, node, {"code": "unauthenticated"}, False, ("FINAL", True)),

@@ -37,6 +37,21 @@ final class TransportChecks {
   }
 
   private static void testFraming() {
+    test("follows a gateway's own redirect", () -> {
+      try (MockNode node = new MockNode(request -> OK);
+          MockNode gateway = new MockNode(
+              request -> "HTTP/1.1 307 X\r\nLocation: " + node.url() + "\r\nContent-Length: 0\r\n\r\n");
+          Holdfast client = connect(gateway.url())) {
+        expect(7L, fence(client));
+      }
+    });
+    test("ignores a stray path at a gateway that routes only /v1/", () -> {
+      String notFound = "HTTP/1.1 404 X\r\nContent-Length: 0\r\n\r\n";
+      try (MockNode gateway = new MockNode(request -> request.startsWith("GET /v1/") ? OK : notFound);
+          Holdfast client = connect(gateway.url() + "/stray")) {
+        expect(7L, fence(client));
+      }
+    });
     test("reads chunked, close-delimited and interim responses", () -> {
       String chunks = "1;x=y\r\n{\r\n" + Integer.toHexString(HOLDERS.length() - 1) + "\r\n" + HOLDERS.substring(1);
       for (String bytes : List.of(

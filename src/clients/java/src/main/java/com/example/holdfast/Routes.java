@@ -31,8 +31,10 @@ final class Routes {
   private String detourTarget;
 
   private static final class Route {
-    /** A node has shown that it has no route under the address's path. */
+    /** A node or gateway has shown that it has no route under the address's path. */
     boolean ignoresPrefix;
+    /** A node has served a request under that path. */
+    boolean hasWorkingPrefix;
     long respondedAt = NEVER;
     /** Null if a node of this cluster has responded since. */
     HoldfastException failure;
@@ -59,22 +61,30 @@ final class Routes {
 
   /**
    * Sends the request to one address, classifies the response, and records what it shows about the address. Calls back
-   * with a failure unless a node of this cluster has responded.
+   * with a failure unless a node of this cluster has responded or a gateway has redirected.
    */
   void send(String address, Request request, Scope scope, Consumer<Response> then) {
     String base = routeTo(address).ignoresPrefix ? Nodes.withoutPrefix(address) : address;
     ClusterIdCheck.Identity identity = request.identity != null ? request.identity : cluster.idCheck.current;
     boolean passOn = request.mustPassOn || hasDetour;
     cluster.transport.send(base, request, passOn, identity.id, scope, response -> {
-      response.verdict = Verdict.of(response, cluster.idCheck.current.id, !base.equals(Nodes.withoutPrefix(base)));
+      boolean hasPrefix = !base.equals(Nodes.withoutPrefix(base));
+      response.verdict = Verdict.of(response, cluster.idCheck.current.id, hasPrefix);
       response.wasPassedOn = passOn;
-      if (response.verdict == Verdict.NO_ROUTE) {
+      if (response.verdict == Verdict.NO_ROUTE || hasPrefix && mayBeStrayPath(address, response)) {
         routeTo(address).ignoresPrefix = true;
         send(address, request, scope, then);
       } else {
+        routeTo(address).hasWorkingPrefix |= hasPrefix && !response.node.isEmpty();
         then.accept(record(address, response));
       }
     });
+  }
+
+  /** A gateway that routes only /v1/ responds itself to any other path. */
+  private boolean mayBeStrayPath(String address, Response response) {
+    return response.verdict == Verdict.NOT_NODE && !routeTo(address).hasWorkingPrefix
+        && !Verdict.needsToken(response) && !Verdict.TRANSIENT_STATUSES.contains(response.status);
   }
 
   /** Calls back with null if a redirect to the target should be followed, and otherwise with the reason. */

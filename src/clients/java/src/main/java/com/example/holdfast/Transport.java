@@ -157,7 +157,9 @@ final class Transport {
   private static Response decode(HttpReader.Message received) throws ProtocolException {
     String node = received.headers.getOrDefault("holdfast-node", "");
     if (node.isEmpty()) {
-      return new Response(received.status, Json.EMPTY);
+      Response foreign = new Response(received.status, Json.EMPTY);
+      foreign.location = received.headers.getOrDefault("location", "");
+      return foreign;
     }
     Json body;
     try {

@@ -25,7 +25,8 @@ enum Verdict {
     if (status == 0) {
       return NO_RESPONSE;
     } else if (response.node.isEmpty()) {
-      return NOT_NODE;
+      // A gateway's redirect, such as from http to https, is followed too.
+      return status == 307 && !response.location.isEmpty() ? REDIRECT : NOT_NODE;
     } else if (response.hasCode("wrong-cluster")
         || !clusterId.isEmpty() && !reported.isEmpty() && !reported.equals(clusterId)) {
       return OTHER_CLUSTER;
