@@ -12,6 +12,7 @@ export interface ClaimView {
   readonly label?: string;
   readonly state?: string;
   readonly fence?: number;
+  readonly standby?: boolean;
 }
 
 export interface LockView {

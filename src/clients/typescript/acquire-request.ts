@@ -23,6 +23,8 @@ export interface AcquireRequest {
   readonly metadata: Readonly<Record<string, string>> | undefined;
   readonly owner: string | undefined;
   readonly scope: ClaimScope;
+  /** True for a campaign, whose wait is not a sign of contention. */
+  readonly isStandby?: boolean;
   /** Called on each poll while a scoped claim of the same named holder blocks the request. */
   readonly onScopedHold?: (claim: HeldClaimView) => void;
   readonly signal: AbortSignal | undefined;

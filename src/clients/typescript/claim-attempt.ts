@@ -105,6 +105,7 @@ export class ClaimAttempt {
       // Have the cluster cancel a named holder's claim on disconnect. Other clients keep renewing the
       // session, so the claim would otherwise stay queued after this process is killed.
       ...(this.#session.isNamedHolder && { onDisconnect: "cancel" }),
+      ...(this.#request.isStandby === true && { standby: true }),
       ...(since !== undefined && { latestSince: since }),
     };
   }

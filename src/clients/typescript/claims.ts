@@ -12,6 +12,7 @@ import { type NoteRequest, writeNote } from "./notes.ts";
 import { formatNoResponse, NoResponse } from "./request-failures.ts";
 import type { Requests } from "./requests.ts";
 import { problemOf, viewOf } from "./responses.ts";
+import { type JobReport, type ReportedHold, reportStep, startJob } from "./run-reports.ts";
 
 /** The body of `POST /v1/claims`. */
 export type ClaimFields = Readonly<Record<string, unknown>> & {
@@ -32,7 +33,10 @@ export interface Claims {
   /** Fetches the claim. If it is waiting, long-polls for up to `pollMs`. */
   get(claimId: string, pollMs?: number): Promise<ApiResponse>;
   /** Releases a held claim, or cancels a waiting one. */
-  end(fields: ClaimFields): Promise<ApiResponse>;
+  end(fields: ClaimFields, report?: JobReport): Promise<ApiResponse>;
+  startJob(hold: ReportedHold, overdueAfterMs: number): Promise<ApiResponse>;
+  /** Reports on a hold that is not released. Best effort: it never rejects. */
+  report(hold: ReportedHold, report: JobReport): Promise<void>;
   sign(fields: ClaimFields): Promise<ApiResponse>;
   write(note: NoteRequest): Promise<ApiResponse>;
   checkJob(hold: JobHold, job: Job): Promise<JobCheck>;
@@ -40,7 +44,7 @@ export interface Claims {
 }
 
 export function createClaims(options: {
-  readonly requests: Pick<Requests, "request">;
+  readonly requests: Pick<Requests, "request"> & Partial<Pick<Requests, "clusterId">>;
   readonly host: ClientHost;
   /** How long to retry a request while nodes respond with internal errors. */
   readonly timeoutMs: number;
@@ -62,18 +66,39 @@ export function createClaims(options: {
       await sleep(retryMs, undefined, host);
     }
   };
+  /**
+   * Adds fields that nodes before 0.5.0 reject. Only newer nodes report a cluster ID, but a newer follower may
+   * proxy to an older leader.
+   */
+  const sendWith = (request: ApiRequest, newer: object | undefined): Promise<ApiResponse> => {
+    if (newer === undefined || requests.clusterId === undefined) return send(request);
+    return send({ ...request, body: { ...request.body, ...newer } }).then((response) =>
+      response.status === 422 ? send(request) : response,
+    );
+  };
+  const sendOnce = (request: ApiRequest): Promise<ApiResponse> => requests.request(request);
   return {
-    acquire(fields, queued) {
+    acquire({ standby, ...fields }, queued) {
       const isLongPoll = fields["waitMs"] !== 0 && host.holdsRequests?.() === true;
       const body = { onDisconnect: "keep", ...fields, ...(isLongPoll ? {} : { pollMs: 0 }) };
-      return send({ method: "POST", path: "/v1/claims", body, ...(isLongPoll ? { pollMs: 0, queued } : {}) });
+      return sendWith(
+        { method: "POST", path: "/v1/claims", body, ...(isLongPoll ? { pollMs: 0, queued } : {}) },
+        standby === true ? { standby } : undefined,
+      );
     },
     get: (claimId, pollMs = 0) => {
       const path = `/v1/claims/${claimId}?pollMs=${pollMs}`;
       return send({ method: "GET", path, ...(pollMs > 0 ? { pollMs } : {}) });
     },
-    end: ({ sessionId, claimId }) =>
-      send({ method: "DELETE", path: `/v1/claims/${claimId}`, body: { sessionId } }),
+    end: ({ sessionId, claimId }, report) =>
+      sendWith({ method: "DELETE", path: `/v1/claims/${claimId}`, body: { sessionId } }, report),
+    startJob: (hold, overdueAfterMs) => startJob(sendOnce, hold, overdueAfterMs, { timeoutMs }),
+    async report(hold, report) {
+      if (requests.clusterId === undefined) return;
+      // With its own signal, because the client may have been closed.
+      const limits = { timeoutMs: reportMsMax, signal: new AbortController().signal };
+      await reportStep(sendOnce, hold, report, limits).catch(() => undefined);
+    },
     sign: ({ sessionId, claimId }) =>
       send({ method: "POST", path: `/v1/claims/${claimId}:sign`, body: { sessionId } }),
     write: (note) => writeNote(send, note),
@@ -83,6 +108,7 @@ export function createClaims(options: {
 }
 
 const retryMs = 100;
+const reportMsMax = 2_000;
 
 /**
  * Returns true if the response is definitive. Returns false for an internal server error, or for a successful

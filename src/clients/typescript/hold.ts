@@ -6,13 +6,16 @@
  * Guarantees §1 rule 9.
  */
 import type { HeldClaimView } from "../../api/types.ts";
+import { errorMessageOf } from "../../base/error-message.ts";
 import { trimName } from "../../base/trim-name.ts";
 import type { ApiResponse } from "./attempt.ts";
 import type { ClaimScope } from "./claim-scope.ts";
 import { expectView, HoldfastError, LockLostError, RefusedError } from "./errors.ts";
 import type { Job, JobCheck, JobHold } from "./jobs.ts";
+import { outcomeOf, type WorkEnd } from "./outcome.ts";
 import { type LockResource, normalizeName, type PermitsResource } from "./resources.ts";
 import { type ProblemBody, problemOf } from "./responses.ts";
+import type { JobReport } from "./run-reports.ts";
 import { type ClientSession, type Dependent, isClaimOver } from "./session.ts";
 
 /**
@@ -142,6 +145,11 @@ export class Hold implements Lock, Dependent {
   /** The most recent note write. Never rejects. */
   #writing: Promise<void> | undefined;
   #guard: Lock | undefined;
+  #isMonitored = false;
+  /** Set once a `once` job has been checked. */
+  #job: { readonly key: string; readonly isSkipped: boolean } | undefined;
+  /** The outcome that the release carries. */
+  #report: JobReport | undefined;
 
   constructor(options: HoldOptions) {
     const { names, claim, sentAtMs, session } = options;
@@ -316,7 +324,41 @@ export class Hold implements Lock, Dependent {
   async checkJob(job: Job): Promise<Exclude<JobCheck, { kind: "rejected" }>> {
     const check = await this.#options.session.claims.checkJob(this.#jobHold(this.names[0] ?? ""), job);
     if (check.kind === "rejected") throw await this.#failureIn(check.response);
+    if (check.kind !== "not-a-number") this.#job = { key: job.note, isSkipped: check.kind !== "due" };
     return check;
+  }
+
+  /**
+   * Starts an attempt of a monitored job. Resolves with the reason if that fails, since the job runs anyway.
+   * Rejects with LockLostError.
+   */
+  async startJob(overdueAfterMs: number): Promise<string | undefined> {
+    const { claims, id: sessionId } = this.#options.session;
+    this.#isMonitored = true;
+    const failure: unknown = await claims
+      .startJob({ sessionId, claimId: this.claimId }, overdueAfterMs)
+      .then((response) => (response.status === 200 ? undefined : this.#failureIn(response)))
+      .catch((error: unknown) => error);
+    if (failure instanceof LockLostError) throw failure;
+    this.assertHeld();
+    return failure === undefined ? undefined : errorMessageOf(failure);
+  }
+
+  /**
+   * Decides the outcome of the callback that has just ended. The release will carry it. If no release is going
+   * to be sent, returns the promise of a separate report.
+   */
+  reportOutcome(failure: WorkEnd["failure"]): Promise<void> | undefined {
+    if (this.#releasing !== undefined) return undefined;
+    const { session, scope } = this.#options;
+    const loss = this.checkLoss();
+    const { key: jobKey, isSkipped = false } = this.#job ?? {};
+    const report = { ...outcomeOf({ isSkipped, failure, loss }), jobKey };
+    const isReleased = session.isOwn ? loss?.reason !== "closed" : scope === "process" && loss === undefined;
+    if (isReleased) this.#report = report;
+    const isPlain = report.outcome === "succeeded" && jobKey === undefined && !this.#isMonitored;
+    if (isReleased || isPlain) return undefined;
+    return session.claims.report({ sessionId: session.id, claimId: this.claimId }, report);
   }
 
   recordJob(job: Job): Promise<void> {
@@ -402,12 +444,15 @@ export class Hold implements Lock, Dependent {
     if (loss !== undefined) {
       // The hold is no longer in use, so release it and acknowledge its end. The cluster may still consider
       // the lock held, or may be blocking other clients until the acknowledgment arrives.
-      const released = loss.certain ? Promise.resolve() : session.releaseInTheEnd(this.claimId);
+      const released = loss.certain ? Promise.resolve() : session.releaseInTheEnd(this.claimId, this.#report);
       void released.then(() => session.acknowledgeSoon());
       throw loss;
     }
     try {
-      const response = await session.claims.end({ claimId: this.claimId, sessionId: session.id });
+      const response = await session.claims.end(
+        { claimId: this.claimId, sessionId: session.id },
+        this.#report,
+      );
       if (response.status === 200) return;
       const problem = problemOf(response);
       if (!isClaimOver(response)) throw new RefusedError(problem);
@@ -418,7 +463,7 @@ export class Hold implements Lock, Dependent {
       if (error instanceof LockLostError) session.acknowledgeSoon();
       else if (error instanceof HoldfastError) {
         session.retire();
-        void session.releaseInTheEnd(this.claimId);
+        void session.releaseInTheEnd(this.claimId, this.#report);
       }
       throw error;
     }

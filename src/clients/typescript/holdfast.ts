@@ -76,6 +76,7 @@ import {
   type RequestedResources,
   type Resource,
   requestedResources,
+  resourcesIn,
 } from "./resources.ts";
 import { parseProblem, problemOf, viewOf } from "./responses.ts";
 import { ClientSession } from "./session.ts";
@@ -227,14 +228,16 @@ const closeGraceMs = 1_000;
 /** How long `close` waits for running callbacks. */
 const callbacksMsMax = 5_000;
 const defaultShutdownMs = 30_000;
+const overdueAfterMsMax = 400 * 86_400_000;
 
 type AnyOptions = LockOptions & PermitOptions;
 type HoldWork<T> = (hold: Hold) => Promise<T> | T;
 /**
  * How a hold is used: the caller releases an `open` one, and the end of a callback releases the others. A
- * `web-lock` never joins the owner of an enclosing callback.
+ * `web-lock` never joins the owner of an enclosing callback. A `guard` reports no outcome, and a `campaign` only
+ * a failure.
  */
-type Form = "open" | "callback" | "web-lock";
+type Form = "open" | "callback" | "web-lock" | "guard" | "campaign";
 
 class Client implements Holdfast {
   readonly #options: HoldfastOptions;
@@ -390,6 +393,7 @@ class Client implements Holdfast {
         beside: options.beside?.claimId,
         metadata,
         scope,
+        isStandby: form === "campaign",
         owner,
         signal,
         interrupt: call.interrupt,
@@ -473,6 +477,7 @@ class Client implements Holdfast {
     form: Form = "callback",
   ): Promise<T> {
     const { attempts = 1, signal } = options;
+    checkMonitoring(wanted, options);
     for (let attempt = 1; ; attempt++) {
       try {
         return await this.#attempt(wanted, options, work, form);
@@ -487,7 +492,7 @@ class Client implements Holdfast {
 
   async #attempt<T>(
     wanted: RequestedResources,
-    options: AnyOptions,
+    options: AnyOptions & WorkOptions,
     work: HoldWork<T>,
     form: Form,
   ): Promise<T> {
@@ -495,7 +500,7 @@ class Client implements Holdfast {
     const hold = await this.#acquire(call, wanted, options, form);
     let result: T;
     try {
-      result = await this.#run(call, hold, work);
+      result = await this.#run(call, hold, options, form, work);
     } catch (error) {
       const loss = await this.#finish(call, hold);
       // If `work` was aborted because the lock was lost, throw the LockLostError instead. Any other error
@@ -507,13 +512,32 @@ class Client implements Holdfast {
     return result;
   }
 
-  async #run<T>(call: ClientCall, hold: Hold, work: HoldWork<T>): Promise<T> {
+  async #run<T>(
+    call: ClientCall,
+    hold: Hold,
+    { overdueAfterMs, signal }: AnyOptions & WorkOptions,
+    form: Form,
+    work: HoldWork<T>,
+  ): Promise<T> {
     // The client may have been closed since the grant, and then no longer waits for callbacks.
     if (this.#closing !== undefined) throw new ClosedError("the client is closed");
     call.isRunning = true;
+    let failure: { readonly error: unknown } | undefined;
     try {
+      const problem = typeof overdueAfterMs === "number" ? await hold.startJob(overdueAfterMs) : undefined;
+      if (problem !== undefined) warnOnce(`the job ${hold.name} runs without monitoring: ${problem}`);
       return await this.#nesting.run(call, () => work(hold));
+    } catch (error) {
+      failure = { error };
+      throw error;
     } finally {
+      const isReported =
+        form === "campaign"
+          ? failure !== undefined && hold.isHeld && signal?.aborted !== true
+          : form !== "guard";
+      // The callback still counts as running, so that `close` does not end the session before the report.
+      const reporting = isReported ? hold.reportOutcome(failure) : undefined;
+      if (reporting !== undefined) await reporting;
       this.#calls.stopRunning(call);
     }
   }
@@ -572,7 +596,7 @@ class Client implements Holdfast {
       withGuard:
         this.#options.as === undefined
           ? undefined
-          : (lock, given, run) => this.#unnamedClient().withLock(lock, given, run),
+          : (lock, given, run) => this.#unnamedClient().#with(requestedResources(lock), given, run, "guard"),
     };
     return once(context, { name, job: jobOf(key), options }, work);
   }
@@ -615,7 +639,8 @@ class Client implements Holdfast {
     return {
       host: this.#host,
       draining: this.#draining.signal,
-      withLock: (name, options, work) => this.withLock(name, options, work),
+      withLock: (name, options, work) =>
+        this.#with(requestedResources(name, options.mode), options, work, "campaign"),
       getLock: async (name, signal) => {
         const path = `/v1/locks/${encodeURIComponent(name)}`;
         return expectView<LockView>(await this.#get(path, { signal }));
@@ -790,6 +815,15 @@ class Client implements Holdfast {
 function timeoutIn({ timeoutMs }: ShutdownOptions | HoldfastOptions): number | undefined {
   const given = Number(timeoutMs ?? Number.NaN);
   return Number.isNaN(given) ? undefined : given;
+}
+
+function checkMonitoring(wanted: RequestedResources, { overdueAfterMs }: WorkOptions): void {
+  if (overdueAfterMs === undefined || overdueAfterMs === null) return;
+  if (!Number.isInteger(overdueAfterMs) || overdueAfterMs < 1_000 || overdueAfterMs > overdueAfterMsMax)
+    throw new TypeError("overdueAfterMs must be an integer number of milliseconds, from 1 s to 400 days");
+  const [first, ...others] = resourcesIn(wanted);
+  if (first === undefined || others.length > 0 || !("lock" in first) || first.mode === "shared")
+    throw new TypeError("overdueAfterMs requires a single exclusive lock");
 }
 
 function checkNames(wanted: RequestedResources): void {

@@ -153,6 +153,11 @@ export interface WorkOptions {
    * is unreachable. Use more than 1 only for work that is safe to repeat. Default: 1.
    */
   readonly attempts?: number | undefined;
+  /**
+   * Makes the lock a monitored job, which is overdue when it has had no success for this long: 1 s to 400 days.
+   * Requires one exclusive lock.
+   */
+  readonly overdueAfterMs?: number | undefined;
 }
 
 export interface PermitOptions extends Omit<LockOptions, "mode"> {
@@ -258,7 +263,7 @@ export const lockOptions: OptionTypes<LockOptions> = {
   signal: ["object"],
 };
 
-export const workOptions: OptionTypes<WorkOptions> = { attempts: ["number"] };
+export const workOptions: OptionTypes<WorkOptions> = { attempts: ["number"], overdueAfterMs: ["number"] };
 
 export const electOptions: OptionTypes<ElectOptions> = {
   value: ["string"],

@@ -1,4 +1,4 @@
-/** Tells the cluster that an attempt of `holdfast run` has started, and how it ended. Older nodes get what they understand. */
+/** Reports that a job's attempt has started, and how it ended. Older nodes get what they understand. */
 import type { JobOutcome, TerminationCause } from "../../base/job-outcomes.ts";
 import type { ApiResponse, SendRequest } from "./attempt.ts";
 

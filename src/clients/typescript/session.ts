@@ -27,6 +27,7 @@ import { labelOf, namedPrefix, namedSessionId } from "./named-session.ts";
 import { omitUndefined } from "./omit-undefined.ts";
 import { type Requests, replacedDetail } from "./requests.ts";
 import { problemOf, viewOf } from "./responses.ts";
+import type { JobReport } from "./run-reports.ts";
 import { createThreadKeeper } from "./thread-keeper.ts";
 
 /** A hold that depends on the session. */
@@ -497,11 +498,13 @@ export class ClientSession {
   }
 
   /** Releases or cancels a claim that may be held, retrying until the claim or the session has ended. */
-  async releaseInTheEnd(claimId: string): Promise<void> {
+  async releaseInTheEnd(claimId: string, report?: JobReport): Promise<void> {
     while (this.#mayLive) {
-      const response = await this.claims.end({ claimId, sessionId: this.id }).catch((error: unknown) => {
-        if (!(error instanceof HoldfastError)) throw error;
-      });
+      const response = await this.claims
+        .end({ claimId, sessionId: this.id }, report)
+        .catch((error: unknown) => {
+          if (!(error instanceof HoldfastError)) throw error;
+        });
       if (response !== undefined && isClaimOver(response)) return;
       this.retire();
       // Once the lease has expired, these retries do not keep the process alive.

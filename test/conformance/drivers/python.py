@@ -15,7 +15,7 @@ from holdfast import Holdfast, LockLost, NotAcquired, NotRecorded
 
 FEATURES = (
     "shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd "
-    "position failover tls clock invalid callbacks break inspect supplier shutdown refresh"
+    "position failover tls clock invalid callbacks break inspect supplier shutdown refresh outcomes"
 )
 
 
@@ -140,12 +140,16 @@ class Driver:
                 raise OSError("the work failed")
 
         def run():
+            options = {
+                "max_hold": seconds(request.get("maxHoldMs")),
+                "overdue_after": seconds(request.get("overdueAfterMs")),
+            }
             if request["via"] == "once":
-                self.client.once(request["name"], request.get("key", "k"), work)
+                self.client.once(request["name"], request.get("key", "k"), work, **options)
             elif request["via"] == "elect":
                 self.client.elect(request["name"], work)
             else:
-                with self.client.lock(request["name"]) as hold:
+                with self.client.lock(request["name"], **options) as hold:
                     work(hold)
 
         await loop.run_in_executor(ThreadPoolExecutor(1), run)

@@ -6,7 +6,9 @@ const { createHoldfast } = await import(process.env.CONFORMANCE_LIBRARY ?? "../.
 
 const features =
   `shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd
-  position failover tls clock invalid callbacks break inspect supplier shutdown refresh`.split(/\s+/);
+  position failover tls clock invalid callbacks break inspect supplier shutdown refresh outcomes`.split(
+    /\s+/,
+  );
 
 let holdfast;
 let renewalThread;
@@ -65,7 +67,19 @@ const operations = {
       await aborted(signalOf(id));
       await holdfast.withLock(inner, () => undefined);
     }),
-  async work({ id, name, via, key = "k", closes, shutsDown, inner, fails, failsOnSignal }) {
+  async work({
+    id,
+    name,
+    via,
+    key = "k",
+    closes,
+    shutsDown,
+    inner,
+    fails,
+    failsOnSignal,
+    maxHoldMs,
+    overdueAfterMs,
+  }) {
     const work = async ({ signal }) => {
       const resumed = aborted(signalOf(id));
       const signaled = aborted(signal).then(() => emit({ event: "signaled", id }));
@@ -76,8 +90,9 @@ const operations = {
       if (inner !== undefined) await holdfast.withLock(inner, () => undefined);
       if (fails || failsOnSignal) throw new Error("the work failed");
     };
-    if (via === "once") await holdfast.once(name, key, work);
-    else await (via === "elect" ? holdfast.elect(name, work) : holdfast.withLock(name, work));
+    const options = { maxHoldMs, overdueAfterMs };
+    if (via === "once") await holdfast.once(name, key, options, work);
+    else await (via === "elect" ? holdfast.elect(name, work) : holdfast.withLock(name, options, work));
   },
   resume: abort,
   close: () => holdfast.close(),

@@ -10,6 +10,7 @@ import { loss } from "./loss.ts";
 import { lostResponses } from "./lost-responses.ts";
 import { otherClusters } from "./other-clusters.ts";
 import { outages } from "./outages.ts";
+import { outcomes } from "./outcomes.ts";
 import { overload } from "./overload.ts";
 import { proxies } from "./proxies.ts";
 import { restarts } from "./restarts.ts";
@@ -29,6 +30,7 @@ export const scenarios: readonly Scenario[] = [
   ...lostResponses,
   ...concurrency,
   ...features,
+  ...outcomes,
   ...inspection,
   ...input,
   ...credentials,

@@ -17,6 +17,7 @@ from ._claims import POLL_SECONDS, Claim
 from ._clock import now
 from ._concurrency import AwaitableEvent
 from ._errors import HoldfastError, Json, NotAcquired, expect_success, lost_earlier_error, rejection_error
+from ._events import logger
 from ._runtime import Runtime
 from ._session import Session
 from ._transport import Abandoned
@@ -95,6 +96,23 @@ class Acquisition:
         return max(0, self._deadline - time.monotonic())
 
     def _run(self) -> Generator[Pause, None, None]:
+        yield from self._acquire()
+        if self.grant is not None and self._target.overdue_after_ms is not None:
+            self._start_job(self.grant.session, self.grant.claim)
+
+    def _start_job(self, session: Session, claim: Claim) -> None:
+        """The job runs even if this fails, unless the lock is lost."""
+        path, body = f"/v1/claims/{claim.id}:start-job", {"overdueAfterMs": self._target.overdue_after_ms}
+        try:
+            status, view = session.nodes.request("POST", path, body, session.id)
+            if status == 410 or view.get("code") == "claim-lost":
+                claim.lose(view["detail"])
+            else:
+                expect_success((status, view))
+        except HoldfastError as error:
+            logger.warning("The job %s runs without monitoring: %s", self._target.name, error)
+
+    def _acquire(self) -> Generator[Pause, None, None]:
         while True:
             session = self._runtime.live_session()
             claim = self._track(session, Claim(session.next_claim_id(), self._is_own))
@@ -142,7 +160,10 @@ class Acquisition:
             fields["onDisconnect"] = "keep"
             session.poller.expect(claim)
         sent = now()
-        status, body = session.nodes.request("POST", self._target.path, fields, session.id)
+        newer = {"standby": True} if self._target.is_campaign else None
+        status, body = session.nodes.request_with(
+            newer, "POST", self._target.path, fields, session=session.id
+        )
         session.poller.observe(body.get("revision", 0))
         if status == 202 and "latest" in fields and self._latest_since is None:
             self._latest_since = fields["latestSince"] = body["revision"]

@@ -25,10 +25,22 @@ class Target(NamedTuple):
     fields: Json
     names: list[str]
     lock_names: frozenset[str]  # Trimmed, and without semaphores.
+    is_campaign: bool = False
+    overdue_after_ms: int | None = None  # Set for a monitored job.
 
     @property
     def name(self) -> str:
         return ", ".join(self.names)
+
+    def monitored(self, overdue_after: Duration | None) -> Target:
+        ms = milliseconds("overdue_after", overdue_after)
+        if ms is None:
+            return self
+        if not 1000 <= ms <= 400 * 86_400_000:
+            raise ValueError("overdue_after must be from 1 second to 400 days")
+        if len(self.names) != 1 or not self._exclusive():
+            raise ValueError("overdue_after requires a single exclusive lock")
+        return self._replace(overdue_after_ms=ms)
 
     def conflicts_with(self, other: Target) -> bool:
         return not self.lock_names.isdisjoint(other._exclusive()) or not other.lock_names.isdisjoint(

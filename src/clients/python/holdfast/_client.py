@@ -6,6 +6,7 @@ import asyncio
 import atexit
 import contextlib
 import contextvars
+import functools
 import inspect
 import math
 import numbers
@@ -121,6 +122,7 @@ class Holdfast:
         lock_delay: Duration | None = None,
         metadata: Mapping[str, str] | None = None,
         beside: Hold | None = None,
+        overdue_after: Duration | None = None,
     ) -> Lock:
         """Returns a lock, which is not yet acquired. Acquiring raises NotAcquired after `wait`.
 
@@ -131,13 +133,13 @@ class Holdfast:
         `latest_number`. The others raise NotAcquired.
 
         With `beside`, a hold of this client, the claim bypasses the queues of that hold's shared locks.
+        `overdue_after` makes the lock a monitored job, whose attempts are its `with` blocks.
         """
         check_type("latest", latest, str, "a string")
         check_type("latest_number", latest_number, numbers.Number, "an integer")
         fields = _claim_fields(max_hold, min_hold, lock_delay, metadata, beside)
-        return self._create(
-            lock_target(name, shared, {**fields, "latest": latest, "latestNumber": latest_number}), wait
-        )
+        target = lock_target(name, shared, {**fields, "latest": latest, "latestNumber": latest_number})
+        return self._create(target.monitored(overdue_after), wait)
 
     def permits(
         self,
@@ -171,15 +173,15 @@ class Holdfast:
         *,
         wait: Duration | None = None,
         max_hold: Duration | None = None,
+        overdue_after: Duration | None = None,
     ) -> OnceResult[T]:
         """Runs `work` under the lock, unless the job `key` has already succeeded.
 
         An integer key is also skipped if a job with a higher number has succeeded.
         """
         job, started = Job(key), time.monotonic()
-        with self.lock(
-            normalize("name", name), wait, max_hold=max_hold
-        ) as hold, contextlib.ExitStack() as stack:
+        lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
+        with lock as hold, contextlib.ExitStack() as stack:
             if self._name is not None:
                 hold._depend_on(stack.enter_context(self._guard(hold, wait, started)))
             if not job.is_due(hold):
@@ -196,9 +198,10 @@ class Holdfast:
         *,
         wait: Duration | None = None,
         max_hold: Duration | None = None,
+        overdue_after: Duration | None = None,
     ) -> OnceResult[T]:
         job, started, workers = Job(key), time.monotonic(), self._runtime.get().workers
-        lock = self.lock(normalize("name", name), wait, max_hold=max_hold)
+        lock = self.lock(normalize("name", name), wait, max_hold=max_hold, overdue_after=overdue_after)
         async with lock as hold, contextlib.AsyncExitStack() as stack:
             if self._name is not None:
                 hold._depend_on(await stack.enter_async_context(self._guard(hold, wait, started)))
@@ -376,8 +379,7 @@ class Holdfast:
         for runtime in runtimes:
             runtime.stop_session()
         for runtime in runtimes:
-            while not all(map(is_own, list(runtime.blocks.values()))) and time.monotonic() < deadline:
-                time.sleep(0.01)
+            wait_until(functools.partial(runtime.is_used_only_by, is_own), deadline)
             runtime.finish_closing()
         self._nodes.close()
 
@@ -404,18 +406,20 @@ class Holdfast:
         """Excludes the named holder's other processes, which share the hold on the job's lock."""
         total = seconds("wait", wait)
         left = math.inf if total is None else max(0, total - (time.monotonic() - started))
-        return Lock(
+        guard = Lock(
             self._guard_runtime, None, Hooks(), lock_target(f"{trim(hold.name)}#once", False, {}), left
         )
+        guard._state.is_guard = True
+        return guard
 
     def _candidate(self, name: str, value: str | None) -> Lock:
         if self._name is not None:
             text = "All processes of a named holder would lead at the same time. Use a client without as_."
             raise HoldfastError("invalid", text)
         check_type("value", value, str, "a string")
-        lock = self.lock(normalize("name", name), metadata=None if value is None else {"value": value})
-        lock._state.is_campaign = True
-        return lock
+        fields = {"metadata": None if value is None else {"value": value}}
+        target = lock_target(normalize("name", name), False, fields)
+        return self._create(target._replace(is_campaign=True), None)
 
     def _end_of_call(self) -> threading.Event:
         """Returns the event after which the caller gets no more service. Nested calls outlast a drain."""

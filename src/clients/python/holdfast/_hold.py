@@ -20,6 +20,7 @@ from ._concurrency import AwaitableEvent
 from ._errors import Json, expect_success, lost_error
 from ._events import Hooks, LockEvent, emit
 from ._fork import PerProcess, detect_fork
+from ._outcomes import CLOSED, outcome_of
 from ._owners import Caller, Owner, Registry, current_caller, identify
 from ._pairing import Pair, PairedExit, pair_for
 from ._runtime import Lifecycle, Runtime
@@ -73,6 +74,9 @@ class Hold:
         self._permits_owner: str | None = None  # For permits that one process of a named holder has.
         self._guard: Hold | None = None  # Another hold on which this one depends.
         self._dependent: Hold | None = None
+        self._job_key: str | None = None  # Set once a `once` job has been checked.
+        self._is_skipped = False
+        self._outcome: Json | None = None
         self._revision = 0
         self._waited = self._granted_at = 0.0
         self._is_left = False
@@ -179,10 +183,13 @@ class Hold:
         if self._frame is None and pair.is_statement and frame is not None:
             self._frame = identify(frame)
 
-    def _leave(self) -> bool:
+    def _leave(self, error_type: object) -> bool:
         """Ends one `with` block. Returns true if no other one uses the hold."""
+        outcome = self._outcome_after(error_type)
         with registry.mutex:
             self._blocks = max(0, self._blocks - 1)
+            if self._blocks == 0:
+                self._outcome = outcome
             return self._blocks == 0
 
     def _exit(self, hold: Hold | None, error_type: object) -> None:
@@ -290,6 +297,16 @@ class Hold:
         if self._owner is not None:
             self._owner.suspend(self)
 
+    def _outcome_after(self, error_type: object) -> Json | None:
+        """Returns what the end of the hold's outermost `with` block reports, if anything."""
+        if self._state.is_guard or error_type is GeneratorExit:
+            return None
+        outcome = outcome_of(self._is_skipped, error_type, self._loss())
+        if self._state.target.is_campaign:
+            is_asked = self.lost.is_set() or error_type is asyncio.CancelledError
+            return outcome if outcome["outcome"] == "failed" and not is_asked else None
+        return outcome if self._job_key is None else {**outcome, "jobKey": self._job_key}
+
     def _stop(self) -> Release | None:
         """Ends the hold in this process, without blocking. Returns None if that has already happened."""
         self._loss()
@@ -298,9 +315,16 @@ class Hold:
                 return None
             self._is_left, loss, self._why = True, self._why, self._why or _RELEASED
         self._state.last = self
-        self._state.runtime.get().releasing.add(self)
+        runtime, claim, outcome = self._state.runtime.get(), self._grant.claim, self._outcome
+        runtime.releasing.add(self)
+        is_plain = outcome == {"outcome": "succeeded"} and self._state.target.overdue_after_ms is None
+        # No release is sent for a named holder's lock, or after the client has been closed.
+        is_reported_apart = not claim.is_own or (loss == CLOSED and self._session.name is None)
+        report = outcome if is_reported_apart and not is_plain else None
+        if report is not None and loss == CLOSED:
+            runtime.reporting.add(self)
         self._unregister()
-        return Release(self, loss, self._session.give_up(self._grant.claim))
+        return Release(self, loss, self._session.give_up(claim, outcome), report)
 
     def _report_end(self, loss: str | None) -> None:
         try:
@@ -334,14 +358,14 @@ class LockState:
         self.last = Hold(self)
         self.unpaired: list[Hold] = []  # Holds that no `with` statement or ExitStack will release.
         self.unpaired_exits = 0
-        self.is_campaign = False
+        self.is_guard = False  # A guard lock reports no outcome.
 
     def leave_block(self, hold: Hold | None, error_type: object) -> None:
-        if hold is None or hold._leave():
+        if hold is None or hold._leave(error_type):
             self.release(hold, error_type)
 
     async def leave_block_async(self, hold: Hold | None, error_type: object) -> None:
-        if hold is None or hold._leave():
+        if hold is None or hold._leave(error_type):
             await self.release_async(hold, error_type)
 
     def release(self, hold: Hold | None, error_type: object) -> None:
@@ -393,18 +417,23 @@ class LockState:
 class Release:
     """The rest of a release after `Hold._stop`. Only `send` blocks."""
 
-    def __init__(self, hold: Hold, loss: str | None, is_needed: bool) -> None:
+    def __init__(self, hold: Hold, loss: str | None, is_needed: bool, outcome: Json | None) -> None:
         self._hold, self._loss, self._is_needed = hold, loss, is_needed
+        self._outcome = outcome  # Set if it needs a request of its own.
 
     def send(self, timeout: float | None = None) -> bool:
         """Returns false if no node responded."""
         hold = self._hold
+        runtime = hold._state.runtime.get()
         try:
+            if self._outcome is not None:
+                hold._session.report(hold._claim, self._outcome)
             response = hold._session.release(hold._claim, timeout) if self._is_needed else None
         finally:
-            hold._state.runtime.get().releasing.discard(hold)
+            runtime.releasing.discard(hold)
+            runtime.reporting.discard(hold)
         if response is None:
-            hold._state.runtime.get().finish_closing()
+            runtime.finish_closing()
             return not self._is_needed
         status, body = response
         if status >= 400:

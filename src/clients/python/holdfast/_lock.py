@@ -201,6 +201,8 @@ class _Call:
         self._lock, self._pair, self._hold = lock, pair, Hold(lock._state)
         self._started, self._has_waited = time.monotonic(), False
         hold, caller, target = self._hold, current_caller(), lock._state.target
+        if pair is None and target.overdue_after_ms is not None:
+            raise TypeError("overdue_after needs a `with` block, because release() reports no outcome")
         enclosing, owner = registry.of(caller), None
         if lock._holder is None and wait != 0:
             _check_not_nested(lock._state, enclosing)
@@ -220,7 +222,7 @@ class _Call:
         self.acquisition = Acquisition(runtime, target, wait, owner, is_own)
         self._undecided = [True]  # `pop` decides between the grant and a shutdown.
         hold._interrupt = self._interrupt
-        if not lock._state.is_campaign:
+        if not lock._state.target.is_campaign:
             hold._enclosing = enclosing_blocks(runtime.lifecycle)
         if not lock._state.holds:
             lock._state.lost.clear()

@@ -279,6 +279,16 @@ class SessionNodes:
     def request(self, method: str, path: str, *args: Any, **options: Any) -> tuple[int, Json]:
         return self._nodes.request(method, path, *args, **{**options, "cluster": self.cluster})
 
+    def request_with(
+        self, newer: Json | None, method: str, path: str, body: Json | None, **options: Any
+    ) -> tuple[int, Json]:
+        """Adds fields that nodes before 0.5.0 reject. A newer follower may proxy to an older leader."""
+        if newer and self.cluster.is_reported:
+            response = self.request(method, path, {**(body or {}), **newer}, **options)
+            if response[0] != 422:
+                return response
+        return self.request(method, path, body, **options)
+
 
 def encode_json(body: Json) -> bytes:
     """Encodes as UTF-8. With ASCII escapes, the server would join two lone surrogates into one character."""

@@ -39,6 +39,11 @@ class Job:
 
     def is_due(self, hold: Hold) -> bool:
         """If the job is due, also reserves the space to record its success."""
+        is_due = self._check(hold)
+        hold._job_key, hold._is_skipped = self._note, not is_due
+        return is_due
+
+    def _check(self, hold: Hold) -> bool:
         # The note comes first, so that a finished job is skipped even if no space is left.
         if self._is_covered_by(hold, _current_note(hold)):
             return False

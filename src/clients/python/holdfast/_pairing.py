@@ -13,6 +13,8 @@ import threading
 import types
 from typing import Any, Callable
 
+from ._outcomes import CleanExit
+
 _lookup = threading.local()  # `last` is this thread's latest lookup of `__exit__` or `__aexit__`.
 
 
@@ -34,9 +36,10 @@ class PairedExit:
         # and enters a few lines later.
         _lookup.last = frame, frame.f_lineno if pair.is_statement else None, pair
 
-        def leave(manager: object, error_type: object, *_: object) -> Any:
+        def leave(manager: object, error_type: object, error: object = None, *_: object) -> Any:
             _lookup.last = None  # Do not keep the frame of an explicit call alive.
-            return self._method(manager, pair.hold, error_type)
+            is_clean = isinstance(error, SystemExit) and error.code in (None, 0)
+            return self._method(manager, pair.hold, CleanExit if is_clean else error_type)
 
         return leave if instance is None else types.MethodType(leave, instance)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import threading
+from typing import Callable
 
 from ._concurrency import Job, Workers, is_held_by_caller, run_in_thread, submitted_at
 from ._errors import HoldfastError, Json
@@ -32,6 +33,7 @@ class Runtime:
         self.blocks: dict[object, Caller] = {}  # The holds that a `with` block is using.
         self.overdue: set[object] = set()  # The holds that have outlasted a shutdown's deadline.
         self.releasing: set[object] = set()  # The holds whose release is in flight.
+        self.reporting: set[object] = set()  # The holds that report an outcome before the session is closed.
         self._nodes, self._fields, self._name, self._closed = nodes, fields, name, lifecycle.closed
         self._mutex = threading.RLock()  # A signal handler may call `close`.
         self._closing = threading.RLock()
@@ -80,6 +82,9 @@ class Runtime:
         session = self.session
         return is_held_by_caller(self._mutex) or (session is not None and is_held_by_caller(session._mutex))
 
+    def is_used_only_by(self, is_own: Callable[[Caller], bool]) -> bool:
+        return all(map(is_own, list(self.blocks.values()))) and not self.reporting
+
     def stop_session(self) -> None:
         """Notifies the holders of a client that is closing. The cluster keeps the locks."""
         with self._mutex:
@@ -99,7 +104,7 @@ class Runtime:
                 session = self.session
             if session is not None:
                 session.stop()
-                if not self.blocks and not self.overdue:
+                if not (self.blocks or self.overdue or self.reporting):
                     self.session = None
                     session.close()
 

@@ -25,6 +25,7 @@ from ._fork import in_child, inherited_reason
 from ._hedge import hedged_keepalive
 from ._identity import REPLACED
 from ._nodes import Nodes, SessionNodes
+from ._outcomes import CLOSED, MAX_HOLD, REVOKED
 
 # After one of these responses to a release, the claim holds nothing.
 _RELEASED = (200, 404, 409, 410)
@@ -43,7 +44,8 @@ class Session:
         self._mutex = threading.Condition()  # Never held during a request.
         self._stop = threading.Event()
         self._claims: set[Claim] = set()
-        self._unreleased: dict[str, None] = {}  # Claims whose release the cluster has not confirmed.
+        # Claims whose release the cluster has not confirmed, each with its outcome.
+        self._unreleased: dict[str, Json | None] = {}
         self._is_retrying = self._is_closed = False
         self._ended: dict[str, str] = {}  # Like `revokes`, from the last renewal, by claim ID.
         self.revokes: dict[str, tuple[float, str]] = {}
@@ -105,7 +107,7 @@ class Session:
     def deliver(self, claim: Claim, max_hold_until: float, on_loss: Callable[[str], None]) -> str | None:
         """Starts reporting the claim's loss. Returns the reason instead if it is already lost."""
         with self._mutex:
-            claim.limit(max_hold_until, "its max_hold has elapsed")
+            claim.limit(max_hold_until, MAX_HOLD)
             loss = self.loss_of(claim)
             if loss is None:
                 claim.on_loss = on_loss
@@ -127,11 +129,11 @@ class Session:
         with self._mutex:
             self._claims.discard(claim)
 
-    def give_up(self, claim: Claim) -> bool:
+    def give_up(self, claim: Claim, outcome: Json | None = None) -> bool:
         """Removes a claim. Returns true if it needs a `release`, which renewals retry until it succeeds."""
         is_own = claim.is_own and os.getpid() == self._pid
         if is_own:
-            self._unreleased[claim.id] = None
+            self._unreleased[claim.id] = outcome
         if self.name is not None and now() >= claim.until:
             self.elapsed.add(claim.id)
         self.remove(claim)
@@ -141,8 +143,13 @@ class Session:
     def release(self, claim_id: str, timeout: float | None = None) -> tuple[int, Json] | None:
         """Returns the response, or None if no node responded."""
         try:
-            response = self.nodes.request(
-                "DELETE", f"/v1/claims/{claim_id}", session=self.id, timeout=timeout
+            response = self.nodes.request_with(
+                self._unreleased.get(claim_id),
+                "DELETE",
+                f"/v1/claims/{claim_id}",
+                None,
+                session=self.id,
+                timeout=timeout,
             )
         except HoldfastError:
             self._start_retrying()
@@ -150,6 +157,12 @@ class Session:
         if response[0] in _RELEASED:
             self._unreleased.pop(claim_id, None)
         return response
+
+    def report(self, claim_id: str, outcome: Json) -> None:
+        """Reports on a hold that is not released, on a best-effort basis."""
+        if self.nodes.cluster.is_reported and os.getpid() == self._pid:
+            with contextlib.suppress(HoldfastError):
+                self.nodes.request("POST", f"/v1/claims/{claim_id}:report", outcome, self.id, timeout=2)
 
     def release_pending(self, timeout: float | None = 2) -> None:
         """Tries once to release each claim whose release is unconfirmed."""
@@ -246,7 +259,7 @@ class Session:
     def _apply_renewal(self, claim: Claim) -> None:
         if claim.id in self.revokes:
             until, reason = self.revokes[claim.id]
-            claim.limit(until, f"an operator revoked it ({reason})")
+            claim.limit(until, f"{REVOKED} ({reason})")
         if claim.id in self._ended:
             claim.lose(self._ended[claim.id])
 
@@ -279,7 +292,7 @@ class Session:
 
     def stop(self) -> None:
         self._is_closed = True
-        self.end("its client was closed")
+        self.end(CLOSED)
 
     def close(self) -> None:
         self.stop()
@@ -292,8 +305,8 @@ class Session:
 
 def _describe_end(ended: Json) -> str:
     if ended["reason"] == "revoked":
-        return f"an operator revoked it ({ended.get('note', '')})"
-    return f"the cluster ended it: {ended['reason']}"
+        return f"{REVOKED} ({ended.get('note', '')})"
+    return MAX_HOLD if ended["reason"] == "max-hold" else f"the cluster ended it: {ended['reason']}"
 
 
 _sessions: weakref.WeakSet[Session] = weakref.WeakSet()

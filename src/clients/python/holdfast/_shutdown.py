@@ -31,7 +31,7 @@ def stop_waits_and_terms(holds: list[Hold]) -> None:
         if interrupt is not None:
             if not any(each._blocks > 0 for each in hold._enclosing):
                 interrupt()
-        elif hold._state.is_campaign and not hold.lost.is_set():
+        elif hold._state.target.is_campaign and not hold.lost.is_set():
             hold._is_asked_to_stop = True
             hold.lost.set()
 

@@ -135,8 +135,8 @@ class Transport:
                 origin, explain_failure(origin, error)[0], isinstance(error, socket.timeout)
             )
             raise
-        if not cluster.id:
-            cluster.id = reply.headers.get("holdfast-cluster", "")
+        if "holdfast-cluster" in reply.headers:
+            cluster.id, cluster.is_reported = cluster.id or reply.headers["holdfast-cluster"], True
         self.routes.mark_reachable(origin, reply.term)
         return reply
 

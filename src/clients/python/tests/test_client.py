@@ -762,6 +762,22 @@ def test_beside():
     writer.result()
 
 
+def test_monitoring():
+    """counts sys.exit(0) as a success, and rejects overdue_after where no outcome would be reported"""
+    until(lambda: other._nodes.request("DELETE", "/v1/jobs/none")[0] == 200)
+    for code, expected in ((1, "failed"), (0, "succeeded")):
+        with raises(SystemExit), h.lock(A, overdue_after=timedelta(days=1)):
+            sys.exit(code)
+        assert other._nodes.request("GET", f"/v1/jobs?prefix={A}")[1]["items"][0]["lastOutcome"] == expected
+    with raises(TypeError, "with"):
+        h.lock(A, overdue_after=60).acquire()
+    with raises(ValueError, "400 days"):
+        h.lock(A, overdue_after=0.5)
+    for name, shared in ((A, True), ([A, B], False), ([{"semaphore": A}], False)):
+        with raises(ValueError, "single exclusive"):
+            h.lock(name, shared=shared, overdue_after=60)
+
+
 if __name__ == "__main__":
     scenario = globals()[sys.argv[1]]
     asyncio.run(scenario()) if inspect.iscoroutinefunction(scenario) else scenario()

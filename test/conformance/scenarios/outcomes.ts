@@ -1,0 +1,90 @@
+/** Each attempt of a job has one outcome, which is the same in every client. */
+import { expect } from "vitest";
+import type { Driver } from "../driver.ts";
+import type { Scenario, Scene } from "../scene.ts";
+
+const monitored = { overdueAfterMs: 3_600_000 };
+
+/** A new cluster drops outcomes until it has raised its version. */
+function untilJobsAreSupported(scene: Scene): Promise<void> {
+  return scene.until("support for jobs", async () => {
+    return "removed" in (await scene.operator.request("DELETE", "jobs/none"));
+  });
+}
+
+async function runWork(scene: Scene, client: Driver, name: string, options: object): Promise<void> {
+  const call = client.send("work", { name: scene.name(name), ...options });
+  await scene.untilEvent(client, call, "working");
+  await client.call("resume", { hold: call.id });
+  await call.reply;
+}
+
+/** Compares the outcomes in the lock's history, oldest first, each as `outcome cause jobKey`. */
+async function expectOutcomes(scene: Scene, name: string, expected: readonly string[]): Promise<void> {
+  const path = `history?name=${encodeURIComponent(scene.name(name))}`;
+  let items: readonly Readonly<Record<string, unknown>>[] = [];
+  await scene.until(`the history of ${name}`, async () => {
+    ({ items } = await scene.operator.request<{ items: typeof items }>("GET", path));
+    return items.length >= expected.length;
+  });
+  const outcomes = items.map(({ outcome, cause, jobKey }) =>
+    [outcome, cause, jobKey].filter(Boolean).join(" "),
+  );
+  expect(outcomes.toReversed(), name).toEqual(expected);
+}
+
+async function jobsOf({ operator, prefix }: Scene): Promise<unknown> {
+  return (await operator.request("GET", `jobs?prefix=${encodeURIComponent(prefix)}`))["items"];
+}
+
+export const outcomes: readonly Scenario[] = [
+  {
+    title: "reports one outcome for each callback, monitors a job, and campaigns as a standby",
+    needs: ["outcomes"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const { client } = await scene.client();
+
+      await client.release(await client.lock(scene.name("lock")));
+      for (const fails of [false, true]) await runWork(scene, client, "lock", { via: "lock", fails });
+      for (const fails of [true, false])
+        await runWork(scene, client, "once", { via: "once", fails, ...monitored });
+      await client.call("work", { name: scene.name("once"), via: "once", ...monitored });
+      for (const fails of [false, true]) await runWork(scene, client, "elect", { via: "elect", fails });
+      const hung = { via: "lock", maxHoldMs: 3_000, failsOnSignal: true, ...monitored };
+      await client.send("work", { name: scene.name("hung"), ...hung }).reply;
+      await scene.operator.compete(scene.name("taken"));
+      client.send("work", { name: scene.name("taken"), via: "elect" });
+      await scene.untilQueued(scene.name("taken"));
+      expect((await scene.operator.lock(scene.name("taken"))).queue).toMatchObject([{ standby: true }]);
+      const closed = client.send("work", { name: scene.name("closed"), via: "lock", failsOnSignal: true });
+      await scene.untilEvent(client, closed, "working");
+      await client.call("close");
+
+      await expectOutcomes(scene, "lock", ["", "succeeded", "failed"]);
+      await expectOutcomes(scene, "once", ["failed k", "succeeded k", "skipped k"]);
+      await expectOutcomes(scene, "elect", ["", "failed"]);
+      await expectOutcomes(scene, "hung", ["terminated max-hold"]);
+      await expectOutcomes(scene, "closed", ["terminated shutdown"]);
+      expect(await jobsOf(scene)).toMatchObject([
+        { name: scene.name("hung"), state: "failing", lastOutcome: "terminated", failures: 1 },
+        { name: scene.name("once"), state: "ok", lastOutcome: "succeeded", failures: 0 },
+      ]);
+    },
+  },
+  {
+    title: "reports the outcome of each step under a named holder's hold, which continues",
+    needs: ["outcomes", "named"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const { client } = await scene.client({ as: scene.name("pipeline") });
+
+      await runWork(scene, client, "job", { via: "once", fails: true, ...monitored });
+      expect(await jobsOf(scene)).toMatchObject([{ state: "failing", lastOutcome: "failed" }]);
+      await runWork(scene, client, "job", { via: "once", ...monitored });
+
+      expect(await jobsOf(scene)).toMatchObject([{ state: "ok", lastOutcome: "succeeded" }]);
+      expect(await scene.operator.heldUnder(scene.prefix)).toEqual([scene.name("job")]);
+    },
+  },
+];
