@@ -341,6 +341,8 @@ export class Hold implements Lock, Dependent {
       .catch((error: unknown) => error);
     if (failure instanceof LockLostError) throw failure;
     this.assertHeld();
+    if (failure instanceof RefusedError && failure.code === "not-found")
+      return "it requires nodes of 0.5.0 or later";
     return failure === undefined ? undefined : errorMessageOf(failure);
   }
 

@@ -110,7 +110,8 @@ class Acquisition:
             else:
                 expect_success((status, view))
         except HoldfastError as error:
-            logger.warning("The job %s runs without monitoring: %s", self._target.name, error)
+            reason = "it requires nodes of 0.5.0 or later" if error.code == "not-found" else error
+            logger.warning("The job %s runs without monitoring: %s", self._target.name, reason)
 
     def _acquire(self) -> Generator[Pause, None, None]:
         while True:
