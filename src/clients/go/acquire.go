@@ -36,6 +36,16 @@ func (c *Client) TryLockAll(ctx context.Context, resources []Resource, options .
 	return c.acquire(ctx, resources, 0, options)
 }
 
+// WithLock waits for the lock, runs work under it, and unlocks, even if work panics. The context of work derives from ctx, and also ends
+// when the lock is lost. The error then matches ErrLost, even if work succeeded. To limit only the wait, use MaxWait.
+func (c *Client) WithLock(ctx context.Context, name string, work Work, options ...LockOption) error {
+	l, err := c.Lock(ctx, name, options...)
+	if err != nil {
+		return err
+	}
+	return c.runWork(ctx, l, work)
+}
+
 // acquisition is the state of one call, which may send several claims.
 type acquisition struct {
 	*claimSpec
@@ -51,22 +61,47 @@ func (c *Client) acquire(ctx context.Context, resources []Resource, wait time.Du
 	if err != nil {
 		return nil, err
 	}
+	if !c.drain.admit(c.isNested(ctx)) {
+		return nil, ErrClosed
+	}
+	defer c.drain.add(-1)
 	a := &acquisition{claimSpec: spec, client: c, wait: wait, begun: time.Now()}
+	if spec.maxWait != nil && *spec.maxWait <= 0 {
+		a.wait = 0
+	} else if spec.maxWait != nil {
+		limited, cancel := context.WithTimeout(ctx, *spec.maxWait)
+		defer cancel()
+		ctx = limited
+	}
+	waiting, stop := c.untilShutdown(ctx)
+	defer stop()
+	l, err := a.run(waiting)
+	if err != nil {
+		if waiting.Err() != nil && ctx.Err() == nil {
+			err = ErrClosed
+		}
+		return nil, a.failure(ctx, err)
+	}
+	l.delayShutdown()
+	l.announce(ctx, time.Since(a.begun))
+	return l, nil
+}
+
+func (a *acquisition) run(ctx context.Context) (*Lock, error) {
 	for {
-		s, err := c.live(ctx)
+		s, err := a.client.live(ctx)
 		if err != nil {
-			return nil, a.failure(ctx, err)
+			return nil, err
 		}
 		l, last, err := a.attempt(ctx, s)
 		if err == nil {
-			l.announce(ctx, time.Since(a.begun))
 			return l, nil
 		}
-		if ctx.Err() == nil && c.ctx.Err() == nil {
+		if ctx.Err() == nil && a.client.ctx.Err() == nil {
 			err = a.prepareRetry(ctx, s, last, err)
 		}
 		if err != nil {
-			return nil, a.failure(ctx, err)
+			return nil, err
 		}
 	}
 }
@@ -101,10 +136,14 @@ func (a *acquisition) withdraw(l *Lock) {
 	a.client.mutex.Lock()
 	mayLinger := a.client.running > 0
 	a.client.mutex.Unlock()
-	if mayLinger { // The client is closing, but its session may be left to expire.
-		r := request{method: "DELETE", path: "/v1/claims/" + l.claim, session: l.session.id, timeout: timeout}
-		_, _ = l.session.request(context.Background(), r)
-		a.client.nodes.disconnect()
+	if mayLinger || a.client.drain.hasTimedOut() { // The client is closing, but its session may be left to expire.
+		go func() {
+			defer close(done)
+			r := request{method: "DELETE", path: "/v1/claims/" + l.claim, session: l.session.id, timeout: closeTimeout}
+			_, _ = l.session.request(context.Background(), r)
+			a.client.nodes.disconnect()
+		}()
+		sleepUnless(context.Background(), timeout, done)
 	}
 }
 

@@ -60,8 +60,13 @@ func (c *Client) Changes(ctx context.Context, prefix string, since int64, handle
 
 // watch long-polls /v1/changes and passes every response to handle, including empty ones.
 func (c *Client) watch(ctx context.Context, filter string, since int64, handle func(context.Context, response) error) error {
+	if c.rejects(ctx) {
+		return ErrClosed
+	}
 	ctx, stop := joined(ctx, c.ctx)
 	defer stop()
+	ctx, stopAtShutdown := c.untilShutdown(ctx)
+	defer stopAtShutdown()
 	if _, err := c.nodes.checkCluster(ctx); err != nil {
 		return err
 	}
@@ -83,7 +88,12 @@ func (c *Client) watch(ctx context.Context, filter string, since int64, handle f
 			return err
 		}
 	}
-	if c.ctx.Err() != nil {
+	return c.whyEnded(ctx)
+}
+
+// whyEnded returns the error for a long-running call whose context or client has ended, and otherwise nil.
+func (c *Client) whyEnded(ctx context.Context) error {
+	if c.ctx.Err() != nil || context.Cause(ctx) == ErrClosed {
 		return ErrClosed
 	}
 	return ctx.Err()
@@ -97,8 +107,5 @@ func (c *Client) pauseAfter(ctx context.Context, err error) error {
 		c.warn(ctx, "holdfast: retrying", err)
 		sleepUnless(ctx, campaignPause, c.ctx.Done())
 	}
-	if c.ctx.Err() != nil {
-		return ErrClosed
-	}
-	return ctx.Err()
+	return c.whyEnded(ctx)
 }

@@ -59,7 +59,7 @@ func (n *nodes) exchange(ctx context.Context, address string, r request, timeout
 	clusterID := cluster.id
 	n.mutex.Unlock()
 
-	result, err := n.send(ctx, base, r, clusterID, timeout)
+	result, err := n.sendAuthenticated(r, func(token string) (response, error) { return n.send(ctx, base, r, clusterID, token, timeout) })
 	if err != nil && ctx.Err() != nil {
 		return response{}, err
 	}

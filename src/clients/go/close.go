@@ -15,13 +15,13 @@ const (
 )
 
 // Close ends all calls, and notifies all holders: each lock's Err then matches both ErrLost and ErrClosed. The locks are released once no
-// function passed to Once, OnceNewer or Elect is running. Close waits up to five seconds for that, but not for a function that calls it. If
-// a function never returns, or no node responds within two seconds, the locks become available when the session expires.
+// function passed to WithLock, Once, OnceNewer or Elect is running. Close waits up to five seconds for that, but not for a function that
+// calls it. If a function never returns, or no node responds within two seconds, the locks become available when the session expires.
+//
+// Close cannot see work under a lock from Lock, and hands that lock over immediately. In a signal handler, use Shutdown.
 func (c *Client) Close() error {
+	c.drain.settle(ErrClosed)
 	c.stop()
-	if c.unnamed != nil {
-		c.unnamed.stop()
-	}
 	if !c.awaitWork(workOnStack()) {
 		c.nodes.disconnect()
 		return nil // The last function to return finishes closing.
@@ -31,6 +31,9 @@ func (c *Client) Close() error {
 
 // stop ends the session in this process. The cluster keeps its locks.
 func (c *Client) stop() {
+	if c.unnamed != nil {
+		defer c.unnamed.stop()
+	}
 	c.mutex.Lock()
 	c.cancel(ErrClosed)
 	c.mutex.Unlock()
@@ -71,7 +74,7 @@ func (c *Client) finishClosing() error {
 	defer func() { <-c.turn }()
 	defer c.nodes.disconnect()
 	s := c.session
-	if c.session = nil; s == nil || c.isNamed() {
+	if c.session = nil; s == nil || c.isNamed() || c.drain.hasTimedOut() {
 		return err
 	}
 	r := request{method: "DELETE", path: "/v1/sessions/" + s.id, timeout: closeTimeout}
@@ -81,19 +84,23 @@ func (c *Client) finishClosing() error {
 	return err
 }
 
-// runWork calls work, which Close then waits for. After Close it does not call it.
+// runWork calls work and then unlocks, which Close and Shutdown wait for. After Close it only unlocks.
 //
 //go:noinline
 func (c *Client) runWork(ctx context.Context, l *Lock, work Work) error {
+	c.drain.add(1)
+	defer c.drain.add(-1)
 	c.mutex.Lock()
-	if c.ctx.Err() != nil {
-		c.mutex.Unlock()
-		return ErrClosed
+	isClosed := c.ctx.Err() != nil
+	if !isClosed {
+		c.running++
+		defer c.endWork()
 	}
-	c.running++
 	c.mutex.Unlock()
-	defer c.endWork()
-	return work(ctx, l)
+	if isClosed {
+		work = func(context.Context, *Lock) error { return ErrClosed }
+	}
+	return l.runAndUnlock(ctx, work)
 }
 
 func (c *Client) endWork() {

@@ -1,7 +1,6 @@
 package holdfast
 
 import (
-	"context"
 	"crypto/x509"
 	"fmt"
 	"os"
@@ -33,35 +32,6 @@ func (t *transport) readToken() error {
 	}
 	t.token = words[0]
 	return nil
-}
-
-// suppliedToken returns the current token, after calling Options.TokenFunc if that is still the stale one.
-func (t *transport) suppliedToken(ctx context.Context, stale string) (string, error) {
-	current := func() string {
-		t.credentials.Lock()
-		defer t.credentials.Unlock()
-		return t.token
-	}
-	if token := current(); token != stale {
-		return token, nil
-	}
-	select {
-	case t.supplying <- struct{}{}:
-		defer func() { <-t.supplying }()
-	case <-ctx.Done():
-		return stale, context.Cause(ctx)
-	}
-	if token := current(); token != stale {
-		return token, nil
-	}
-	token, err := t.tokenFunc(ctx)
-	if err != nil {
-		return stale, fmt.Errorf("Options.TokenFunc: %w", err)
-	}
-	t.credentials.Lock()
-	defer t.credentials.Unlock()
-	t.token = strings.TrimSpace(token)
-	return t.token, nil
 }
 
 // readCA runs for every connection, so that the CA can be rotated.

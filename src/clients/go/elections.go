@@ -15,6 +15,7 @@ const campaignPause = 500 * time.Millisecond
 // retries through outages.
 //
 // If lead returns while still the leader, Elect resigns and returns its result. If ctx ends during a campaign, Elect returns ctx.Err().
+// Shutdown ends the context of lead too. The lock stays valid until lead returns, and Elect then returns ErrClosed.
 func (c *Client) Elect(ctx context.Context, name, value string, lead Work, options ...LockOption) error {
 	if c.isNamed() {
 		return invalid("All clients of a named holder would lead at the same time. Use a client without Options.As.")
@@ -22,11 +23,15 @@ func (c *Client) Elect(ctx context.Context, name, value string, lead Work, optio
 	if value != "" {
 		options = append(slices.Clone(options), Metadata(map[string]string{"value": value}))
 	}
+	ctx, stop := joined(ctx, c.drain.ctx)
+	defer stop()
 	for {
 		l, err := c.Lock(ctx, name, options...)
 		if err == nil {
-			err = l.runAndUnlock(ctx, func(ctx context.Context, l *Lock) error { return c.runWork(ctx, l, lead) })
-			if !errors.Is(context.Cause(l.ctx), ErrLost) && !errors.Is(l.unlockResult(), ErrLost) {
+			err = c.runWork(ctx, l, lead)
+			if context.Cause(ctx) == ErrClosed {
+				return errors.Join(ErrClosed, err)
+			} else if !errors.Is(context.Cause(l.ctx), ErrLost) && !errors.Is(l.unlockResult(), ErrLost) {
 				return err
 			}
 		} else if ctx.Err() == nil && !errors.Is(err, ErrLost) && !isTransient(err) {

@@ -34,6 +34,7 @@ type Event struct {
 
 func (c *Client) emit(ctx context.Context, event Event) {
 	ctx = context.WithoutCancel(ctx)
+	defer c.recoverFromHook(ctx)
 	if logger := c.options.Logger; logger != nil {
 		level, attributes := slog.LevelDebug, []any{"name", event.Name}
 		if event.Fence != 0 {
@@ -51,16 +52,19 @@ func (c *Client) emit(ctx context.Context, event Event) {
 	if hook == nil {
 		return
 	}
-	defer func() { // A panic would leave a granted lock without a caller to unlock it.
-		if value := recover(); value != nil {
-			logger := c.options.Logger
-			if logger == nil {
-				logger = slog.Default()
-			}
-			logger.ErrorContext(ctx, "holdfast: OnEvent panicked", "panic", fmt.Sprint(value))
-		}
-	}()
 	hook(ctx, event)
+}
+
+// recoverFromHook stops a panic of a hook or log handler, which would leave a granted lock without a caller to unlock it.
+func (c *Client) recoverFromHook(ctx context.Context) {
+	if value := recover(); value != nil {
+		defer func() { _ = recover() }() // The log handler may be what panics.
+		logger := c.options.Logger
+		if logger == nil {
+			logger = slog.Default()
+		}
+		logger.ErrorContext(ctx, "holdfast: OnEvent panicked", "panic", fmt.Sprint(value))
+	}
 }
 
 func (c *Client) warn(ctx context.Context, message string, err error) {

@@ -8,7 +8,7 @@ import (
 
 // Health returns nil if a node responds within two seconds and knows a leader. Use it in an application's health check.
 func (c *Client) Health(ctx context.Context) error {
-	if c.ctx.Err() != nil {
+	if c.rejects(ctx) {
 		return ErrClosed
 	}
 	view, err := c.nodes.request(ctx, request{method: "GET", path: "/v1/cluster", timeout: 2 * time.Second, isDirect: true})

@@ -14,7 +14,7 @@ type Holder struct {
 func (c *Client) Holders(ctx context.Context, name string) ([]Holder, error) {
 	if err := checkUTF8("name", name); err != nil {
 		return nil, err
-	} else if c.ctx.Err() != nil {
+	} else if c.rejects(ctx) {
 		return nil, ErrClosed
 	}
 	found, err := c.nodes.request(ctx, request{method: "GET", path: lockPath(name)})

@@ -34,8 +34,9 @@ type Options struct {
 	Endpoints []string
 	// Token authenticates with a secured cluster. Default: HOLDFAST_TOKEN, or else the content of the file HOLDFAST_TOKEN_FILE.
 	Token string
-	// TokenFunc supplies the token instead. It is called for the first request, and again whenever a node rejects the token. If it fails, the
-	// last token stays in use.
+	// TokenFunc supplies the token instead. It is called for the first request, when a node rejects the token, and in the background after
+	// two thirds of a JWT's lifetime. Its context ends after 10 s. If it fails, the last token stays in use. If it stalls, it may be called
+	// again concurrently.
 	TokenFunc func(context.Context) (string, error)
 	// CA is the cluster's CA certificate, as a path or as PEM text. Default: HOLDFAST_CA, or else the system's roots.
 	CA string
@@ -68,6 +69,7 @@ type Client struct {
 	clock   clock
 	ctx     context.Context // Ends with Close.
 	cancel  context.CancelCauseFunc
+	drain   *drain  // Shared with unnamed.
 	unnamed *Client // Holds the guard locks of a named holder's run-once jobs. Nil without Options.As.
 
 	turn    chan struct{} // A cancelable mutex for the next two fields.
@@ -89,15 +91,15 @@ func New(options Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := clientOn(nodes, options)
+	c := clientOn(nodes, newDrain(), options)
 	if options.As != "" {
 		options.As, options.TTL = "", 0
-		c.unnamed = clientOn(nodes, options)
+		c.unnamed = clientOn(nodes, c.drain, options)
 	}
 	return c, nil
 }
 
-func clientOn(nodes *nodes, options Options) *Client {
+func clientOn(nodes *nodes, drain *drain, options Options) *Client {
 	if options.Label == "" && options.As != "" {
 		options.Label = labelOf(options.As)
 	} else if options.Label == "" {
@@ -106,6 +108,7 @@ func clientOn(nodes *nodes, options Options) *Client {
 	}
 	options.Metadata = merged(nil, options.Metadata)
 	c := &Client{options: options, nodes: nodes, clock: clock{start: time.Now()}, turn: make(chan struct{}, 1), changed: make(chan struct{})}
+	c.drain = drain
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	return c
 }

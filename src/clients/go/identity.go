@@ -44,7 +44,7 @@ func (n *nodes) checkCluster(ctx context.Context) (hasResponded bool, err error)
 		return true, n.checkNotMixed()
 	}
 	if n.tokenFunc != nil {
-		if _, err := n.suppliedToken(ctx, ""); err != nil {
+		if _, err := n.suppliedToken(ctx, "", n.timeout); err != nil {
 			return false, err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 type Lock struct {
 	name, claim string
 	fence       int64
+	spec        *claimSpec
 	session     *session
 	owner       *owner
 	guard       atomic.Pointer[Lock] // While set, losing that lock loses this one. See once.
@@ -26,9 +27,10 @@ type Lock struct {
 	untilCause error
 	revocation *Revocation // Also guarded by the session's mutex.
 
-	mutex     sync.Mutex // Guards the next two fields. Never acquire the session's mutex while holding it.
+	mutex     sync.Mutex // Guards the next three fields. Never acquire the session's mutex while holding it.
 	resources []resourceView
 	contexts  map[context.Context]context.CancelCauseFunc
+	isCounted bool // By the client's drain.
 
 	writing  sync.Mutex // Serializes note writes, and guards revision.
 	revision int64      // The claim's latest known revision.
@@ -42,8 +44,8 @@ type Lock struct {
 	result   error
 }
 
-func newLock(s *session, name string) *Lock {
-	l := &Lock{name: name, session: s, until: math.MaxInt64, decided: make(chan claimView, 1), unlocked: make(chan struct{})}
+func newLock(s *session, spec *claimSpec) *Lock {
+	l := &Lock{name: spec.name, spec: spec, session: s, until: math.MaxInt64, decided: make(chan claimView, 1), unlocked: make(chan struct{})}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 	return l
 }
@@ -148,11 +150,19 @@ func (l *Lock) granted() []resourceView {
 // Context returns a copy of ctx that also ends when the lock is lost or unlocked; context.Cause reports why. Use it for the work under the
 // lock, and to acquire further locks, which enables deadlock detection.
 func (l *Lock) Context(ctx context.Context) context.Context {
-	ctx, cancel := context.WithCancelCause(withHeld(ctx, l))
+	// Canceling a context calls methods of its parent. With this one in between, the application's do not run under the client's mutexes.
+	parent, detach := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancelCause(withHeld(parent, l))
+	context.AfterFunc(ctx, func() { // A lock that is held for days must not retain every context that has ended.
+		detach()
+		l.mutex.Lock()
+		defer l.mutex.Unlock()
+		delete(l.contexts, ctx)
+	})
 	_ = l.Err()
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
-	if l.ctx.Err() != nil {
+	if l.ctx.Err() != nil || ctx.Err() != nil {
 		cancel(context.Cause(l.ctx))
 		return ctx
 	}
@@ -160,12 +170,16 @@ func (l *Lock) Context(ctx context.Context) context.Context {
 		l.contexts = map[context.Context]context.CancelCauseFunc{}
 	}
 	l.contexts[ctx] = cancel
-	context.AfterFunc(ctx, func() { // A lock that is held for days must not retain every context that has ended.
-		l.mutex.Lock()
-		defer l.mutex.Unlock()
-		delete(l.contexts, ctx)
-	})
 	return ctx
+}
+
+// delayShutdown makes Shutdown wait until the lock is unlocked or lost.
+func (l *Lock) delayShutdown() {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	if l.isCounted = l.ctx.Err() == nil; l.isCounted {
+		l.session.client.drain.add(1)
+	}
 }
 
 // Err returns nil while the lock can be relied on. Call it before an irreversible step. It reads the clock, so it is correct even right
@@ -234,6 +248,7 @@ func (l *Lock) UnlockContext(ctx context.Context) error {
 
 func (l *Lock) startUnlock() {
 	s := l.session
+	s.client.drain.add(1)
 	_ = l.Err()
 	l.end(fmt.Errorf("%s was unlocked", l.name))
 	s.forget(l)
@@ -245,6 +260,7 @@ func (l *Lock) startUnlock() {
 			l.result = err
 		}
 		close(l.unlocked)
+		s.client.drain.add(-1)
 	}
 	if s.client.isNamed() {
 		s.mutex.Lock()
@@ -306,5 +322,8 @@ func (l *Lock) end(cause error) {
 	for _, cancel := range l.contexts {
 		cancel(context.Cause(l.ctx))
 	}
-	l.contexts = nil
+	if l.contexts = nil; l.isCounted {
+		l.isCounted = false
+		l.session.client.drain.add(-1)
+	}
 }

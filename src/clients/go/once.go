@@ -46,11 +46,8 @@ func (c *Client) once(ctx context.Context, name string, j job, work Work, option
 		} else if err := l.Err(); err != nil {
 			return err
 		}
-		err := c.runWork(ctx, l, func(ctx context.Context, l *Lock) error {
-			ran = true
-			return work(ctx, l)
-		})
-		if err != nil {
+		ran = true
+		if err := work(ctx, l); err != nil {
 			return err
 		} else if err := l.Err(); err != nil {
 			return err
@@ -62,12 +59,12 @@ func (c *Client) once(ctx context.Context, name string, j job, work Work, option
 		return false, err
 	}
 	if !c.isNamed() {
-		err = l.runAndUnlock(ctx, run)
+		err = c.runWork(ctx, l, run)
 		return ran, err
 	}
 	// All clients of a named holder share the hold, so a guard lock in a private session serializes their jobs.
-	err = l.runAndUnlock(ctx, func(ctx context.Context, _ *Lock) error {
-		guard, err := c.unnamed.Lock(ctx, l.firstLock()+"#once")
+	err = c.runWork(ctx, l, func(ctx context.Context, _ *Lock) error {
+		guard, err := c.unnamed.Lock(ctx, l.firstLock()+"#once", func(spec *claimSpec) { spec.maxWait = l.spec.maxWait })
 		if err != nil {
 			return err
 		}

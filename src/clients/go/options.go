@@ -61,6 +61,10 @@ func Slots() LockOption {
 	return eachResource(func(r *Resource) { r.Slots = true })
 }
 
+// MaxWait limits the wait for the lock as a context's deadline does, but not the work of WithLock or Once. With 0, the call returns ErrLocked
+// instead of waiting.
+func MaxWait(most time.Duration) LockOption { return func(spec *claimSpec) { spec.maxWait = &most } }
+
 // MinHold keeps the lock unavailable for this long after the grant, even if it is unlocked sooner. Use it for jobs that several machines
 // start at nearly the same time.
 func MinHold(least time.Duration) LockOption { return field("minHoldMs", least.Milliseconds()) }
@@ -109,6 +113,7 @@ type claimSpec struct {
 	name      string // All resource names, for messages.
 	resources []Resource
 	metadata  map[string]string
+	maxWait   *time.Duration
 	fields    map[string]any // The request body, without the fields that differ between the call's claims.
 }
 

@@ -2,9 +2,8 @@ package holdfast
 
 import (
 	"context"
-	"fmt"
+	"reflect"
 	"slices"
-	"strings"
 )
 
 // owner is the unit of the cluster's deadlock detection, which assumes that a waiting owner releases none of its holds. A context can
@@ -26,27 +25,48 @@ func heldIn(ctx context.Context) []*Lock {
 	return held
 }
 
-// isDetached reports whether context.WithoutCancel lies between ctx and the innermost lock's context, so that releasing the lock would not
-// end ctx. Nothing but its description reveals such a context, because it passes values through.
-func isDetached(ctx context.Context) bool {
-	described, ok := ctx.(fmt.Stringer)
-	if !ok {
-		return ctx.Done() == nil
+// heldContext is not one of context.WithValue, so that isDetached stops at it.
+type heldContext struct {
+	context.Context
+	locks []*Lock
+}
+
+func (c *heldContext) Value(key any) any {
+	if key == (heldKey{}) {
+		return c.locks
 	}
-	chain := described.String()
-	return ctx.Done() == nil || strings.Contains(chain[max(0, strings.LastIndex(chain, "holdfast.heldKey")):], ".WithoutCancel")
+	return c.Context.Value(key)
+}
+
+var detachedType = reflect.TypeOf(context.WithoutCancel(context.Background()))
+
+// isDetached reports whether context.WithoutCancel lies between ctx and the innermost lock's context, so that releasing the lock would not
+// end ctx. No method reveals such a context, except String, which calls the application's String methods. So this follows the parents of
+// the standard library's contexts.
+func isDetached(ctx context.Context) bool {
+	for each := reflect.ValueOf(ctx); each.IsValid(); each = each.FieldByName("Context") {
+		for each.Kind() == reflect.Interface || each.Kind() == reflect.Pointer {
+			each = each.Elem()
+		}
+		if each.Kind() != reflect.Struct || !slices.Contains([]string{"context", "os/signal"}, each.Type().PkgPath()) {
+			break
+		} else if each.Type() == detachedType {
+			return true
+		}
+	}
+	return ctx.Done() == nil
 }
 
 func withHeld(ctx context.Context, l *Lock) context.Context {
 	held := slices.DeleteFunc(slices.Clone(heldIn(ctx)), func(each *Lock) bool { return each == l || each.ctx.Err() != nil })
-	return context.WithValue(ctx, heldKey{}, append(held, l))
+	return &heldContext{ctx, append(held, l)}
 }
 
-// ownerIn returns the owner that a new claim may join, or nil. The caller holds the session's mutex.
-func (s *session) ownerIn(ctx context.Context) *owner {
+// ownerAmong returns the owner that a claim nested in these locks may join, or nil. The caller holds the session's mutex.
+func (s *session) ownerAmong(held []*Lock) *owner {
 	var innermost *owner
 	covered := map[*owner]int{}
-	for _, l := range heldIn(ctx) {
+	for _, l := range held {
 		if l.session == s && l.ctx.Err() == nil {
 			innermost = l.owner
 			covered[l.owner]++

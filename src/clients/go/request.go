@@ -83,13 +83,13 @@ func (n *nodes) hedged(ctx context.Context, r request) (response, error) {
 // request retries the request, unchanged, until a response is final. It follows redirects, and tries another node after a failure. A rejection
 // is returned as an *Error, together with its response.
 func (n *nodes) request(ctx context.Context, r request) (response, error) {
-	if n.tokenFunc != nil {
-		if _, err := n.suppliedToken(ctx, ""); err != nil {
-			return response{}, err
-		}
-	}
 	if r.timeout == 0 {
 		r.timeout = n.timeout
+	}
+	if n.tokenFunc != nil {
+		if _, err := n.suppliedToken(ctx, "", r.timeout); err != nil {
+			return response{}, err
+		}
 	}
 	now := time.Now()
 	state := retries{begun: now, end: now.Add(r.timeout + r.held), tried: map[string]bool{}, isPermanent: map[string]bool{}}
@@ -115,7 +115,7 @@ func (n *nodes) request(ctx context.Context, r request) (response, error) {
 			return response{}, state.giveUp(ctx)
 		case lacksTLS(err) && time.Now().Before(state.end) && n.fallBackToHTTP():
 			continue
-		case result.needsToken && n.replaceToken(ctx, result.token, &state):
+		case result.needsToken && n.replaceToken(ctx, result.token, r.timeout, &state):
 			next = origin
 			continue
 		case result.Reason == "version" && time.Since(state.begun) < min(r.timeout, 5*time.Second):
@@ -168,12 +168,12 @@ func (n *nodes) follow(ctx context.Context, origin string, redirect response) (s
 }
 
 // replaceToken returns true if there is a new token to retry with. The time that this takes does not count toward the timeout.
-func (n *nodes) replaceToken(ctx context.Context, rejected string, state *retries) bool {
+func (n *nodes) replaceToken(ctx context.Context, rejected string, timeout time.Duration, state *retries) bool {
 	if n.tokenFunc == nil || state.hasNewToken {
 		return false
 	}
 	begun := time.Now()
-	token, _ := n.suppliedToken(ctx, rejected)
+	token, _ := n.suppliedToken(ctx, rejected, timeout)
 	state.hasNewToken, state.end = token != rejected, state.end.Add(time.Since(begun))
 	return state.hasNewToken
 }

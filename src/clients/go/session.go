@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -98,7 +99,7 @@ func (s *session) request(ctx context.Context, r request) (response, error) {
 
 // register creates a claim before its request is sent, because a poll or renewal may report on it before the response arrives.
 func (s *session) register(ctx context.Context, a *acquisition) *Lock {
-	l := newLock(s, a.name)
+	l, held := newLock(s, a.claimSpec), heldIn(ctx)
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	// The cluster rejects a delayed duplicate of a numbered claim forever. The clients of a named holder cannot share a counter.
@@ -106,7 +107,7 @@ func (s *session) register(ctx context.Context, a *acquisition) *Lock {
 	if l.claim = fmt.Sprintf("%s_%d", s.ref, s.claims); s.client.isNamed() {
 		l.claim = newID()
 	}
-	if l.owner = s.ownerIn(ctx); l.owner == nil || a.isDetached {
+	if l.owner = s.ownerAmong(held); l.owner == nil || a.isDetached {
 		l.owner = &owner{id: l.claim}
 	}
 	l.owner.claims++
@@ -187,12 +188,16 @@ func (s *session) checkDeadlines() time.Duration {
 // keepAlive renews the session, first at the time due. A failed renewal does not end the lease; only the clock does.
 func (s *session) keepAlive(due time.Duration) {
 	var seen int64
+	var isLogging atomic.Bool
 	for sleepUnless(s.ctx, due-s.client.clock.now(), s.renew) {
 		sent := s.client.clock.now()
 		renewal, err := s.sendRenewal(s.ctx, seen)
 		if err != nil {
-			if s.ctx.Err() == nil {
-				s.client.warn(s.ctx, "holdfast: session renewal failed, retrying", err)
+			if s.ctx.Err() == nil && !isLogging.Swap(true) { // The application's log handler may block.
+				go func() {
+					defer isLogging.Store(false)
+					s.client.warn(s.ctx, "holdfast: session renewal failed, retrying", err)
+				}()
 			}
 			due = s.client.clock.now() + retryPause/2
 			continue

@@ -37,11 +37,10 @@ type transport struct {
 	dialer                 dialer
 	isAnonymous            atomic.Bool // Set if no token may be sent.
 	tokenFunc              func(context.Context) (string, error)
-	supplying              chan struct{} // A cancelable mutex for calls of tokenFunc.
 
 	credentials sync.Mutex // Guards the next two fields.
-	token       string
-	roots       *x509.CertPool
+	tokens
+	roots *x509.CertPool
 }
 
 func (t *transport) configure(options Options) error {
@@ -52,7 +51,7 @@ func (t *transport) configure(options Options) error {
 		t.tokenFile = os.Getenv("HOLDFAST_TOKEN_FILE")
 	}
 	if options.TokenFunc != nil {
-		t.tokenFunc, t.supplying, t.token, t.tokenFile = options.TokenFunc, make(chan struct{}, 1), "", ""
+		t.tokenFunc, t.token, t.tokenFile = options.TokenFunc, "", ""
 	}
 	if t.tls = options.TLS.Clone(); t.tls == nil {
 		t.tls = &tls.Config{}
@@ -109,7 +108,9 @@ func lacksTLS(err error) bool {
 }
 
 // send returns an error if there was no response. It does not follow redirects.
-func (t *transport) send(ctx context.Context, base string, r request, clusterID string, timeout time.Duration) (result response, err error) {
+func (t *transport) send(ctx context.Context, base string, r request, clusterID, token string, timeout time.Duration) (response, error) {
+	var result response
+	var err error
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var body []byte
@@ -122,13 +123,9 @@ func (t *transport) send(ctx context.Context, base string, r request, clusterID 
 	if err != nil {
 		return result, errors.Unwrap(err) // Without the URL, because a session ID is a secret.
 	}
-	_ = t.readToken()
-	t.credentials.Lock()
-	result.token = t.token
-	t.credentials.Unlock()
 	message.Close = r.isProbe
 	headers := map[string]string{
-		"Content-Type": "application/json", "Holdfast-Session": r.session, "Holdfast-Token": result.token, "Holdfast-Cluster": clusterID,
+		"Content-Type": "application/json", "Holdfast-Session": r.session, "Holdfast-Token": token, "Holdfast-Cluster": clusterID,
 	}
 	if t.isAnonymous.Load() {
 		delete(headers, "Holdfast-Token")

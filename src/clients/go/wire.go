@@ -15,7 +15,7 @@ type response struct {
 
 	verdict     verdict
 	needsToken  bool
-	token       string // The one that the request had.
+	token       string // The one that was current when the request was sent.
 	wasPassedOn bool   // The request asked a follower to proxy it.
 	isRetried   bool   // An earlier attempt of the request may have taken effect.
 

@@ -1,33 +1,23 @@
 /**
- * Runs the Go client's tests: those inside the module, and the `*_test.go` files of this folder, which need a
- * cluster. test/conformance has the rules for all clients. Skipped if `go` is not installed.
+ * Runs `go test` in the Go client's module, and the programs of its manual. test/conformance has the rules for
+ * all clients. Skipped if `go` is not installed.
  */
 import { execFileSync } from "node:child_process";
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type RunningProcess, run, startFile } from "../../cli/process.ts";
-import { Cluster, holdfast } from "../../support/cluster.ts";
+import { startFile } from "../../cli/process.ts";
+import { Cluster } from "../../support/cluster.ts";
 import { readManual } from "../../support/manual.ts";
+import { freePorts } from "../../support/ports.ts";
 import { root } from "../../support/root.ts";
-import { goEnvironment, goModule, goSkipReason } from "./go.ts";
+import { createGoProject, goEnvironment, goModule, goSkipReason } from "./go.ts";
 
 let cluster: Cluster;
 
 function go(...args: readonly string[]): Promise<unknown> {
-  const environment = { ...goEnvironment, HOLDFAST_BIN: join(root, "bin/holdfast.js") };
-  return startFile("go", args, { environment, cwd: join(cluster.directory, "go") }).ended;
-}
-
-function start(
-  test: string,
-  endpoint: string,
-  environment: Readonly<Record<string, string>> = {},
-): RunningProcess {
-  const args = ["-test.run", `^${test}`, "-test.v", "-test.parallel", "32", "-test.timeout", "2m"];
-  const all = { HOLDFAST_ENDPOINTS: endpoint, ...environment };
-  return startFile(join(cluster.directory, "go/program"), args, { environment: all });
+  return startFile("go", args, { environment: goEnvironment, cwd: goModule }).ended;
 }
 
 function blocksOf(language: string): readonly string[] {
@@ -45,38 +35,30 @@ function runExample(name: string, install: string, more: Readonly<Record<string,
 }
 
 const held = { code: 0, stdout: expect.stringMatching(/^held.*fence\D+\d+/) };
-const passed = { code: 0, stdout: expect.stringMatching(/^PASS$/m) };
 
 if (goSkipReason !== undefined) console.warn(`Skipping the Go client tests: ${goSkipReason}`);
 
 describe.skipIf(goSkipReason !== undefined)("the Go client", () => {
   beforeAll(async () => {
-    cluster = await Cluster.create();
-    await run(["cert", "--config", cluster.configPath]);
-    const config = readFileSync(cluster.configPath, "utf8");
-    const security = "security: { tls: tls, plain: true, anonymous: admin }";
-    writeFileSync(cluster.configPath, config.replace(/^(# )?security: .*$/m, security));
+    cluster = await Cluster.create({ size: 1 });
     for (const node of cluster.nodes) node.start();
-    const folder = join(cluster.directory, "go");
-    cpSync(goModule, folder, { recursive: true });
-    cpSync(join(root, "test/interop/go"), folder, { recursive: true });
     // The first run compiles the standard library.
-    expect(await go("test", "-c", "-o", "program", ".")).toMatchObject({ code: 0 });
+    expect(await go("build", "./...")).toMatchObject({ code: 0 });
     await cluster.leader();
   }, 600_000);
 
   afterAll(() => cluster.destroy());
 
   it.concurrent("passes gofmt and go vet", async () => {
-    const programs = ["interop/go", "conformance", "tools/bench"].map((folder) => join(root, "test", folder));
+    const programs = ["conformance", "tools/bench"].map((folder) => join(root, "test", folder));
     const format = startFile("gofmt", ["-l", goModule, ...programs]);
     expect(await format.ended).toMatchObject({ code: 0, stdout: "" });
     expect(await go("vet", "./...")).toMatchObject({ code: 0 });
   });
 
-  it.concurrent("checks sequencers and simulates a loss, on a cluster started by holdfasttest", async () => {
-    expect(await go("test", "-vet=off", "./fencing", "./holdfasttest")).toMatchObject({ code: 0 });
-  });
+  it.concurrent("passes go test", async () => {
+    expect(await go("test", "-count=1", "-parallel=32", "-timeout=2m", "./...")).toMatchObject({ code: 0 });
+  }, 300_000);
 
   it.concurrent("installs from a clone, as the manual describes", async () => {
     const install = blocksOf("sh")[0]?.replace("/path/to/holdfast", '"$CLONE"') ?? "";
@@ -108,18 +90,48 @@ describe.skipIf(goSkipReason !== undefined)("the Go client", () => {
     expect(await runExample("git", blocksOf("sh")[1] ?? "", environment)).toMatchObject(held);
   });
 
-  it.concurrent("passes its own test suite against a healthy cluster", async () => {
-    const leader = await cluster.leader();
-    const follower = cluster.urls.find((url) => url !== leader.url) ?? "";
-    expect(await start("(TestAlone|Example)", follower).ended).toMatchObject(passed);
-  });
+  it.concurrent("finishes a request under its lock after SIGTERM, with the manual's HTTP server", async () => {
+    const cwd = join(cluster.directory, "server");
+    createGoProject(cwd);
+    const [port] = await freePorts(1);
+    const recipe = blocksOf("go").find((block) => block.includes("func serve(")) ?? "";
+    writeFileSync(join(cwd, "main.go"), serverProgram(recipe, `127.0.0.1:${port}`));
+    const environment = { ...goEnvironment, HOLDFAST_ENDPOINTS: cluster.urls.join() };
+    const build = startFile("go", ["build", "-buildvcs=false", "-o", "server"], { environment, cwd });
+    expect(await build.ended).toMatchObject({ code: 0 });
+    const server = startFile(join(cwd, "server"), [], { environment });
+    await server.waitForOutput("stdout", /working/);
 
-  it("connects over TLS and has the permissions of its token", async () => {
-    const token = join(cluster.directory, "app.token");
-    const created = await holdfast(["token", "set", "app", "acquire:app/", "--to", token], cluster.urls);
-    expect(created).toMatchObject({ code: 0 });
-    const access = { HOLDFAST_CA: join(cluster.directory, "tls/ca.crt"), HOLDFAST_TOKEN_FILE: token };
-    const endpoints = cluster.urls.join().replaceAll("http:", "https:");
-    expect(await start("TestSecured", endpoints, access).ended).toMatchObject(passed);
-  });
+    server.child.kill("SIGTERM");
+
+    expect(await server.ended).toMatchObject({ code: 0, stdout: "working\nfinished <nil>\nstopped <nil>\n" });
+    const lock = await fetch(`${cluster.urls[0]}/v1/locks/order`);
+    expect(await lock.json()).toMatchObject({ state: "free" });
+  }, 120_000);
 });
+
+/** A program that sends one request to itself. The handler works until the server has begun to shut down. */
+function serverProgram(recipe: string, address: string): string {
+  return `package main
+import ("context"; "errors"; "fmt"; "net/http"; "os"; "os/signal"; "syscall"; "time"; "example.com/holdfast")
+${recipe}
+func main() {
+  client, _ := holdfast.New(holdfast.Options{})
+  stopping := make(chan struct{})
+  server := &http.Server{Addr: "${address}", Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+    fmt.Println("finished", client.WithLock(r.Context(), "order", func(context.Context, *holdfast.Lock) error {
+      fmt.Println("working")
+      <-stopping
+      return nil
+    }))
+  })}
+  server.RegisterOnShutdown(func() { close(stopping) })
+  go func() {
+    for _, err := http.Get("http://${address}"); err != nil; _, err = http.Get("http://${address}") {
+      time.Sleep(10 * time.Millisecond)
+    }
+  }()
+  fmt.Println("stopped", serve(server, client))
+}
+`;
+}

@@ -24,6 +24,7 @@ func ExampleGuard_UseFence() {
 }
 
 func TestHandlerRejectsStaleHolders(t *testing.T) {
+	t.Setenv("HOLDFAST_BIN", "../../../../bin/holdfast.js")
 	client := holdfasttest.Start(t).Client(t, holdfast.Options{})
 	grant := func(name string, options ...holdfast.LockOption) string {
 		lock, err := client.Lock(context.Background(), name, options...)

@@ -12,7 +12,7 @@ import (
 
 func TestRevoke(t *testing.T) {
 	if os.Getenv("HOLDFAST_BIN") == "" {
-		t.Skip("HOLDFAST_BIN is not set")
+		t.Setenv("HOLDFAST_BIN", "../../../../bin/holdfast.js")
 	}
 	cluster := holdfasttest.Start(t)
 	lock, err := cluster.Client(t, holdfast.Options{}).Lock(context.Background(), "job")

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,7 +19,7 @@ import (
 )
 
 const features = `shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd position failover tls
-invalid clock callbacks break inspect supplier`
+invalid clock callbacks break inspect supplier shutdown refresh`
 
 type fields = map[string]any
 
@@ -29,7 +30,9 @@ type request struct {
 	TTLMs, WaitMs, MaxHoldMs   *int64
 	TimeoutMs, DeadlineMs      *int64
 	Via, TokenFile             string
-	Exits, Closes              bool
+	Exits, Closes, ShutsDown   bool
+	Fails, FailsOnSignal       bool
+	HandlesSigterm             bool
 	ByMs                       int64
 	Invalid                    bool
 	Resources                  []struct {
@@ -117,7 +120,15 @@ func handle(r request, c *call) (result fields, err error) {
 	target, _ := found.(*call)
 	switch r.Op {
 	case "open":
-		client, err = holdfast.New(optionsOf(r))
+		if client, err = holdfast.New(optionsOf(r)); r.HandlesSigterm {
+			stopping := make(chan os.Signal, 1)
+			signal.Notify(stopping, syscall.SIGTERM)
+			go func() {
+				<-stopping
+				shutdown(30 * time.Second)
+				os.Exit(0)
+			}()
+		}
 		return fields{"features": strings.Fields(features)}, err
 	case "acquire":
 		return acquire(r, c)
@@ -142,6 +153,8 @@ func handle(r request, c *call) (result fields, err error) {
 		return nil, work(r, c)
 	case "close":
 		return nil, client.Close()
+	case "shutdown":
+		return fields{"drained": shutdown(duration(r.TimeoutMs))}, nil
 	case "holders":
 		holders, err := client.Holders(c.ctx, r.Name)
 		labels := []string{}
@@ -231,6 +244,9 @@ func optionsOf(r request) holdfast.Options {
 	if r.TokenFile != "" {
 		options.TokenFunc = func(context.Context) (string, error) {
 			token, err := os.ReadFile(r.TokenFile)
+			if emit(request{}, fields{"event": "token"}); string(token) == "stall" {
+				select {}
+			}
 			return string(token), err
 		}
 	}
@@ -249,20 +265,48 @@ func limitFiles(count uint64) error {
 	return syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
 }
 
+func shutdown(timeout time.Duration) (isDrained bool) {
+	ctx, cancel := context.WithTimeout(background, timeout)
+	defer cancel()
+	return client.Shutdown(ctx) == nil
+}
+
 func work(r request, c *call) error {
+	errOwn := errors.New("the work failed")
 	run := func(ctx context.Context, _ *holdfast.Lock) error {
-		context.AfterFunc(ctx, func() { emit(r, fields{"event": "signaled"}) })
 		if r.Closes {
 			_ = client.Close()
+		} else if r.ShutsDown {
+			shutdown(10 * time.Minute)
 		}
 		emit(r, fields{"event": "working"})
-		<-c.ctx.Done()
+		select {
+		case <-c.ctx.Done():
+		case <-ctx.Done():
+			if emit(r, fields{"event": "signaled"}); r.FailsOnSignal {
+				return errOwn
+			}
+			<-c.ctx.Done()
+		}
+		if r.Fails {
+			return errOwn
+		} else if r.Inner != "" {
+			return client.WithLock(ctx, r.Inner, func(context.Context, *holdfast.Lock) error { return nil })
+		}
 		return nil
+	}
+	var options []holdfast.LockOption
+	if r.MaxHoldMs != nil {
+		options = append(options, holdfast.MaxHold(duration(r.MaxHoldMs)))
 	}
 	if r.Via == "elect" {
 		return client.Elect(background, r.Name, "", run)
+	} else if r.Via == "lock" {
+		return client.WithLock(background, r.Name, run, options...)
+	} else if r.Key == "" {
+		r.Key = "k"
 	}
-	_, err := client.Once(background, r.Name, "k", run)
+	_, err := client.Once(background, r.Name, r.Key, run, options...)
 	return err
 }
 

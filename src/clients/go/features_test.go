@@ -297,6 +297,7 @@ func TestAloneHealth(t *testing.T) {
 }
 
 func TestSecuredWithTLSConfigAndSignedSequencers(t *testing.T) {
+	useTLS(t)
 	ca, caErr := os.ReadFile(os.Getenv("HOLDFAST_CA"))
 	keys, keysErr := os.ReadFile(filepath.Join(filepath.Dir(os.Getenv("HOLDFAST_CA")), "sequencer.pub"))
 	guard, err := fencing.New(fencing.Options{Keys: keys})

@@ -1,5 +1,3 @@
-// Tests of src/clients/go against a cluster. go.test.ts builds them inside a copy of that package. It runs TestAlone… against a healthy
-// cluster, and each of the others while it disrupts or secures the nodes.
 package holdfast
 
 import (
@@ -624,6 +622,7 @@ func TestAloneMistakes(t *testing.T) {
 }
 
 func TestSecured(t *testing.T) {
+	useTLS(t)
 	client := newClient(t, Options{})
 	mustLock(t, client, "app/db").Unlock()
 	var refusal *Error

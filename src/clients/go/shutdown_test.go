@@ -1,0 +1,82 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"time"
+)
+
+func TestCloseAfterAShutdownsDeadlineHandsNothingOver(t *testing.T) {
+	t.Parallel()
+	client := newClient(t, Options{TTL: time.Minute})
+	lock := mustLock(t, client, t.Name())
+	ctx, cancel := context.WithTimeout(background, time.Millisecond)
+	defer cancel()
+	if err := client.Shutdown(ctx); err != context.DeadlineExceeded || !errors.Is(lock.Err(), ErrLost) {
+		t.Fatal(err, lock.Err())
+	}
+	check(t, client.Close())
+	if state := look(t, t.Name()).State; state != "held" {
+		t.Error(state)
+	}
+}
+
+func TestShutdownEndsWatchesAndIgnoresLostLocks(t *testing.T) {
+	t.Parallel()
+	client := newClient(t, Options{})
+	mustLock(t, client, t.Name()).lose(errMaxHold)
+	open := mustLock(t, client, t.Name()+"/open")
+	result := make(chan error)
+	err := client.Observe(background, t.Name(), func(*Leader) error {
+		if client.drain.ctx.Err() == nil {
+			go func() { result <- client.Shutdown(background) }()
+			<-client.drain.ctx.Done()
+		}
+		return nil
+	})
+	if err != ErrClosed || client.Health(background) != ErrClosed {
+		t.Error(err)
+	}
+	check(t, client.Health(open.Context(background)), open.Unlock(), <-result)
+}
+
+func TestMaxWaitLimitsOnlyTheWait(t *testing.T) {
+	t.Parallel()
+	client := newClient(t, Options{})
+	check(t, client.WithLock(background, t.Name(), func(ctx context.Context, _ *Lock) error {
+		if _, hasDeadline := ctx.Deadline(); hasDeadline {
+			t.Error("the work has a deadline")
+		}
+		if _, err := client.Once(background, t.Name(), "k", nil, MaxWait(0)); !errors.Is(err, ErrLocked) {
+			t.Error(err)
+		}
+		if err := client.WithLock(background, t.Name(), nil, MaxWait(50*time.Millisecond)); !errors.Is(err, context.DeadlineExceeded) {
+			t.Error(err)
+		}
+		return nil
+	}, MaxWait(time.Hour)))
+}
+
+type stringer func() string
+
+func (s stringer) String() string { return s() }
+
+func TestAcquiringFormatsNoContextValue(t *testing.T) {
+	t.Parallel()
+	type key struct{}
+	client := newClient(t, Options{})
+	ctx := context.WithValue(background, key{}, stringer(func() string { t.Error("String was called"); return "" }))
+	check(t, client.WithLock(ctx, t.Name(), func(ctx context.Context, _ *Lock) error { return <-lockLater(ctx, client, t.Name()+"/inner") }))
+}
+
+type panickingHandler struct{ slog.Handler }
+
+func (panickingHandler) Handle(context.Context, slog.Record) error { panic("a broken log") }
+
+func TestAPanickingLoggerLeaksNoLock(t *testing.T) {
+	t.Parallel()
+	logger := slog.New(panickingHandler{slog.NewTextHandler(nil, &slog.HandlerOptions{Level: slog.LevelDebug})})
+	check(t, mustLock(t, newClient(t, Options{Logger: logger}), t.Name()).Unlock())
+}
