@@ -17,6 +17,8 @@
 
   <properties>
     <maven.compiler.release>11</maven.compiler.release>
+    <!-- The tests need a built checkout, so `node test.mjs` runs them. -->
+    <maven.test.skip>true</maven.test.skip>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <surefire.version>2.22.2</surefire.version>
   </properties>

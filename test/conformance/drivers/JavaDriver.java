@@ -25,6 +25,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
@@ -35,7 +36,8 @@ import java.util.function.UnaryOperator;
 /** The conformance driver for the Java client. The protocol is in test/conformance/README.md. */
 final class JavaDriver {
   private static final String FEATURES = "shared permits slots several notes once named max-hold elections changes "
-      + "deadlock cancel check crowd position failover tls invalid clock callbacks break inspect supplier";
+      + "deadlock cancel check crowd position failover tls invalid clock callbacks break inspect supplier "
+      + "shutdown refresh";
 
   private static final Map<Object, JavaDriver> CALLS = new ConcurrentHashMap<>();
   private static volatile Holdfast client;
@@ -62,7 +64,7 @@ final class JavaDriver {
         threads.execute(() -> call.respondTo(call::handle));
       }
     }
-    System.exit(0);
+    Runtime.getRuntime().halt(0);
   }
 
   /** A handler that returns null responds by itself. */
@@ -105,6 +107,8 @@ final class JavaDriver {
       case "close":
         client.close();
         return Map.of();
+      case "shutdown":
+        return Map.of("drained", client.shutdown(duration("timeoutMs")));
       case "holders":
         return Map.of("labels", List.of(client.holders(string("name")).stream().map(Holder::label).toArray()));
       case "revocation":
@@ -147,24 +151,44 @@ final class JavaDriver {
   }
 
   private void work() throws Exception {
-    Job<RuntimeException> job = held -> {
-      held.lost().thenRun(() -> emit(Map.of("event", "signaled")));
-      if (request.containsKey("closes")) {
-        client.close();
-      }
-      emit(Map.of("event", "working"));
-      resumed.join();
-    };
     LockRequest wanted = LockRequest.of(string("name"));
+    if (request.containsKey("maxHoldMs")) {
+      wanted = wanted.maxHold(duration("maxHoldMs"));
+    }
+    Job<ExecutionException> job = this::runJob;
     if (string("via").equals("elect")) {
       client.elect(string("name"), "value", job);
     } else if (string("via").equals("once")) {
-      client.once(wanted, "k", job);
+      client.once(wanted, request.containsKey("key") ? string("key") : "k", job);
     } else {
       client.withLock(wanted, held -> {
         job.run(held);
         return null;
       });
+    }
+  }
+
+  private void runJob(Hold held) throws InterruptedException, ExecutionException {
+    if (request.containsKey("closes")) {
+      client.close();
+    } else if (request.containsKey("shutsDown")) {
+      client.shutdown(Duration.ofMinutes(10));
+    }
+    emit(Map.of("event", "working"));
+    try {
+      held.interruptOnLoss();
+      resumed.get();
+    } catch (InterruptedException e) {
+      emit(Map.of("event", "signaled"));
+      if (request.containsKey("failsOnSignal")) {
+        throw new IllegalStateException("The work failed.");
+      }
+      resumed.join();
+    }
+    if (request.containsKey("fails")) {
+      throw new IllegalStateException("The work failed.");
+    } else if (request.containsKey("inner")) {
+      client.withLock(LockRequest.of(string("inner")), inner -> null);
     }
   }
 
@@ -196,12 +220,17 @@ final class JavaDriver {
       builder.tokenSupplier(this::readToken);
     }
     client = (request.containsKey("as") ? builder.as(string("as")) : builder).build();
+    if (request.containsKey("handlesSigterm")) {
+      Runtime.getRuntime().addShutdownHook(new Thread(client::shutdown));
+    }
     return Map.of("features", List.of(FEATURES.split(" ")));
   }
 
   private String readToken() {
     try {
-      return Files.readString(Path.of(string("tokenFile")));
+      String token = Files.readString(Path.of(string("tokenFile")));
+      JsonLines.write(Map.of("event", "token"));
+      return token.equals("stall") ? new CompletableFuture<String>().join() : token;
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }

@@ -46,7 +46,7 @@ describe.skipIf(skipReason !== undefined)("the Java client in a host", () => {
 
   afterAll(() => cluster.destroy());
 
-  it("keeps the lock of a scheduled job through Spring's shutdown, until the job has stopped", async () => {
+  it("finishes and records a scheduled job during Spring's shutdown", async () => {
     const app = java(classPath, "SpringApp");
     await app.waitForOutput("stdout", /running as \[billing/);
 
@@ -54,7 +54,7 @@ describe.skipIf(skipReason !== undefined)("the Java client in a host", () => {
 
     expect((await app.ended).stdout).toContain("stopping as [billing");
     const lock = await fetch(`${cluster.urls[0]}/v1/locks/nightly-report`);
-    expect(await lock.json()).toMatchObject({ state: "free" });
+    expect(await lock.json()).toMatchObject({ state: "free", note: expect.stringMatching(/^\d{4}-/) });
   }, 60_000);
 
   it("lets Tomcat collect the class loader of an undeployed application", async () => {

@@ -1,5 +1,5 @@
 /**
- * Tests what is specific to the Java client: its jar, its threads, and the checks in `checks/`. Skipped if there
+ * Tests what is specific to the Java client: its jar, its threads, and its own JUnit tests. Skipped if there
  * is no JDK.
  */
 import { spawnSync } from "node:child_process";
@@ -90,38 +90,19 @@ describe.skipIf(skipReason !== undefined)("the Java client", () => {
 
   afterAll(() => cluster.destroy());
 
-  it("meets the contracts of Lock and ReadWriteLock, and passes its own checks", async () => {
-    const { code, stdout } = await java(["checks.ClientChecks"], {
-      HOLDFAST_BIN: join(root, "bin/holdfast.js"),
-    }).ended;
+  it.for([
+    ["java-oldest", []],
+    ["java-newest", ["Async", "Close", "Platform", "Transport"].map((name) => `checks.${name}Test`)],
+  ] as const)("passes its JUnit tests on %s", { timeout: 300_000 }, async ([program, classes], { skip }) => {
+    const isInstalled = spawnSync(program, ["-version"]).status === 0;
+    skip(!isInstalled && classes.length > 0, `${program} is not on the PATH; see .ci/install`);
+    const environment = { JAVA: isInstalled ? program : "java" };
 
-    expect(code, stdout).toBe(0);
-    expect(stdout).toContain("ok HoldfastLock is reentrant");
-  }, 120_000);
+    const run = startFile(process.execPath, [join(javaProject, "test.mjs"), ...classes], { environment });
 
-  it.for(["java-oldest", "java-newest"])(
-    "passes its platform checks on %s",
-    { timeout: 120_000 },
-    async (program, { skip }) => {
-      skip(spawnSync(program, ["-version"]).status !== 0, `${program} is not on the PATH; see .ci/install`);
-      const hosts = join(cluster.directory, `${program}.hosts`);
-      writeFileSync(hosts, "");
-      // The common pool has its usual behavior only with more than two processors.
-      const options = [...quickStart, "-XX:ActiveProcessorCount=4", `-Djdk.net.hosts.file=${hosts}`];
-      const environment = { HOLDFAST_ENDPOINTS: cluster.urls.join() };
-
-      const { code, stdout } = await startFile(
-        program,
-        [...options, "-cp", classPath, "checks.PlatformChecks"],
-        { environment },
-      ).ended;
-
-      expect(code, stdout).toBe(0);
-      expect(stdout).toContain(
-        program === "java-newest" ? "ok a lock excludes virtual threads" : "ok a lock excludes",
-      );
-    },
-  );
+    const { code, stdout, stderr } = await run.ended;
+    expect(code, stdout + stderr).toBe(0);
+  });
 
   it("interrupts a holder while the heap is full, and works again afterwards", async () => {
     const { stdout, stderr } = await java(["-Xmx16m", "FullHeap"], {
@@ -295,9 +276,10 @@ describe.skipIf(skipReason !== undefined)("the Java client", () => {
       "-encoding",
       "UTF-8",
     ];
+    const sources = javaSourcesIn(join(javaProject, "src/main"));
     const output = ["-d", join(cluster.directory, "javadoc")];
 
-    const result = await startFile("javadoc", [...options, ...output, ...javaSourcesIn(javaProject)]).ended;
+    const result = await startFile("javadoc", [...options, ...output, ...sources]).ended;
 
     expect(result).toMatchObject({ code: 0, stderr: expect.not.stringContaining("warning") });
   });

@@ -30,7 +30,7 @@ export function javaSourcesIn(folder: string): readonly string[] {
 /** Builds the client as a release does, and returns the path of its jar. */
 export function buildJar(): string {
   const script = join(javaProject, "build.mjs");
-  const inputs = [script, join(javaProject, "pom.xml"), ...javaSourcesIn(javaProject)];
+  const inputs = [script, join(javaProject, "pom.xml"), ...javaSourcesIn(join(javaProject, "src/main"))];
   const folder = cached(inputs, (output) => execFileSync(process.execPath, [script, output]));
   return join(folder, readdirSync(folder).find((name) => /\d\.jar$/.test(name)) ?? "");
 }

@@ -34,7 +34,9 @@ it(`clients and nodes of this build and of release ${release} keep holds and wai
 function buildDrivers(tree: string, output: string): readonly DriverCommand[] {
   const drivers = join(tree, "test/conformance/drivers");
   const java = [
-    ...javaSourcesIn(join(tree, "src/clients/java")).filter((path) => !path.endsWith("module-info.java")),
+    ...javaSourcesIn(join(tree, "src/clients/java/src/main")).filter(
+      (path) => !path.endsWith("module-info.java"),
+    ),
     join(tree, "test/interop/java/com/example/holdfast/JsonLines.java"),
     join(drivers, "JavaDriver.java"),
   ];

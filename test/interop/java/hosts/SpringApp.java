@@ -1,5 +1,6 @@
 import com.example.holdfast.Hold;
 import com.example.holdfast.Holdfast;
+import com.example.holdfast.HoldfastException;
 import com.example.holdfast.Job;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
@@ -9,16 +10,17 @@ import org.springframework.scheduling.annotation.ScheduledAnnotationBeanPostProc
 
 /** Runs the manual's recipe every second. Its job lasts until shutdown, and then reports who holds its lock. */
 final class SpringApp {
+  private static final Holdfast CLIENT = Holdfast.builder().label("billing").build();
   private static final Holdfast OBSERVER = Holdfast.create();
 
-  @Bean
+  @Bean(destroyMethod = "shutdown")
   Holdfast holdfast() {
-    return Holdfast.builder().label("billing").build();
+    return CLIENT;
   }
 
   @Bean
   Job<Exception> report() {
-    return SpringApp::runUntilLost;
+    return SpringApp::runUntilShutdown;
   }
 
   public static void main(String[] args) throws InterruptedException {
@@ -28,13 +30,22 @@ final class SpringApp {
     new CountDownLatch(1).await();
   }
 
-  private static void runUntilLost(Hold hold) {
+  private static void runUntilShutdown(Hold hold) {
     System.out.println("running as " + holders());
-    hold.lost().join();
+    CompletableFuture.runAsync(() -> {
+      try {
+        while (true) {
+          CLIENT.checkHealth();
+          Thread.sleep(20);
+        }
+      } catch (HoldfastException | InterruptedException e) {
+        // The shutdown has begun.
+      }
+    }).join();
     System.out.println("stopping as " + holders());
   }
 
-  /** Reads on another thread, because both Spring and the loss interrupt the job's. */
+  /** Reads on another thread, because Spring interrupts the job's. */
   private static String holders() {
     return CompletableFuture.supplyAsync(() -> {
       try {

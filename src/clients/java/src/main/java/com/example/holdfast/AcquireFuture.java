@@ -1,15 +1,28 @@
 package com.example.holdfast;
 
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
 
 /**
  * The result of an asynchronous acquire, or a stage derived from it. The JDK skips the function of a stage that was
- * canceled or timed out, so nothing would close a later grant. Ending any stage early therefore cancels the acquire.
+ * canceled or timed out, so nothing would close a later grant. Ending any stage early therefore cancels the acquire,
+ * unless its work has started.
  */
 final class AcquireFuture<T> extends CompletableFuture<T> {
+  /** A wait for the result may have ended early, or it is relayed to a stage whose end this class cannot see. */
+  volatile boolean mayBeUnread;
+  /** The application has received the result, or has attached a function that will. */
+  final AtomicBoolean isRead = new AtomicBoolean();
+
   private final AcquireFuture<?> root;
-  private volatile boolean isAbandoned;
+  private final AtomicReference<State> state = new AtomicReference<>(State.PENDING);
+
+  private enum State { PENDING, ABANDONED, WORKING }
 
   AcquireFuture() {
     root = this;
@@ -21,22 +34,63 @@ final class AcquireFuture<T> extends CompletableFuture<T> {
 
   /** Returns false if the application no longer expects a result. */
   boolean deliver(T value) {
-    return !isAbandoned && super.complete(value);
+    return state.get() != State.ABANDONED && super.complete(value);
   }
 
-  void fail(Throwable error) {
-    if (!isAbandoned) {
-      super.completeExceptionally(error);
-    }
+  /** Returns false if a result was delivered. */
+  boolean fail(Throwable error) {
+    return state.get() == State.ABANDONED || super.completeExceptionally(error) || isCompletedExceptionally();
   }
 
-  boolean isAbandoned() {
-    return isAbandoned;
+  /** Returns false if the application no longer expects a result. Otherwise no derived stage can cancel this one. */
+  boolean startWork() {
+    return state.compareAndSet(State.PENDING, State.WORKING);
+  }
+
+  /** Runs an action of the client upon completion. Call it before the application has the future. */
+  void observe(Threads threads, Runnable action) {
+    threads.when(this, value -> action.run());
+    isRead.set(false);
   }
 
   @Override
   public <U> CompletableFuture<U> newIncompleteFuture() {
+    isRead.set(true);
     return new AcquireFuture<>(root);
+  }
+
+  /** {@code thenCompose} calls this on the stage that its function returns. */
+  @Override
+  public CompletableFuture<T> toCompletableFuture() {
+    mayBeUnread = true;
+    return this;
+  }
+
+  @Override
+  public T get() throws InterruptedException, ExecutionException {
+    mayBeUnread = true;
+    return read(super.get());
+  }
+
+  @Override
+  public T get(long timeout, TimeUnit unit) throws InterruptedException, ExecutionException, TimeoutException {
+    mayBeUnread = true;
+    return read(super.get(timeout, unit));
+  }
+
+  @Override
+  public T join() {
+    return read(super.join());
+  }
+
+  @Override
+  public T getNow(T valueIfAbsent) {
+    return isDone() ? join() : valueIfAbsent;
+  }
+
+  private T read(T value) {
+    isRead.set(true);
+    return value;
   }
 
   @Override
@@ -56,10 +110,9 @@ final class AcquireFuture<T> extends CompletableFuture<T> {
 
   /** The flag comes first, because completing this stage runs its dependents, and a grant may arrive meanwhile. */
   private boolean abandon(BooleanSupplier completion) {
-    if (isDone()) {
+    if (isDone() || !root.state.compareAndSet(State.PENDING, State.ABANDONED) && root.state.get() == State.WORKING) {
       return completion.getAsBoolean();
     }
-    root.isAbandoned = true;
     try {
       return completion.getAsBoolean();
     } finally {

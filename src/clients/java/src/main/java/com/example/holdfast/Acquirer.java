@@ -1,6 +1,5 @@
 package com.example.holdfast;
 
-import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 
@@ -13,6 +12,10 @@ final class Acquirer {
   private final Consumer<FailedWait> waitFailedListener;
   private final PerThread<Owner> owners = new PerThread<>(Owner::new);
 
+  private interface Wait<E extends Exception> {
+    void await(Acquisition call, Events events) throws E;
+  }
+
   Acquirer(Sessions sessions, Supplier<Consumer<LockEvent>> listeners, Consumer<FailedWait> waitFailedListener) {
     this.sessions = sessions;
     this.listeners = listeners;
@@ -21,48 +24,62 @@ final class Acquirer {
   }
 
   Hold acquire(LockRequest request, Ownership ownership) throws InterruptedException {
+    return acquire(request, ownership, ownership == Ownership.NONE ? Activity.Kind.HOLD : Activity.Kind.LOCK);
+  }
+
+  /** For a kind that runs a function, the caller must end the hold's entry after closing it. */
+  Hold acquire(LockRequest request, Ownership ownership, Activity.Kind kind) throws InterruptedException {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
-    Events events = createEvents(request);
-    Acquisition call = create(request, ownership);
-    try {
-      start(call);
-      awaitOrCancel(call, events);
-      return holdOf(call, request, events);
-    } catch (Error e) {
-      throw abandon(call, e);
-    }
+    return acquire(request, ownership, kind, this::awaitOrCancel);
   }
 
   Hold acquireUninterruptibly(LockRequest request, Ownership ownership) {
+    return acquire(request, ownership, Activity.Kind.LOCK,
+        (call, events) -> events.waiting(Threads.awaitUninterruptibly(call.queued)));
+  }
+
+  private <E extends Exception> Hold acquire(
+      LockRequest request, Ownership ownership, Activity.Kind kind, Wait<E> wait) throws E {
     Events events = createEvents(request);
     Acquisition call = create(request, ownership);
+    Activity.Entry entry = sessions.cluster.activity.begin(kind, Thread.currentThread());
+    Hold hold = null;
     try {
-      start(call);
-      events.waiting(Threads.awaitUninterruptibly(call.queued));
-      return holdOf(call, request, events);
+      start(call, entry);
+      wait.await(call, events);
+      entry.workOn(Thread.currentThread());
+      hold = holdOf(call, request, events, entry);
+      return hold;
     } catch (Error e) {
       throw abandon(call, e);
+    } finally {
+      if (hold == null) {
+        entry.end();
+      }
     }
   }
 
-  CompletableFuture<Hold> acquireAsync(LockRequest request) {
+  AcquireFuture<Hold> acquireAsync(LockRequest request, Activity.Kind kind) {
     Events events = createEvents(request);
     AcquireFuture<Hold> future = new AcquireFuture<>();
     Acquisition call = create(request, Ownership.NONE);
+    Activity.Entry entry = sessions.cluster.activity.begin(kind, null);
     Recovery.Participant caller = why -> {
       if (call.result.isDone()) { // The failure may be that of the callback that would have completed the future.
         threads.callBack(() -> {
           events.failed(why);
-          future.fail(why);
+          if (future.fail(why)) {
+            entry.end();
+          }
         });
       }
     };
     try {
-      start(call);
+      start(call, entry);
       threads.recovery.add(caller);
-      threads.when(future, hold -> {
+      future.observe(threads, () -> {
         threads.recovery.remove(caller);
         if (!call.result.isDone()) {
           threads.execute(call::cancel);
@@ -70,10 +87,11 @@ final class Acquirer {
       });
       threads.when(call.queued, holder -> threads.callBack(() -> {
         events.waiting(holder);
-        threads.when(call.result, claim -> threads.callBack(() -> deliver(call, request, events, future)));
+        threads.when(call.result, claim -> threads.callBack(() -> deliver(call, request, events, entry, future)));
       }));
       return future;
     } catch (Error e) {
+      entry.end();
       throw abandon(call, e);
     }
   }
@@ -86,8 +104,9 @@ final class Acquirer {
     return new Acquisition(sessions, request, ownership, ownership == Ownership.NONE ? null : owners.get());
   }
 
-  private void start(Acquisition call) {
+  private void start(Acquisition call, Activity.Entry entry) {
     threads.recovery.add(call);
+    entry.onShutdown(() -> threads.execute(call::reject));
     threads.execute(call::start);
   }
 
@@ -105,25 +124,33 @@ final class Acquirer {
     }
   }
 
-  private static void deliver(Acquisition call, LockRequest request, Events events, AcquireFuture<Hold> future) {
+  private static void deliver(
+      Acquisition call, LockRequest request, Events events, Activity.Entry entry, AcquireFuture<Hold> future) {
     try {
-      Hold hold = holdOf(call, request, events);
+      Hold hold = holdOf(call, request, events, entry);
       if (!future.deliver(hold)) {
-        hold.close();
+        try {
+          hold.close();
+        } finally {
+          entry.end();
+        }
+      } else if (future.mayBeUnread) {
+        hold.releaseIfUnreachable(future.isRead);
       }
     } catch (HoldfastException e) {
+      entry.end();
       future.fail(e);
     }
   }
 
-  private static Hold holdOf(Acquisition call, LockRequest request, Events events) {
+  private static Hold holdOf(Acquisition call, LockRequest request, Events events, Activity.Entry entry) {
     Claim claim = Threads.awaitUninterruptibly(call.result);
     if (claim == null) {
       HoldfastException failure = call.failure.copy();
       events.failed(failure);
       throw failure;
     }
-    return Hold.create(claim, request, events);
+    return Hold.create(claim, request, events, entry);
   }
 
   /** The caller will never close a grant, so the session must not keep renewing it. */

@@ -61,6 +61,7 @@ final class Acquisition implements Recovery.Participant {
   void start() {
     isStarted = true;
     if (result.isDone()) {
+      client.cluster.threads.recovery.remove(this);
       return;
     }
     scope = client.scope.child(() -> {
@@ -79,6 +80,16 @@ final class Acquisition implements Recovery.Participant {
   void cancel() {
     if (!result.isDone()) {
       fail(new HoldfastException("cancelled", "", "The wait for " + request + " was canceled.", null));
+    }
+  }
+
+  /** Fails as after a close, unless the call has already ended. It may not have started yet. */
+  void reject() {
+    if (scope != null) {
+      fail(HoldfastException.closed());
+    } else if (!result.isDone()) {
+      failure = HoldfastException.closed();
+      complete(null);
     }
   }
 

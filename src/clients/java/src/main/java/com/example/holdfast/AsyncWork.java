@@ -11,19 +11,17 @@ final class AsyncWork<T> {
   private final Threads threads;
   private final Function<? super Hold, ? extends CompletionStage<T>> work;
   private final AcquireFuture<T> result = new AcquireFuture<>();
-  private Closer.Running running;
 
   AsyncWork(Threads threads, Function<? super Hold, ? extends CompletionStage<T>> work) {
     this.threads = threads;
     this.work = Objects.requireNonNull(work);
   }
 
-  CompletableFuture<T> start(Acquirer acquirer, Closer closer, LockRequest request) {
-    CompletableFuture<Hold> acquired = acquirer.acquireAsync(request);
-    running = closer.begin(null);
+  CompletableFuture<T> start(Acquirer acquirer, LockRequest request) {
+    CompletableFuture<Hold> acquired = acquirer.acquireAsync(request, Activity.Kind.FUNCTION);
     result.whenComplete((value, error) -> acquired.cancel(false));
     afterwards(acquired, (hold, error) -> {
-      if (error != null || result.isAbandoned()) {
+      if (error != null || !result.startWork()) {
         finish(hold, null, error);
       } else {
         run(hold);
@@ -33,14 +31,14 @@ final class AsyncWork<T> {
   }
 
   private void run(Hold hold) {
-    running.thread = Thread.currentThread();
+    hold.entry.workOn(Thread.currentThread());
     try {
       hold.check(); // The client may have been closed before it knew of this call.
       afterwards(work.apply(hold), (value, error) -> finish(hold, value, error));
     } catch (Throwable e) {
       finish(hold, null, e);
     } finally {
-      running.thread = null;
+      hold.entry.workOn(null);
     }
   }
 
@@ -69,7 +67,9 @@ final class AsyncWork<T> {
         failure.addSuppressed(e);
       }
     } finally {
-      running.end();
+      if (hold != null) {
+        hold.entry.end();
+      }
     }
     if (failure == null) {
       result.deliver(value);

@@ -11,43 +11,40 @@ import java.util.concurrent.FutureTask;
  */
 final class Campaign {
   private final Acquirer acquirer;
-  private final Closer closer;
+  private final Activity activity;
   private final Threads threads;
   private final LockRequest request;
   private final Job<?> lead;
 
-  Campaign(Acquirer acquirer, Closer closer, LockRequest request, Job<?> lead) {
+  Campaign(Acquirer acquirer, LockRequest request, Job<?> lead) {
     if (acquirer.sessions.named != null) {
       throw new IllegalStateException("All clients of a named holder would lead at once. Use a client without as().");
     }
     this.acquirer = acquirer;
-    this.closer = closer;
     this.request = request;
     this.lead = Objects.requireNonNull(lead);
+    activity = acquirer.sessions.cluster.activity;
     threads = acquirer.sessions.cluster.threads;
   }
 
   void run() throws InterruptedException, ExecutionException {
     while (true) {
-      Closer.Running running = closer.begin(Thread.currentThread());
       try {
-        serve(acquirer.acquire(request, Ownership.NONE), running);
+        serve(acquirer.acquire(request, Ownership.NONE, Activity.Kind.CAMPAIGN));
         return;
       } catch (HoldfastException e) {
         if (!(e instanceof LockLostException) && !Watch.isTransient(e)) {
           throw e;
         }
-        closer.pause(0);
+        activity.pause(0);
         threads.warn("Campaigning again", e);
-      } finally {
-        running.end();
       }
-      closer.pause(Watch.PAUSE_MS);
+      activity.pause(Watch.PAUSE_MS);
     }
   }
 
   /** Throws LockLostException if the term was lost. */
-  private void serve(Hold hold, Closer.Running running) throws InterruptedException, ExecutionException {
+  private void serve(Hold hold) throws InterruptedException, ExecutionException {
     FutureTask<Void> term = new FutureTask<>(() -> {
       lead.run(hold.interruptOnLoss());
       return null;
@@ -61,7 +58,8 @@ final class Campaign {
           stopped.countDown();
         }
       });
-      running.thread = thread;
+      hold.entry.workOn(thread);
+      hold.entry.onShutdown(() -> term.cancel(true));
       thread.start();
       try {
         stopped.await();
@@ -70,8 +68,13 @@ final class Campaign {
         Threads.waitUninterruptibly(0, unlimited -> stopped.await()); // The lock must outlast the work.
         throw e;
       } finally {
-        running.thread = Thread.currentThread();
+        hold.entry.workOn(Thread.currentThread());
       }
+    } finally {
+      hold.entry.end();
+    }
+    if (term.isCancelled()) {
+      throw HoldfastException.closed();
     }
     term.get();
   }

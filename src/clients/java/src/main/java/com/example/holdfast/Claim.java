@@ -2,6 +2,7 @@ package com.example.holdfast;
 
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
 /**
@@ -9,6 +10,8 @@ import java.util.function.Consumer;
  * {@link #lose} are safe on any thread; the other methods are confined to the loop.
  */
 final class Claim {
+  /** How long the release of a lapsed hold is retried. */
+  private static final long OUTAGE_MS = TimeUnit.DAYS.toMillis(1);
   private static final Json FORGOTTEN = Json.of(Map.of("state", "ended", "reason", "forgotten"));
 
   final Session session;
@@ -112,7 +115,7 @@ final class Claim {
         HoldfastException why = session.lapse();
         result.complete(why);
         if (why instanceof UnavailableException) { // Cluster time stops in an outage, so the session may still exist.
-          session.cluster.send(request, session.client.scope, response -> {});
+          session.cluster.send(releaseRequest().timeout(OUTAGE_MS), session.client.scope, response -> {});
         }
       }
     });

@@ -1,89 +1,75 @@
 package com.example.holdfast;
 
-import java.util.HashSet;
 import java.util.List;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 
 /**
- * Closes a client without handing a lock over while one of its functions still runs. The sessions are deleted only
- * when none does: by {@link #close}, or else by the last function when it returns. Thread-safe.
+ * Shuts down or closes a client without handing a lock over while work still runs under it. The sessions are deleted
+ * only when none does: by {@link #close}, or else by the last work when it ends. Thread-safe.
  */
 final class Closer {
-  private static final long FUNCTIONS_MS = 5_000;
+  private static final long WORK_MS = 5_000;
 
   private final Cluster cluster;
+  private final Activity activity;
   private final List<Sessions> clients;
-  private final CountDownLatch closed = new CountDownLatch(1);
-  private final Set<Running> running = new HashSet<>();
-  /** {@link #close} has stopped waiting, and has left the sessions to the last function. */
-  private boolean isDeferred;
+  /** Null while the client is open or draining. */
+  private final AtomicReference<End> end = new AtomicReference<>();
 
-  /** A call that runs a function under a hold, from before it acquires until after it releases. */
-  final class Running {
-    /** The thread that executes the function, or null. */
-    volatile Thread thread;
-
-    private final CountDownLatch ended = new CountDownLatch(1);
-
-    void end() {
-      boolean isLast;
-      synchronized (Closer.this) {
-        isLast = running.remove(this) && running.isEmpty() && isDeferred;
-      }
-      ended.countDown();
-      if (isLast) {
-        finish(Sessions::delete);
-        cluster.threads.awaitExit();
-      }
-    }
-  }
+  private enum End { DRAINED, ABORTED, TIMED_OUT }
 
   Closer(Cluster cluster, List<Sessions> clients) {
     this.cluster = cluster;
     this.clients = clients;
+    activity = cluster.activity;
   }
 
-  /** The thread may be null. */
-  synchronized Running begin(Thread thread) {
-    Running call = new Running();
-    call.thread = thread;
-    running.add(call);
-    return call;
+  boolean shutdown(long timeoutMs) {
+    long deadlineNanos = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(timeoutMs);
+    cluster.threads.execute(() -> clients.forEach(client -> client.admitting.close()));
+    activity.beginShutdown();
+    if (!activity.dependsOnCurrentThread()) {
+      return drain(deadlineNanos);
+    }
+    cluster.threads.create("holdfast-shutdown", () -> drain(deadlineNanos)).start();
+    return false;
   }
 
   void close() {
-    closed.countDown();
-    awaitAll(client -> client.stop(!snapshot().isEmpty()));
-    long deadlineNanos = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(FUNCTIONS_MS);
-    for (Running call : snapshot()) {
-      if (call.thread != Thread.currentThread()) {
-        Threads.waitUninterruptibly(deadlineNanos, nanos -> call.ended.await(nanos, TimeUnit.NANOSECONDS));
-      }
-    }
-    boolean isIdle;
-    synchronized (this) {
-      isIdle = running.isEmpty();
-      isDeferred = !isIdle;
-    }
-    finish(isIdle ? Sessions::delete : Sessions::withdrawals);
-    if (isIdle) {
-      cluster.threads.awaitExit();
+    end.compareAndSet(null, activity.isIdle() ? End.DRAINED : End.ABORTED);
+    stop();
+    activity.awaitOtherThreads(System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WORK_MS));
+    if (activity.defer(this::finishIdle)) {
+      finish(Sessions::withdrawals);
+    } else {
+      finishIdle();
     }
   }
 
-  /** Pauses between retries. Throws as soon as the client is closed. */
-  void pause(long ms) throws InterruptedException {
-    if (closed.await(ms, TimeUnit.MILLISECONDS)) {
-      throw HoldfastException.closed();
+  private boolean drain(long deadlineNanos) {
+    activity.awaitDrained(deadlineNanos);
+    end.compareAndSet(null, activity.isIdle() ? End.DRAINED : End.TIMED_OUT);
+    if (end.get() == End.DRAINED) {
+      close();
+    } else if (end.get() == End.TIMED_OUT) {
+      stop();
+      finish(Sessions::withdrawals);
     }
+    return end.get() == End.DRAINED;
   }
 
-  private synchronized List<Running> snapshot() {
-    return List.copyOf(running);
+  private void stop() {
+    activity.beginClose();
+    awaitAll(client -> client.stop(end.get() == End.TIMED_OUT || !activity.isIdle()));
+  }
+
+  /** After a shutdown's deadline, work that the client cannot see may still be running, so the sessions must expire. */
+  private void finishIdle() {
+    finish(end.get() == End.TIMED_OUT ? Sessions::withdrawals : Sessions::delete);
+    cluster.threads.awaitExit();
   }
 
   private void finish(Function<Sessions, CompletableFuture<Void>> lastStep) {

@@ -6,11 +6,14 @@ import java.util.function.Consumer;
 
 /** Sends requests to the cluster as a whole. Except for {@code await}, its methods are confined to the loop. */
 final class Cluster {
+  static final long DEFAULT_TIMEOUT_MS = 10_000;
+
   final Threads threads;
   final Nodes nodes;
   final Transport transport;
   final Routes routes;
   final ClusterIdCheck idCheck;
+  final Activity activity = new Activity();
   final long timeoutMs;
   /** The application set the timeout, perhaps because the nodes start together with it. */
   final boolean hasOwnTimeout;
@@ -23,7 +26,7 @@ final class Cluster {
   Cluster(Threads threads, Nodes nodes, Transport transport, long timeoutMs) {
     this.threads = threads;
     hasOwnTimeout = timeoutMs > 0;
-    this.timeoutMs = hasOwnTimeout ? timeoutMs : 10_000;
+    this.timeoutMs = hasOwnTimeout ? timeoutMs : DEFAULT_TIMEOUT_MS;
     this.nodes = nodes;
     this.transport = transport;
     background = new Scope(threads);

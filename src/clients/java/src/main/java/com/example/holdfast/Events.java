@@ -63,7 +63,7 @@ final class Events {
     }
     try {
       listener.accept(event);
-    } catch (RuntimeException | Error e) { // It would leave a granted lock without a caller to release it.
+    } catch (Throwable e) { // It would leave a granted lock without a caller to release it.
       Threads.log(Level.ERROR, "The lock event listener failed", e);
     }
   }

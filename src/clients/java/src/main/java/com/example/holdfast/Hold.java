@@ -1,9 +1,13 @@
 package com.example.holdfast;
 
+import java.lang.System.Logger.Level;
+import java.lang.ref.WeakReference;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import java.util.stream.Collectors;
 
 /**
@@ -17,39 +21,30 @@ public final class Hold implements AutoCloseable {
   final Claim claim;
   final LockRequest request;
   final Notes notes;
+  final Activity.Entry entry;
 
   private final Events events;
   private final Cluster cluster;
-  private final CompletableFuture<LockLostException> lost = new CompletableFuture<>();
-  private final Interrupter interrupter = new Interrupter();
-  /** Registered until the holder has been notified, or has closed the hold. */
-  private final Recovery.Participant participant = new Recovery.Participant() {
-    @Override
-    public void alarm() {
-      interrupter.interruptAll();
-    }
-
-    @Override
-    public void abort(HoldfastException why) {
-      handleEnd(loss());
-    }
-  };
+  private final LossNotifier notifier;
+  /** The application has called a method of this hold, and so has received it. */
+  private final AtomicBoolean isUsed = new AtomicBoolean();
   /** While set, losing that hold loses this one. See {@link Once}. */
   private volatile Hold guard;
 
-  private Hold(Claim claim, LockRequest request, Events events) {
+  private Hold(Claim claim, LockRequest request, Events events, Activity.Entry entry, LossNotifier notifier) {
     this.claim = claim;
     this.request = request;
     this.events = events;
+    this.entry = entry;
+    this.notifier = notifier;
     cluster = claim.session.cluster;
     notes = new Notes(this);
   }
 
-  static Hold create(Claim claim, LockRequest request, Events events) {
-    Hold hold = new Hold(claim, request, events);
-    events.granted(hold.fence());
-    hold.cluster.threads.recovery.add(hold.participant);
-    hold.cluster.threads.when(claim.ended, hold::handleEnd);
+  static Hold create(Claim claim, LockRequest request, Events events, Activity.Entry entry) {
+    Hold hold = new Hold(claim, request, events, entry, new LossNotifier(claim, events, entry));
+    events.granted(claim.grant.number("fence"));
+    hold.notifier.start();
     return hold;
   }
 
@@ -60,7 +55,7 @@ public final class Hold implements AutoCloseable {
    * @return the token
    */
   public long fence() {
-    return claim.grant.number("fence");
+    return grant().number("fence");
   }
 
   /**
@@ -70,7 +65,7 @@ public final class Hold implements AutoCloseable {
    * @return the sequencer of the first resource
    */
   public String sequencer() {
-    return request.resources.get(0).viewIn(claim.grant).string("sequencer");
+    return request.resources.get(0).viewIn(grant()).string("sequencer");
   }
 
   /**
@@ -79,7 +74,7 @@ public final class Hold implements AutoCloseable {
    * @return the sequencers by name
    */
   public Map<String, String> sequencers() {
-    return sequencersIn(claim.grant);
+    return sequencersIn(grant());
   }
 
   /**
@@ -98,7 +93,7 @@ public final class Hold implements AutoCloseable {
    */
   public List<Integer> slots() {
     return request.resources.stream()
-        .flatMap(resource -> resource.viewIn(claim.grant).list("slots").stream())
+        .flatMap(resource -> resource.viewIn(grant()).list("slots").stream())
         .map(slot -> (int) slot.number())
         .collect(Collectors.toUnmodifiableList());
   }
@@ -119,6 +114,7 @@ public final class Hold implements AutoCloseable {
    * @return the note, or an empty string
    */
   public String note(String lock) {
+    isUsed.set(true);
     return notes.get(Names.normalize(lock));
   }
 
@@ -171,7 +167,8 @@ public final class Hold implements AutoCloseable {
    * @return a future that completes with the loss, or is canceled when a valid hold is closed
    */
   public CompletableFuture<LockLostException> lost() {
-    return lost;
+    isUsed.set(true);
+    return notifier.lost;
   }
 
   /**
@@ -181,6 +178,7 @@ public final class Hold implements AutoCloseable {
    * @return the revocation, or an empty value if there is none
    */
   public Optional<Revocation> revocation() {
+    isUsed.set(true);
     return Optional.ofNullable(claim.revocation);
   }
 
@@ -191,9 +189,9 @@ public final class Hold implements AutoCloseable {
    * @return this hold
    */
   public Hold interruptOnLoss() {
-    interrupter.addCurrentThread();
+    notifier.interrupter.addCurrentThread();
     if (loss() != null) {
-      interrupter.interruptAll();
+      notifier.interrupter.interruptAll();
     }
     return this;
   }
@@ -206,9 +204,20 @@ public final class Hold implements AutoCloseable {
    */
   @Override
   public void close() {
-    if (!interrupter.close()) {
+    if (!notifier.interrupter.close()) {
       return;
     }
+    try {
+      releaseAndReport();
+    } finally {
+      if (!entry.kind.runsFunction()) {
+        entry.end();
+      }
+    }
+  }
+
+  private void releaseAndReport() {
+    CompletableFuture<LockLostException> lost = notifier.lost;
     HoldfastException unconfirmed;
     try {
       loss();
@@ -235,7 +244,51 @@ public final class Hold implements AutoCloseable {
   }
 
   String claimId() {
-    return claim.grant.string("claimId");
+    return grant().string("claimId");
+  }
+
+  /** Returns the loss in place of the exception if its interrupt has ended the work, and otherwise null. */
+  LockLostException lossBehind(InterruptedException interrupt) {
+    if (loss() == null || !notifier.interrupter.markConsumed()) {
+      return null;
+    }
+    LockLostException thrown = loss().copy();
+    thrown.addSuppressed(interrupt);
+    return thrown;
+  }
+
+  /**
+   * Releases this hold if it is garbage-collected before the application has read or used it. An application that has
+   * received a hold may keep the lock without keeping the object.
+   */
+  void releaseIfUnreachable(AtomicBoolean isRead) {
+    if (isRead.get()) {
+      return;
+    }
+    WeakReference<Hold> reference = new WeakReference<>(this);
+    Hold twin = new Hold(claim, request, events, entry, notifier);
+    AtomicBoolean isOriginalUsed = isUsed;
+    cluster.threads.execute(() -> twin.watch(reference, () -> isRead.get() || isOriginalUsed.get()));
+  }
+
+  private void watch(WeakReference<Hold> original, BooleanSupplier isReceived) {
+    claim.session.scope.after(1_000, () -> {
+      boolean isCollected = original.get() == null;
+      if (isReceived.getAsBoolean() || claim.ended.isDone()) {
+        return;
+      } else if (!isCollected) {
+        watch(original, isReceived);
+        return;
+      }
+      cluster.threads.callBack(() -> {
+        Threads.log(Level.WARNING, "Releasing lock \"" + request + "\", whose future was abandoned", null);
+        try {
+          close();
+        } catch (LockLostException e) {
+          // No work ran under it.
+        }
+      });
+    });
   }
 
   /** The argument may be null. */
@@ -266,6 +319,7 @@ public final class Hold implements AutoCloseable {
   }
 
   private LockLostException loss() {
+    isUsed.set(true);
     Hold other = guard;
     LockLostException guardLoss = other == null ? null : other.loss();
     if (guardLoss != null) {
@@ -274,18 +328,9 @@ public final class Hold implements AutoCloseable {
     return claim.loss();
   }
 
-  private void handleEnd(LockLostException loss) {
-    if (loss == null) {
-      cluster.threads.recovery.remove(participant);
-      return;
-    }
-    // Interrupting a thread closes the channel that it is blocked on, which can itself block.
-    cluster.threads.callBack(interrupter::interruptAll);
-    cluster.threads.callBack(() -> events.ended(loss));
-    cluster.threads.callBack(() -> {
-      lost.complete(loss);
-      cluster.threads.recovery.remove(participant);
-    });
+  private Json grant() {
+    isUsed.set(true);
+    return claim.grant;
   }
 
   /** Returns null if a node has confirmed the release. */

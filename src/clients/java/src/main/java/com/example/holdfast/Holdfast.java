@@ -1,5 +1,6 @@
 package com.example.holdfast;
 
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -86,11 +87,14 @@ public final class Holdfast implements AutoCloseable {
    * with {@link CompletableFuture#orTimeout}, leaves the queue and releases any late grant. Dependent actions may
    * block. A stage that ends just after the grant may still skip its function, so prefer {@link #withLockAsync}.
    *
+   * <p>The client cannot see a timeout of {@code get}, or of a pipeline that calls this inside {@code thenCompose}. It
+   * releases such a grant only when the hold is garbage-collected without having been used.
+   *
    * @param request what to acquire
    * @return the future hold, which the caller must close
    */
   public CompletableFuture<Hold> acquireAsync(LockRequest request) {
-    return acquirer.acquireAsync(request);
+    return acquirer.acquireAsync(request, Activity.Kind.HOLD);
   }
 
   /**
@@ -104,14 +108,22 @@ public final class Holdfast implements AutoCloseable {
    * @throws E if the work fails
    * @throws InterruptedException if the thread is interrupted
    * @throws DeadlockException if the wait could never succeed
-   * @throws LockLostException if the hold was lost, even though the work succeeded
+   * @throws LockLostException if the hold was lost, even though the work succeeded or was interrupted by the loss
    */
   public <T, E extends Exception> T withLock(LockRequest request, Work<T, E> work) throws E, InterruptedException {
-    Closer.Running running = closer.begin(Thread.currentThread());
-    try (Hold hold = acquirer.acquire(request, Ownership.HOLD_AND_WAIT)) {
-      return work.run(hold);
+    Hold hold = acquirer.acquire(request, Ownership.HOLD_AND_WAIT, Activity.Kind.FUNCTION);
+    try (hold) {
+      try {
+        return work.run(hold);
+      } catch (InterruptedException e) {
+        LockLostException loss = hold.lossBehind(e);
+        if (loss != null) {
+          throw loss;
+        }
+        throw e;
+      }
     } finally {
-      running.end();
+      hold.entry.end();
     }
   }
 
@@ -126,7 +138,7 @@ public final class Holdfast implements AutoCloseable {
    */
   public <T> CompletableFuture<T> withLockAsync(
       LockRequest request, Function<? super Hold, ? extends CompletionStage<T>> work) {
-    return new AsyncWork<T>(acquirer.sessions.cluster.threads, work).start(acquirer, closer, request);
+    return new AsyncWork<T>(acquirer.sessions.cluster.threads, work).start(acquirer, request);
   }
 
   /**
@@ -209,7 +221,20 @@ public final class Holdfast implements AutoCloseable {
    * @throws ExecutionException if {@code lead} fails while still the leader
    */
   public void elect(String name, String value, Job<?> lead) throws InterruptedException, ExecutionException {
-    new Campaign(acquirer, closer, LockRequest.of(name).metadata("value", value), lead).run();
+    elect(LockRequest.of(name), value, lead);
+  }
+
+  /**
+   * Like {@link #elect(String, String, Job)}, with options such as a lock-delay or a maximum length of each term.
+   *
+   * @param request the exclusive lock that represents leadership
+   * @param value what observers see, typically the candidate's address
+   * @param lead the leader's work, which must stop when it is interrupted
+   * @throws InterruptedException if the calling thread is interrupted, once {@code lead} has stopped
+   * @throws ExecutionException if {@code lead} fails while still the leader
+   */
+  public void elect(LockRequest request, String value, Job<?> lead) throws InterruptedException, ExecutionException {
+    new Campaign(acquirer, request.metadata("value", value), lead).run();
   }
 
   /**
@@ -220,7 +245,7 @@ public final class Holdfast implements AutoCloseable {
    * @return the latch, which the caller must start and close
    */
   public LeaderLatch leaderLatch(String name, String value) {
-    return new LeaderLatch(acquirer, closer, name, value);
+    return new LeaderLatch(acquirer, name, value);
   }
 
   /**
@@ -256,7 +281,7 @@ public final class Holdfast implements AutoCloseable {
    */
   public void checkHealth() throws InterruptedException {
     Sessions sessions = acquirer.sessions;
-    Response response = sessions.cluster.await(Request.cluster("").timeout(2_000), sessions.scope);
+    Response response = sessions.cluster.await(Request.cluster("").timeout(2_000), sessions.scopeForCaller());
     if (!response.isOk()) {
       throw response.error();
     }
@@ -280,10 +305,35 @@ public final class Holdfast implements AutoCloseable {
   }
 
   /**
-   * Ends all calls, and reports every hold as lost. It then waits up to five seconds for the functions that
-   * {@link #withLock}, {@link #withLockAsync}, {@link #once} and {@link #elect} run on other threads. The locks are
-   * released only when no such function runs: by this call, by the last function when it returns, or else when the
-   * session expires. Stop any other work under a hold first. It may be called from a shutdown hook.
+   * Calls {@link #shutdown(Duration)} with a timeout of 30 seconds.
+   *
+   * @return true if every hold was released in time
+   */
+  public boolean shutdown() {
+    return shutdown(Duration.ofSeconds(30));
+  }
+
+  /**
+   * Drains the client and then closes it. Waits and campaigns end, new calls fail as after {@link #close}, and leaders
+   * are interrupted. All holds stay valid and renewed until they are released, and a thread that works under one can
+   * still make calls. At the deadline, the remaining holds are reported as lost, and their locks become available when
+   * the session has expired and the lock-delay has passed.
+   *
+   * <p>It is idempotent, ignores interrupts, and may be called from a shutdown hook. Inside a function of this client,
+   * or under one of its {@link HoldfastLock}s, it returns false immediately and continues in the background.
+   *
+   * @param timeout how long to wait for the holds
+   * @return true if every hold was released in time; false at the deadline, or if {@link #close} aborted the shutdown
+   */
+  public boolean shutdown(Duration timeout) {
+    return closer.shutdown(Clock.toMillis(timeout));
+  }
+
+  /**
+   * Ends all calls, and reports every hold as lost. It then waits up to five seconds for work on other threads: the
+   * functions of {@link #withLock}, {@link #withLockAsync}, {@link #once} and {@link #elect}, and each lock or hold
+   * that another live thread has acquired. The locks are released only when no such work runs: by this call, by the
+   * last work when it ends, or else when the session expires. To let the work finish, use {@link #shutdown()}.
    */
   @Override
   public void close() {

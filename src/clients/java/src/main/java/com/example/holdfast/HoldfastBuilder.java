@@ -73,8 +73,9 @@ public final class HoldfastBuilder {
   }
 
   /**
-   * Gets the token from a function, which is called for the first request and again after a 401. The rejected request
-   * is then retried once if the token has changed. If the function fails, the last token stays in use.
+   * Gets the token from a function, which is called for the first request, after a 401, and in the background after
+   * two thirds of a JWT's lifetime. If it fails, the last token stays in use. If it stalls, it may be called again
+   * concurrently, and is interrupted after ten seconds.
    *
    * @param supplier returns the current token; it runs on a thread of the client, and may block
    * @return this builder
@@ -216,7 +217,9 @@ public final class HoldfastBuilder {
     Nodes nodes = new Nodes(new Endpoints(endpoints, hasToken || ca != null || caPem != null || sslContext != null));
     Threads threads = new Threads();
     SSLContext tls = sslContext != null ? sslContext : TrustedCa.createContext(ca, caPem);
-    Token secret = tokenSupplier != null ? new Token(tokenSupplier) : new Token(token, tokenFile);
+    Token secret = tokenSupplier == null
+        ? new Token(token, tokenFile)
+        : new Token(new TokenSupplier(tokenSupplier, threads, timeoutMs > 0 ? timeoutMs : Cluster.DEFAULT_TIMEOUT_MS));
     Cluster cluster = new Cluster(threads, nodes, new Transport(threads, nodes, secret, tls), timeoutMs);
     return new Holdfast(createAcquirer(cluster, named, ttlMs), named == null ? null : createAcquirer(cluster, null, 0));
   }

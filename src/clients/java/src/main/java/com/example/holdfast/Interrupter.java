@@ -51,6 +51,19 @@ final class Interrupter {
     return wasOpen;
   }
 
+  /**
+   * Records that the calling thread has thrown InterruptedException, so that a later interrupt is the application's.
+   * Returns true if this class had interrupted it.
+   */
+  synchronized boolean markConsumed() {
+    Target own = ownTarget();
+    boolean wasOurs = own != null && own.isOurs;
+    if (wasOurs) {
+      own.isOurs = false;
+    }
+    return wasOurs;
+  }
+
   private Target ownTarget() {
     for (int i = 0; i < targets.size(); i++) {
       if (targets.get(i).thread == Thread.currentThread()) {

@@ -16,6 +16,8 @@ final class Sessions implements Recovery.Participant {
   final Cluster cluster;
   /** Closes with the client. */
   final Scope scope;
+  /** Closes earlier, when a shutdown begins. */
+  final Scope admitting;
   /** Null unless the client is a named holder. */
   final NamedHolder named;
 
@@ -35,6 +37,7 @@ final class Sessions implements Recovery.Participant {
     this.fields = fields;
     this.named = named;
     scope = new Scope(cluster.threads);
+    admitting = new Scope(cluster.threads);
     closing = new Scope(cluster.threads);
     cluster.threads.recovery.add(this);
   }
@@ -66,9 +69,14 @@ final class Sessions implements Recovery.Participant {
     }
   }
 
+  /** Returns the lifetime of a read by the calling thread. A shutdown spares those nested in running work. */
+  Scope scopeForCaller() {
+    return cluster.activity.isNested() ? scope : admitting;
+  }
+
   /** Reads a lock's holders. Runs on an application thread. */
   List<Json> readHolders(String name) throws InterruptedException {
-    return cluster.await(Request.lock(name), scope).orThrow().list("holders");
+    return cluster.await(Request.lock(name), scopeForCaller()).orThrow().list("holders");
   }
 
   /**
@@ -86,6 +94,7 @@ final class Sessions implements Recovery.Participant {
       }
       endCurrent(HoldfastException.closed());
       scope.close();
+      admitting.close();
     }
     return CompletableFuture.completedFuture(null);
   }
@@ -127,8 +136,10 @@ final class Sessions implements Recovery.Participant {
     withdrawals = CompletableFuture.completedFuture(null);
     deletion = null;
     scope.prune();
+    admitting.prune();
     if (isStopped) {
       scope.close();
+      admitting.close();
     }
   }
 

@@ -1,27 +1,32 @@
 package com.example.holdfast;
 
 import java.io.IOException;
-import java.lang.System.Logger.Level;
 import java.nio.file.Path;
-import java.util.Objects;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.ReentrantLock;
-import java.util.function.Supplier;
+import java.util.concurrent.TimeoutException;
 import java.util.regex.Pattern;
 
 /**
- * The token for a secured cluster. A file is read for every request, so that it can be rotated. A supplier is called
- * for the first request and after a 401. Runs on workers.
+ * The token for a secured cluster. A file is read for every request, so that it can be rotated. If a node cannot verify
+ * a new JWT, the last accepted one is used. Runs on workers.
  */
 final class Token {
   private static final Pattern WORD = Pattern.compile("[!-~]+");
+  /** How long the last accepted JWT goes first, after a node could not verify the current one. */
+  private static final long UNVERIFIED_MS = 5_000;
 
   private final Path file;
-  private final Supplier<String> supplier;
-  private final ReentrantLock supplying = new ReentrantLock();
+  private final TokenSupplier supplier;
   private volatile String last;
+  private volatile String accepted;
+  private volatile String unverified;
+  private volatile long unverifiedAt;
 
-  Token(Supplier<String> supplier) {
+  interface Sender {
+    /** The token may be null. */
+    Response send(String token) throws IOException;
+  }
+
+  Token(TokenSupplier supplier) {
     this.supplier = supplier;
     file = null;
   }
@@ -37,10 +42,42 @@ final class Token {
     }
   }
 
-  /** Returns null if there is no token. While the file is unreadable, the last token stays in use. */
-  String get() {
-    if (file == null) {
-      return last == null && supplier != null ? refresh(null) : last;
+  /** Sends the request, and sends it again if the token is rejected and there is a new one. */
+  Response send(Request request, Sender sender) throws IOException, TimeoutException {
+    String token = replace(null);
+    Response response = sendOrFallBack(request, token, sender);
+    String fresh = Verdict.needsToken(response) ? replace(token) : null;
+    return fresh == null || fresh.equals(token) ? response : sendOrFallBack(request, fresh, sender);
+  }
+
+  /** Decides per request, because nodes accept an expired JWT for renewals but not for acquires. */
+  private Response sendOrFallBack(Request request, String token, Sender sender) throws IOException {
+    String fallback = token == null || token.equals(accepted) ? null : accepted;
+    if (fallback != null && token.equals(unverified) && Clock.now() - unverifiedAt < UNVERIFIED_MS) {
+      Response older = sender.send(fallback);
+      if (!Verdict.needsToken(older)) {
+        return older;
+      }
+      fallback = null;
+    }
+    Response response = sender.send(token);
+    if (response.reason().equals("jwt-key")) {
+      unverifiedAt = Clock.now();
+      unverified = token;
+      Response older = fallback == null ? response : sender.send(fallback);
+      return Verdict.needsToken(older) ? response : older;
+    } else if (response.isOk() && !response.node.isEmpty() && !request.path.startsWith("/v1/cluster")) {
+      accepted = token;
+    }
+    return response;
+  }
+
+  /** Returns the token to use in place of the stale one. Both may be null, or the same. */
+  private String replace(String stale) throws TimeoutException {
+    if (supplier != null) {
+      return supplier.replace(stale);
+    } else if (file == null) {
+      return last;
     }
     try {
       String token = readFile();
@@ -51,40 +88,11 @@ final class Token {
     }
   }
 
-  /** Returns the token to use after the given one, which may be null, was rejected. It may be the same. */
-  String refresh(String rejected) {
-    if (supplier == null) {
-      return get();
-    }
-    if (!awaitTurn()) {
-      return last;
-    }
-    try {
-      if (Objects.equals(last, rejected)) { // Otherwise a concurrent request has replaced it.
-        last = check(supplier.get(), "The supplied token");
-      }
-    } catch (RuntimeException | Error e) {
-      Threads.log(Level.WARNING, "The token supplier failed, so the last token stays in use", e);
-    } finally {
-      supplying.unlock();
-    }
-    return last;
-  }
-
-  /** The limit keeps workers from piling up behind a supplier that hangs. */
-  private boolean awaitTurn() {
-    try {
-      return supplying.tryLock(Transport.ATTEMPT_MS, TimeUnit.MILLISECONDS);
-    } catch (InterruptedException e) {
-      return false;
-    }
-  }
-
   private String readFile() throws IOException {
     return check(TextFile.read(file), "The content of " + file);
   }
 
-  private static String check(String text, String what) {
+  static String check(String text, String what) {
     if (!WORD.matcher(text.strip()).matches()) {
       throw new IllegalArgumentException(what + " must be a single word that starts with hft_.");
     }

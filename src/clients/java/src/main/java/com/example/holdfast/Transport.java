@@ -3,7 +3,6 @@ package com.example.holdfast;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.EOFException;
-import java.io.IOException;
 import java.net.ConnectException;
 import java.net.NoRouteToHostException;
 import java.net.ProtocolException;
@@ -15,8 +14,10 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
-import java.util.function.Function;
 import javax.net.ssl.SSLContext;
 
 /**
@@ -57,18 +58,34 @@ final class Transport {
     });
     boolean sendsToken = nodes.allowsToken(origin);
     String prefix = address.substring(origin.length());
-    Function<String, byte[]> encoder = secret -> encode(pool.origin, prefix, request, passOn, clusterId, secret);
+    AtomicLong sentAt = new AtomicLong(Clock.now());
+    Token.Sender sender = secret -> {
+      sentAt.set(Clock.now());
+      return decode(exchange.send(encode(pool.origin, prefix, request, passOn, clusterId, secret)));
+    };
     threads.workers.execute(() -> {
-      Response response = exchange(exchange, pool.origin, encoder, sendsToken);
+      Response response =
+          exchange(exchange, pool.origin, () -> sendsToken ? token.send(request, sender) : sender.send(null));
       threads.execute(() -> attempt.finish(() -> {
         nodes.recordExchange(address, response);
         then.accept(response);
       }));
     });
     if (!request.isRenewal) { // However slow, a keepalive is useful until the lease ends, which is its call's timeout.
-      Runnable fail = () -> then.accept(Response.silent(address));
-      attempt.after(ATTEMPT_MS + request.heldMs, () -> attempt.finish(fail));
+      limit(attempt, sentAt, ATTEMPT_MS + request.heldMs, () -> then.accept(Response.silent(address)));
     }
+  }
+
+  /** The limit counts from the last send, because a long poll starts again with a new token. */
+  private static void limit(Scope attempt, AtomicLong sentAt, long limitMs, Runnable fail) {
+    long before = sentAt.get();
+    attempt.after(before + limitMs - Clock.now(), () -> {
+      if (sentAt.get() == before) {
+        attempt.finish(fail);
+      } else {
+        limit(attempt, sentAt, limitMs, fail);
+      }
+    });
   }
 
   /** After one connection to a node has failed or hung, the others are likely to do the same. */
@@ -101,19 +118,12 @@ final class Transport {
   }
 
   /** Runs on a worker. If even reporting a failure fails, a timer on the loop ends the attempt. */
-  private Response exchange(Exchange exchange, Origin origin, Function<String, byte[]> encoder, boolean sendsToken) {
+  private static Response exchange(Exchange exchange, Origin origin, Callable<Response> send) {
     try {
-      String secret = sendsToken ? token.get() : null;
-      Response response = decode(exchange.send(encoder.apply(secret)));
-      if (Verdict.needsToken(response) && sendsToken) {
-        String fresh = token.refresh(secret);
-        if (fresh != null && !fresh.equals(secret)) {
-          response = decode(exchange.send(encoder.apply(fresh)));
-        }
-      }
+      Response response = send.call();
       response.isRetried = exchange.isResent;
       return response;
-    } catch (IOException | RuntimeException | Error e) {
+    } catch (Exception | Error e) {
       return Response.unavailable(explain(origin, e), e);
     }
   }
@@ -186,6 +196,8 @@ final class Transport {
     } else if (hasCause(e, CertificateException.class)) {
       return "the certificate of " + origin + " is not trusted (" + e.getMessage()
           + "); set HOLDFAST_CA to the cluster's ca.crt, and use the node's address from the cluster file";
+    } else if (e instanceof TimeoutException) {
+      return e.getMessage();
     } else if (e instanceof ProtocolException) {
       return origin + " is not a Holdfast node: " + e.getMessage();
     } else if (isPlaintext(e)) {

@@ -22,7 +22,7 @@ final class Watch {
 
   Watch(Sessions client) {
     cluster = client.cluster;
-    clientScope = client.scope;
+    clientScope = client.scopeForCaller();
   }
 
   static boolean isTransient(HoldfastException error) {

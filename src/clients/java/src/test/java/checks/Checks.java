@@ -8,36 +8,19 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** A minimal test runner, because the tests must build without a package repository. */
+/** Assertions, and helpers for threads. */
 final class Checks {
   static final ExecutorService THREADS = Executors.newCachedThreadPool();
   /** Detects a hang. It is not a limit on speed. */
   private static final long HANG_SECONDS = 40;
 
   private static final AtomicInteger NAMES = new AtomicInteger();
-  private static int failures;
 
   interface Body {
     void run() throws Exception;
   }
 
   private Checks() {}
-
-  /** Runs the body on a new thread, and prints the result. */
-  static void test(String title, Body body) {
-    try {
-      new Task(body).join();
-      System.out.println("ok " + title);
-    } catch (Exception e) {
-      failures++;
-      System.out.println("FAILED " + title);
-      e.printStackTrace(System.out);
-    }
-  }
-
-  static void exit() {
-    System.exit(failures == 0 ? 0 : 1);
-  }
 
   static String uniqueName() {
     return "test/" + ProcessHandle.current().pid() + "/" + NAMES.incrementAndGet();

@@ -1,0 +1,205 @@
+package com.example.holdfast;
+
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
+
+/**
+ * The acquiring calls of one client, each from before its request until after its release. Decides which are admitted
+ * during a shutdown, and which a {@link Closer} waits for. Thread-safe.
+ */
+final class Activity {
+  /** How often a wait checks for threads that have died or are exiting. */
+  private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
+  private final Set<Entry> entries = new HashSet<>();
+  /** The number of holds under which each thread works. */
+  private final Map<Thread, Integer> working = new HashMap<>();
+  private final CountDownLatch stopping = new CountDownLatch(1);
+  private boolean isClosed;
+  /** Runs when the last entry ends. */
+  private Runnable deferred;
+
+  enum Kind {
+    /** Any thread may release it. */
+    HOLD,
+    /** Only its own thread releases it. */
+    LOCK,
+    /** The client runs a function under it. */
+    FUNCTION,
+    /** Like a function, but a shutdown always stops it. */
+    CAMPAIGN;
+
+    boolean runsFunction() {
+      return this == FUNCTION || this == CAMPAIGN;
+    }
+  }
+
+  final class Entry {
+    final Kind kind;
+
+    private final boolean isNested;
+    /** The thread that waits for the hold or works under it, or null. */
+    private volatile Thread thread;
+    private boolean isWorking;
+    private Runnable stop;
+
+    private Entry(Kind kind, Thread thread) {
+      this.kind = kind;
+      this.thread = thread;
+      isNested = kind != Kind.CAMPAIGN && isNested();
+    }
+
+    /** Records which thread now works under the hold, so that its calls count as nested. It may be null. */
+    void workOn(Thread next) {
+      synchronized (Activity.this) {
+        if (isWorking) {
+          working.computeIfPresent(thread, (key, count) -> count > 1 ? count - 1 : null);
+        }
+        isWorking = next != null && entries.contains(this);
+        if (isWorking) {
+          working.merge(next, 1, Integer::sum);
+        }
+        thread = next;
+      }
+    }
+
+    /** Sets what a shutdown does to this call, unless it is nested. Runs it now if the shutdown has begun. */
+    void onShutdown(Runnable action) {
+      synchronized (Activity.this) {
+        if (isNested || stopping.getCount() > 0) {
+          stop = isNested ? null : action;
+          return;
+        }
+      }
+      action.run();
+    }
+
+    /** A lost hold may never be closed, so only its function delays a later shutdown. Safe on the loop. */
+    void handleLoss() {
+      synchronized (Activity.this) {
+        if (!isClosed && !kind.runsFunction()) {
+          remove();
+        }
+      }
+    }
+
+    /** May finish closing the client, so it must not run on the loop. It is idempotent. */
+    void end() {
+      Runnable last;
+      synchronized (Activity.this) {
+        last = remove() && entries.isEmpty() ? deferred : null;
+      }
+      if (last != null) {
+        last.run();
+      }
+    }
+
+    private boolean remove() {
+      workOn(null);
+      if (stopping.getCount() == 0) {
+        Activity.this.notifyAll();
+      }
+      return entries.remove(this);
+    }
+  }
+
+  /** The thread may be null. A call that will be rejected does not count, or its retries could starve a shutdown. */
+  synchronized Entry begin(Kind kind, Thread thread) {
+    Entry entry = new Entry(kind, thread);
+    if (entry.isNested || stopping.getCount() > 0) {
+      entries.add(entry);
+    }
+    return entry;
+  }
+
+  /** Returns true if the calling thread works under a hold. */
+  synchronized boolean isNested() {
+    return working.containsKey(Thread.currentThread());
+  }
+
+  /** Returns true if a hold cannot be released while the calling thread waits. */
+  synchronized boolean dependsOnCurrentThread() {
+    return entries.stream().anyMatch(entry -> entry.kind != Kind.HOLD && entry.thread == Thread.currentThread());
+  }
+
+  synchronized boolean isIdle() {
+    return entries.isEmpty();
+  }
+
+  /** Pauses between retries. Throws as soon as the client is closed or shuts down. */
+  void pause(long ms) throws InterruptedException {
+    if (stopping.await(ms, TimeUnit.MILLISECONDS)) {
+      throw HoldfastException.closed();
+    }
+  }
+
+  void beginShutdown() {
+    List<Runnable> actions = new ArrayList<>();
+    synchronized (this) {
+      stopping.countDown();
+      for (Entry entry : entries) {
+        if (entry.stop != null) {
+          actions.add(entry.stop);
+          entry.stop = null;
+        }
+      }
+    }
+    actions.forEach(Runnable::run);
+  }
+
+  /** Stops counting the holds that {@link Holdfast#close} does not wait for. */
+  synchronized void beginClose() {
+    isClosed = true;
+    stopping.countDown();
+    dropUnattended();
+    notifyAll();
+  }
+
+  /** Waits for every hold, except those whose thread is exiting the JVM. Returns early after a close. */
+  void awaitDrained(long deadlineNanos) {
+    awaitNone(deadlineNanos, entry -> !isClosed && (entry.kind == Kind.HOLD || !isExiting(entry.thread)));
+  }
+
+  void awaitOtherThreads(long deadlineNanos) {
+    awaitNone(deadlineNanos, entry -> entry.thread != Thread.currentThread() && !isUnattended(entry));
+  }
+
+  /** Returns false if no work runs. Otherwise the last entry to end runs the action. */
+  synchronized boolean defer(Runnable action) {
+    dropUnattended();
+    deferred = entries.isEmpty() ? null : action;
+    return deferred != null;
+  }
+
+  private synchronized void awaitNone(long deadlineNanos, Predicate<Entry> isPending) {
+    while (deadlineNanos - System.nanoTime() > 0 && entries.stream().anyMatch(isPending)) {
+      Threads.waitUninterruptibly(
+          deadlineNanos, nanos -> TimeUnit.NANOSECONDS.timedWait(this, Math.min(nanos, POLL_NANOS)));
+    }
+  }
+
+  private void dropUnattended() {
+    List.copyOf(entries).stream().filter(Activity::isUnattended).forEach(Entry::remove);
+  }
+
+  /** Returns true for a hold without a function, unless another thread that can still run has acquired it. */
+  private static boolean isUnattended(Entry entry) {
+    Thread thread = entry.thread;
+    return !entry.kind.runsFunction()
+        && (thread == null || thread == Thread.currentThread() || !thread.isAlive() || isExiting(thread));
+  }
+
+  /** A thread in System.exit waits for the shutdown hooks, and never returns. */
+  private static boolean isExiting(Thread thread) {
+    return thread != null
+        && Arrays.stream(thread.getStackTrace()).anyMatch(frame -> frame.getClassName().equals("java.lang.Shutdown"));
+  }
+}

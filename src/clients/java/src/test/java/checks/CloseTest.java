@@ -1,0 +1,141 @@
+package checks;
+
+import static checks.Checks.expect;
+import static checks.Checks.expectThrows;
+import static checks.Checks.uniqueName;
+
+import com.example.holdfast.Hold;
+import com.example.holdfast.Holdfast;
+import com.example.holdfast.HoldfastException;
+import com.example.holdfast.HoldfastLock;
+import com.example.holdfast.LeaderLatch;
+import com.example.holdfast.LockLostException;
+import com.example.holdfast.LockRequest;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
+import java.util.stream.Collectors;
+import org.junit.Test;
+
+/** What closing or shutting down a client waits for, and what it leaves behind. */
+public final class CloseTest extends WithCluster {
+  @Test
+  public void closedClientsLeaveNoThread() throws Exception {
+    Holdfast own = cluster.client();
+    Checks.until(own.leaderLatch(uniqueName(), "a").start()::hasLeadership);
+    Hold hold = own.acquire(uniqueName());
+    own.close();
+    expectThrows(LockLostException.class, hold::close);
+    for (Thread thread : clientThreads()) {
+      thread.join(); // An idle thread of an open client outlives the test's limit.
+    }
+    expect(Set.of(), clientThreads());
+  }
+
+  @Test
+  public void closeInsideAFunctionWithdrawsWaitsAndTheFunctionsReturnReleasesTheLock() throws Exception {
+    String name = uniqueName();
+    String blocked = uniqueName();
+    Hold blocker = client.acquire(blocked);
+    CountDownLatch waiting = new CountDownLatch(2); // WAITING, and then GRANTED for the function.
+    Holdfast own = builder().listener(event -> waiting.countDown()).build();
+    own.acquireAsync(LockRequest.of(blocked));
+    expectThrows(LockLostException.class, () -> own.withLock(LockRequest.of(name), hold -> {
+      waiting.await();
+      own.close();
+      blocker.close();
+      expect(List.of(false, 1), List.of(hold.isValid(), client.holders(name).size()));
+      expect(List.of(), client.holders(blocked));
+      return null;
+    }));
+    expect(List.of(), client.holders(name));
+  }
+
+  @Test
+  public void closeKeepsALockOfAnotherThreadUntilThatUnlocksIt() throws Exception {
+    String name = uniqueName();
+    Holdfast own = cluster.client();
+    HoldfastLock lock = own.getLock(name);
+    lock.lock();
+    Checks.elsewhere(() -> {
+      own.close();
+      return null;
+    });
+    expect(1, client.holders(name).size());
+    expectThrows(LockLostException.class, lock::unlock);
+    expect(List.of(), client.holders(name));
+  }
+
+  @Test
+  public void closeReleasesTheHoldsOfItsOwnThreadOfDeadThreadsAndOfFutures() throws Exception {
+    List<String> names = List.of(uniqueName(), uniqueName(), uniqueName());
+    Holdfast own = cluster.client();
+    own.acquire(names.get(0));
+    Checks.Task task = new Checks.Task(() -> own.acquire(names.get(1)));
+    task.thread.join();
+    own.acquireAsync(LockRequest.of(names.get(2))).get();
+    own.close();
+    for (String name : names) {
+      expect(List.of(), client.holders(name));
+    }
+  }
+
+  @Test
+  public void closeHandsNothingOverAfterTheDeadlineOfAShutdown() throws Exception {
+    String name = uniqueName();
+    Holdfast own = builder().ttl(Duration.ofMinutes(3)).build();
+    Hold hold = own.acquire(name);
+    expect(List.of(false, false), List.of(own.shutdown(Duration.ZERO), hold.isValid()));
+    own.close();
+    expect(1, client.holders(name).size());
+  }
+
+  @Test
+  public void aShutdownEndsWatchesAndLatchesAndIgnoresLostHolds() throws Exception {
+    Holdfast own = cluster.client();
+    own.acquire(LockRequest.of(uniqueName()).maxHold(Duration.ofSeconds(1))).lost().get();
+    LeaderLatch latch = own.leaderLatch(uniqueName(), "a").start();
+    latch.await();
+    Hold open = own.acquire(uniqueName());
+    CountDownLatch watching = new CountDownLatch(1);
+    Checks.Task watch = new Checks.Task(
+        () -> expectThrows(HoldfastException.class, () -> own.observe(uniqueName(), leader -> watching.countDown())));
+    watching.await();
+    Checks.Task shutdown = new Checks.Task(() -> expect(true, own.shutdown(Duration.ofHours(1))));
+    watch.join();
+    Checks.until(() -> !latch.hasLeadership());
+    expectThrows(HoldfastException.class, latch::await);
+    own.checkHealth(); // It is nested in the open hold.
+    open.close();
+    shutdown.join();
+  }
+
+  @Test
+  public void closeKeepsTheLockUntilTheStageOfWithLockAsyncCompletes() throws Exception {
+    String name = uniqueName();
+    Holdfast own = cluster.client();
+    CompletableFuture<Hold> started = new CompletableFuture<>();
+    CompletableFuture<Void> stage = new CompletableFuture<>();
+    CompletableFuture<Void> result = own.withLockAsync(LockRequest.of(name), hold -> {
+      started.complete(hold);
+      return stage;
+    });
+    Hold hold = started.get();
+    Checks.Task closing = new Checks.Task(own::close);
+    hold.lost().get();
+    expect(false, client.getLock(name).tryLock());
+    stage.complete(null);
+    closing.join();
+    expect(LockLostException.class, expectThrows(ExecutionException.class, result::get).getCause().getClass());
+    expect(List.of(), client.holders(name));
+  }
+
+  private static Set<Thread> clientThreads() {
+    return Thread.getAllStackTraces().keySet().stream()
+        .filter(thread -> thread.getName().matches("holdfast-.*|HttpClient-.*"))
+        .collect(Collectors.toSet());
+  }
+}
