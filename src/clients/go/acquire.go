@@ -39,11 +39,11 @@ func (c *Client) TryLockAll(ctx context.Context, resources []Resource, options .
 // WithLock waits for the lock, runs work under it, and unlocks, even if work panics. The context of work derives from ctx, and also ends
 // when the lock is lost. The error then matches ErrLost, even if work succeeded. To limit only the wait, use MaxWait.
 func (c *Client) WithLock(ctx context.Context, name string, work Work, options ...LockOption) error {
-	l, err := c.Lock(ctx, name, options...)
+	l, err := c.Lock(ctx, name, forWork(options)...)
 	if err != nil {
 		return err
 	}
-	return c.runWork(ctx, l, work)
+	return c.runWork(ctx, l, &workRun{}, work)
 }
 
 // acquisition is the state of one call, which may send several claims.
@@ -139,7 +139,7 @@ func (a *acquisition) withdraw(l *Lock) {
 	if mayLinger || a.client.drain.hasTimedOut() { // The client is closing, but its session may be left to expire.
 		go func() {
 			defer close(done)
-			r := request{method: "DELETE", path: "/v1/claims/" + l.claim, session: l.session.id, timeout: closeTimeout}
+			r := l.releaseRequest(closeTimeout)
 			_, _ = l.session.request(context.Background(), r)
 			a.client.nodes.disconnect()
 		}()
@@ -160,7 +160,7 @@ func (a *acquisition) attempt(ctx context.Context, s *session) (*Lock, response,
 		body["owner"], body["onDisconnect"] = l.owner.id, "keep"
 	}
 	sent := a.client.clock.now()
-	last, err := s.request(ctx, request{method: "POST", path: "/v1/claims", session: s.id, body: body})
+	last, err := s.request(ctx, request{method: "POST", path: "/v1/claims", session: s.id, body: body, newFields: a.newFields})
 	isRejected := last.Code != "" && hasCode(err, last.Code) && last.Code != "internal" && !last.isRetried
 	if err == nil && last.State == "waiting" {
 		a.reportWait(ctx, last.claimView)

@@ -104,6 +104,9 @@ func (n *nodes) record(address string, hasPrefix bool, r request, result respons
 	if n.cluster.id == "" {
 		n.cluster.id = result.cluster
 	}
+	if result.cluster != "" {
+		n.hasNewNode.Store(true)
+	}
 	route.hasWorkingPrefix = route.hasWorkingPrefix || hasPrefix && result.node != ""
 	if r.isDirect { // A follower may proxy any other request.
 		route.nodeID = result.node

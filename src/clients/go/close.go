@@ -87,7 +87,7 @@ func (c *Client) finishClosing() error {
 // runWork calls work and then unlocks, which Close and Shutdown wait for. After Close it only unlocks.
 //
 //go:noinline
-func (c *Client) runWork(ctx context.Context, l *Lock, work Work) error {
+func (c *Client) runWork(ctx context.Context, l *Lock, run *workRun, work Work) error {
 	c.drain.add(1)
 	defer c.drain.add(-1)
 	c.mutex.Lock()
@@ -100,7 +100,7 @@ func (c *Client) runWork(ctx context.Context, l *Lock, work Work) error {
 	if isClosed {
 		work = func(context.Context, *Lock) error { return ErrClosed }
 	}
-	return l.runAndUnlock(ctx, work)
+	return l.runAndUnlock(ctx, run.reporting(work))
 }
 
 func (c *Client) endWork() {

@@ -20,15 +20,16 @@ func (c *Client) Elect(ctx context.Context, name, value string, lead Work, optio
 	if c.isNamed() {
 		return invalid("All clients of a named holder would lead at the same time. Use a client without Options.As.")
 	}
+	options = append(slices.Clone(options), func(spec *claimSpec) { spec.newFields = map[string]any{"standby": true} })
 	if value != "" {
-		options = append(slices.Clone(options), Metadata(map[string]string{"value": value}))
+		options = append(options, Metadata(map[string]string{"value": value}))
 	}
 	ctx, stop := joined(ctx, c.drain.ctx)
 	defer stop()
 	for {
 		l, err := c.Lock(ctx, name, options...)
 		if err == nil {
-			err = c.runWork(ctx, l, lead)
+			err = c.runWork(ctx, l, &workRun{isTerm: true}, lead)
 			if context.Cause(ctx) == ErrClosed {
 				return errors.Join(ErrClosed, err)
 			} else if !errors.Is(context.Cause(l.ctx), ErrLost) && !errors.Is(l.unlockResult(), ErrLost) {

@@ -39,6 +39,7 @@ type Lock struct {
 	grantedAt     time.Time
 	isEndReported atomic.Bool
 
+	outcome  atomic.Pointer[map[string]any] // The fields that the release reports.
 	unlock   sync.Once
 	unlocked chan struct{} // Closed once result is set.
 	result   error
@@ -270,6 +271,9 @@ func (l *Lock) startUnlock() {
 		s.mutex.Unlock()
 		finish(nil)
 	} else if !s.client.run(func() { l.release(finish) }) {
+		if l.outcome.Load() != nil { // Closing the session would release the lock without its outcome.
+			_, _ = s.request(context.Background(), l.releaseRequest(time.Second))
+		}
 		finish(nil) // Close releases it.
 	}
 }
@@ -278,7 +282,7 @@ func (l *Lock) startUnlock() {
 // confirmed the end, or when the session has ended.
 func (l *Lock) release(report func(error)) {
 	s := l.session
-	r := request{method: "DELETE", path: "/v1/claims/" + l.claim, session: s.id, timeout: 24 * time.Hour}
+	r := l.releaseRequest(24 * time.Hour)
 	for s.ctx.Err() == nil {
 		released, err := s.request(s.ctx, r)
 		if err == nil || slices.Contains([]int{404, 409, 410}, released.status) && released.Code != "" {

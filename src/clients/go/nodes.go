@@ -15,6 +15,7 @@ type nodes struct {
 	lastFailure atomic.Pointer[error] // Of any attempt, for a call that gives up while the session is opening.
 
 	transport
+	hasNewNode          atomic.Bool  // A node has sent Holdfast-Cluster, and so is not older than 0.5.0.
 	configurationIndex  atomic.Int64 // Of the last discovery.
 	rediscover          chan struct{}
 	timeout             time.Duration

@@ -40,8 +40,10 @@ type job struct {
 }
 
 func (c *Client) once(ctx context.Context, name string, j job, work Work, options []LockOption) (ran bool, err error) {
+	state := &workRun{key: j.note}
 	run := func(ctx context.Context, l *Lock) error {
 		if isDue, err := j.reserve(ctx, l); err != nil || !isDue {
+			state.isSkipped = err == nil
 			return err
 		} else if err := l.Err(); err != nil {
 			return err
@@ -52,18 +54,19 @@ func (c *Client) once(ctx context.Context, name string, j job, work Work, option
 		} else if err := l.Err(); err != nil {
 			return err
 		}
+		state.isRecording = true
 		return j.recordWhileHeld(l)
 	}
-	l, err := c.Lock(ctx, name, options...)
+	l, err := c.Lock(ctx, name, forWork(options)...)
 	if err != nil {
 		return false, err
 	}
 	if !c.isNamed() {
-		err = c.runWork(ctx, l, run)
+		err = c.runWork(ctx, l, state, run)
 		return ran, err
 	}
 	// All clients of a named holder share the hold, so a guard lock in a private session serializes their jobs.
-	err = c.runWork(ctx, l, func(ctx context.Context, _ *Lock) error {
+	err = c.runWork(ctx, l, state, func(ctx context.Context, _ *Lock) error {
 		guard, err := c.unnamed.Lock(ctx, l.firstLock()+"#once", func(spec *claimSpec) { spec.maxWait = l.spec.maxWait })
 		if err != nil {
 			return err

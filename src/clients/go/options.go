@@ -61,9 +61,15 @@ func Slots() LockOption {
 	return eachResource(func(r *Resource) { r.Slots = true })
 }
 
-// MaxWait limits the wait for the lock as a context's deadline does, but not the work of WithLock or Once. With 0, the call returns ErrLocked
-// instead of waiting.
+// MaxWait limits the wait for the lock as a context's deadline does, but not the work of WithLock or Once. With 0, the call returns
+// ErrLocked instead of waiting.
 func MaxWait(most time.Duration) LockOption { return func(spec *claimSpec) { spec.maxWait = &most } }
+
+// OverdueAfter makes the exclusive lock of WithLock, Once or OnceNewer a monitored job, which is overdue after this long without a success
+// (1 s to 400 days). If the cluster cannot monitor it, the job still runs, and Options.Logger receives a warning.
+func OverdueAfter(after time.Duration) LockOption {
+	return func(spec *claimSpec) { spec.overdueAfter = &after }
+}
 
 // MinHold keeps the lock unavailable for this long after the grant, even if it is unlocked sooner. Use it for jobs that several machines
 // start at nearly the same time.
@@ -115,6 +121,10 @@ type claimSpec struct {
 	metadata  map[string]string
 	maxWait   *time.Duration
 	fields    map[string]any // The request body, without the fields that differ between the call's claims.
+	newFields map[string]any // As in request.
+
+	overdueAfter *time.Duration
+	isForWork    bool
 }
 
 func newClaimSpec(resources []Resource, options []LockOption) (*claimSpec, error) {
@@ -143,5 +153,5 @@ func newClaimSpec(resources []Resource, options []LockOption) (*claimSpec, error
 		spec.fields["metadata"] = spec.metadata
 	}
 	latest, _ := spec.fields["latest"].(string)
-	return spec, errors.Join(checkUTF8("name", spec.name), checkUTF8("key", latest), checkMetadata(spec.metadata))
+	return spec, errors.Join(spec.checkOverdueAfter(), checkUTF8("name", spec.name), checkUTF8("key", latest), checkMetadata(spec.metadata))
 }

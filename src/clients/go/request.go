@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
@@ -18,9 +19,10 @@ type request struct {
 	method, path string
 	session      string
 	body         map[string]any
-	held         time.Duration // How long a node may keep the request open.
-	timeout      time.Duration // Default: the client's.
-	isDirect     bool          // Any node serves it, so its response does not identify the leader.
+	newFields    map[string]any // More of the body, which nodes before 0.5.0 reject, and which may be dropped.
+	held         time.Duration  // How long a node may keep the request open.
+	timeout      time.Duration  // Default: the client's.
+	isDirect     bool           // Any node serves it, so its response does not identify the leader.
 	isRenewal    bool
 	isProbe      bool      // Its connection is not kept.
 	passOn       bool      // A follower must proxy it to the leader.
@@ -83,6 +85,22 @@ func (n *nodes) hedged(ctx context.Context, r request) (response, error) {
 // request retries the request, unchanged, until a response is final. It follows redirects, and tries another node after a failure. A rejection
 // is returned as an *Error, together with its response.
 func (n *nodes) request(ctx context.Context, r request) (response, error) {
+	if len(r.newFields) == 0 || !n.hasNewNode.Load() {
+		return n.retry(ctx, r)
+	}
+	extended := r
+	extended.body = maps.Clone(r.newFields)
+	maps.Copy(extended.body, r.body)
+	result, err := n.retry(ctx, extended)
+	if slices.ContainsFunc(result.Errors, func(e fieldError) bool { return e.Unknown }) { // A new follower may proxy to an old leader.
+		wasRetried := result.isRetried
+		result, err = n.retry(ctx, r)
+		result.isRetried = result.isRetried || wasRetried
+	}
+	return result, err
+}
+
+func (n *nodes) retry(ctx context.Context, r request) (response, error) {
 	if r.timeout == 0 {
 		r.timeout = n.timeout
 	}

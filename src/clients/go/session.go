@@ -12,7 +12,7 @@ import (
 var (
 	// errPaused is why a lease ends although no renewal has failed.
 	errPaused  = errors.New("the process was paused, or no node responded")
-	errMaxHold = errors.New("its maximum hold time elapsed")
+	errMaxHold = &termination{"max-hold", "its maximum hold time elapsed"}
 )
 
 // session is one session in the cluster. One goroutine renews it, and another enforces its deadlines (Guarantees §1, rule 9).
@@ -263,13 +263,17 @@ func (s *session) applyRenewal(l *Lock) {
 	for _, end := range s.renewal.Ended.holds {
 		if end.ClaimID == l.claim && end.Reason == "revoked" {
 			l.lose(revokedError(end.Note))
+		} else if end.ClaimID == l.claim && end.Reason == "max-hold" {
+			l.lose(errMaxHold)
 		} else if end.ClaimID == l.claim {
 			l.lose(errors.New("the cluster ended it: " + end.Reason))
 		}
 	}
 }
 
-func revokedError(reason string) error { return errors.New("an operator revoked it (" + reason + ")") }
+func revokedError(reason string) error {
+	return &termination{"revoked", "an operator revoked it (" + reason + ")"}
+}
 
 // acknowledgeable returns the revision to send as "seen", or 0. An acknowledgment lets the cluster reassign the locks, so it must exclude
 // holds under which work may still be running. The client of a named holder cannot know that.

@@ -25,6 +25,7 @@ type response struct {
 	// Errors.
 	Code, Detail string
 	Missing      string
+	Errors       []fieldError
 	RetryAfterMs int64
 	Claim        claimView
 
@@ -45,6 +46,8 @@ type response struct {
 	Note    string
 	Done    bool
 }
+
+type fieldError struct{ Unknown bool }
 
 // reportedCluster returns the node's cluster ID, or "". Nodes before 0.5.0 report it only in the body of /v1/cluster.
 func (r response) reportedCluster() string {

@@ -37,7 +37,7 @@ import java.util.function.UnaryOperator;
 final class JavaDriver {
   private static final String FEATURES = "shared permits slots several notes once named max-hold elections changes "
       + "deadlock cancel check crowd position failover tls invalid clock callbacks break inspect supplier "
-      + "shutdown refresh";
+      + "shutdown refresh outcomes";
 
   private static final Map<Object, JavaDriver> CALLS = new ConcurrentHashMap<>();
   private static volatile Holdfast client;
@@ -155,6 +155,9 @@ final class JavaDriver {
     if (request.containsKey("maxHoldMs")) {
       wanted = wanted.maxHold(duration("maxHoldMs"));
     }
+    if (request.containsKey("overdueAfterMs")) {
+      wanted = wanted.overdueAfter(duration("overdueAfterMs"));
+    }
     Job<ExecutionException> job = this::runJob;
     if (string("via").equals("elect")) {
       client.elect(string("name"), "value", job);
@@ -171,7 +174,7 @@ final class JavaDriver {
   private void runJob(Hold held) throws InterruptedException, ExecutionException {
     if (request.containsKey("closes")) {
       client.close();
-    } else if (request.containsKey("shutsDown")) {
+    } else if (Boolean.TRUE.equals(request.get("shutsDown"))) {
       client.shutdown(Duration.ofMinutes(10));
     }
     emit(Map.of("event", "working"));
@@ -180,12 +183,12 @@ final class JavaDriver {
       resumed.get();
     } catch (InterruptedException e) {
       emit(Map.of("event", "signaled"));
-      if (request.containsKey("failsOnSignal")) {
+      if (Boolean.TRUE.equals(request.get("failsOnSignal"))) {
         throw new IllegalStateException("The work failed.");
       }
       resumed.join();
     }
-    if (request.containsKey("fails")) {
+    if (Boolean.TRUE.equals(request.get("fails"))) {
       throw new IllegalStateException("The work failed.");
     } else if (request.containsKey("inner")) {
       client.withLock(LockRequest.of(string("inner")), inner -> null);
@@ -220,7 +223,7 @@ final class JavaDriver {
       builder.tokenSupplier(this::readToken);
     }
     client = (request.containsKey("as") ? builder.as(string("as")) : builder).build();
-    if (request.containsKey("handlesSigterm")) {
+    if (Boolean.TRUE.equals(request.get("handlesSigterm"))) {
       Runtime.getRuntime().addShutdownHook(new Thread(client::shutdown));
     }
     return Map.of("features", List.of(FEATURES.split(" ")));

@@ -19,7 +19,7 @@ import (
 )
 
 const features = `shared permits slots several notes once named max-hold elections changes deadlock cancel check crowd position failover tls
-invalid clock callbacks break inspect supplier shutdown refresh`
+invalid clock callbacks break inspect supplier shutdown refresh outcomes`
 
 type fields = map[string]any
 
@@ -32,6 +32,7 @@ type request struct {
 	Via, TokenFile             string
 	Exits, Closes, ShutsDown   bool
 	Fails, FailsOnSignal       bool
+	OverdueAfterMs             *int64
 	HandlesSigterm             bool
 	ByMs                       int64
 	Invalid                    bool
@@ -298,6 +299,9 @@ func work(r request, c *call) error {
 	var options []holdfast.LockOption
 	if r.MaxHoldMs != nil {
 		options = append(options, holdfast.MaxHold(duration(r.MaxHoldMs)))
+	}
+	if r.OverdueAfterMs != nil {
+		options = append(options, holdfast.OverdueAfter(duration(r.OverdueAfterMs)))
 	}
 	if r.Via == "elect" {
 		return client.Elect(background, r.Name, "", run)

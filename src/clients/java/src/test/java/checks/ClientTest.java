@@ -416,6 +416,14 @@ public final class ClientTest extends WithCluster {
     expect("stale", expectThrows(FencingException.class, () -> guard.use(name, 1, () -> "ok")).code());
   }
 
+  @Test
+  public void overdueAfterIsValidatedLocally() throws Exception {
+    Duration hour = Duration.ofHours(1);
+    expectThrows(IllegalArgumentException.class, () -> LockRequest.of("a").overdueAfter(Duration.ZERO));
+    expectThrows(IllegalArgumentException.class, () -> LockRequest.of(Resource.shared("a")).overdueAfter(hour));
+    expectThrows(IllegalArgumentException.class, () -> client.acquire(LockRequest.of("a").overdueAfter(hour)));
+  }
+
   private static String use(FencingGuard guard, String name, String sequencer) throws InterruptedException {
     try {
       return guard.use(name, sequencer, () -> "ok");

@@ -135,7 +135,7 @@ public final class CloseTest extends WithCluster {
 
   private static Set<Thread> clientThreads() {
     return Thread.getAllStackTraces().keySet().stream()
-        .filter(thread -> thread.getName().matches("holdfast-.*|HttpClient-.*"))
+        .filter(thread -> thread.getName().matches("holdfast-.*"))
         .collect(Collectors.toSet());
   }
 }

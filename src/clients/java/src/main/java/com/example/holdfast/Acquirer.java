@@ -43,7 +43,7 @@ final class Acquirer {
   private <E extends Exception> Hold acquire(
       LockRequest request, Ownership ownership, Activity.Kind kind, Wait<E> wait) throws E {
     Events events = createEvents(request);
-    Acquisition call = create(request, ownership);
+    Acquisition call = create(request, ownership, kind);
     Activity.Entry entry = sessions.cluster.activity.begin(kind, Thread.currentThread());
     Hold hold = null;
     try {
@@ -64,7 +64,7 @@ final class Acquirer {
   AcquireFuture<Hold> acquireAsync(LockRequest request, Activity.Kind kind) {
     Events events = createEvents(request);
     AcquireFuture<Hold> future = new AcquireFuture<>();
-    Acquisition call = create(request, Ownership.NONE);
+    Acquisition call = create(request, Ownership.NONE, kind);
     Activity.Entry entry = sessions.cluster.activity.begin(kind, null);
     Recovery.Participant caller = why -> {
       if (call.result.isDone()) { // The failure may be that of the callback that would have completed the future.
@@ -100,8 +100,13 @@ final class Acquirer {
     return new Events(listeners.get(), waitFailedListener, request);
   }
 
-  private Acquisition create(LockRequest request, Ownership ownership) {
-    return new Acquisition(sessions, request, ownership, ownership == Ownership.NONE ? null : owners.get());
+  private Acquisition create(LockRequest request, Ownership ownership, Activity.Kind kind) {
+    if (request.overdueAfterMs > 0 && kind != Activity.Kind.FUNCTION) {
+      throw new IllegalArgumentException("overdueAfter() requires withLock, withLockAsync, once or onceNewer.");
+    }
+    Acquisition call = new Acquisition(sessions, request, ownership, ownership == Ownership.NONE ? null : owners.get());
+    call.isStandby = kind == Activity.Kind.CAMPAIGN;
+    return call;
   }
 
   private void start(Acquisition call, Activity.Entry entry) {

@@ -27,6 +27,8 @@ final class Acquisition implements Recovery.Participant {
   HoldfastException failure;
   /** The caller has failed, and will not close a grant. */
   volatile boolean isAbandoned;
+  /** Set before the start for a campaign, and cleared if a node does not know the field. */
+  boolean isStandby;
 
   private final Sessions client;
   private final NamedHolder named;
@@ -149,6 +151,9 @@ final class Acquisition implements Recovery.Participant {
     }
     Map<String, Object> body = new HashMap<>(fields);
     body.putAll(Map.of("claimId", claim.id, "waitMs", isProbing ? 0 : claimWaitMs, "pollMs", 0));
+    if (isStandby && client.cluster.nodes.hasNewNode) {
+      body.put("standby", true);
+    }
     Request post = Request.post("/v1/claims", body).session(session);
     if (named != null) {
       named.addOwner(request, body);
@@ -220,7 +225,7 @@ final class Acquisition implements Recovery.Participant {
   private void handOver(Json grant) {
     claim.grant = grant;
     if (grant.has("maxHoldLeftMs")) {
-      claim.limit(sent + grant.number("maxHoldLeftMs"), MAX_HOLD);
+      claim.limit(sent + grant.number("maxHoldLeftMs"), "max-hold", MAX_HOLD);
     }
     if (claim.deadline() < Clock.now() + 1_000) {
       claim.session.checkDeadlines();
@@ -269,6 +274,9 @@ final class Acquisition implements Recovery.Participant {
     } else if (Set.of("cancelled", "wait-timeout", "forgotten").contains(error.code())
         || response.hasCode("claim-conflict") && response.body.isTrue("forgotten")
         || response.hasCode("claim-ended") && !response.reason().equals("revoked")) {
+      next();
+    } else if (isStandby && response.hasUnknownField()) {
+      isStandby = false;
       next();
     } else if (response.hasCode("invalid") && response.body.string("detail").contains("waitMs")) {
       retryWithShorterWait(error);

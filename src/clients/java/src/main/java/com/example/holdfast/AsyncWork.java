@@ -11,6 +11,8 @@ final class AsyncWork<T> {
   private final Threads threads;
   private final Function<? super Hold, ? extends CompletionStage<T>> work;
   private final AcquireFuture<T> result = new AcquireFuture<>();
+  /** Null until the work starts. */
+  private WorkRun run;
 
   AsyncWork(Threads threads, Function<? super Hold, ? extends CompletionStage<T>> work) {
     this.threads = threads;
@@ -33,6 +35,8 @@ final class AsyncWork<T> {
   private void run(Hold hold) {
     hold.entry.workOn(Thread.currentThread());
     try {
+      run = new WorkRun(hold, null);
+      run.start();
       hold.check(); // The client may have been closed before it knew of this call.
       afterwards(work.apply(hold), (value, error) -> finish(hold, value, error));
     } catch (Throwable e) {
@@ -58,7 +62,13 @@ final class AsyncWork<T> {
     Throwable failure = error;
     try {
       if (hold != null) {
-        hold.close();
+        try {
+          if (run != null) {
+            run.end(error);
+          }
+        } finally {
+          hold.close();
+        }
       }
     } catch (RuntimeException | Error e) {
       if (failure == null) {

@@ -1,9 +1,11 @@
 package com.example.holdfast;
 
+import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * One candidate in an election. Each term runs on a worker thread, so that the interrupt for a lost term cannot be
@@ -45,8 +47,10 @@ final class Campaign {
 
   /** Throws LockLostException if the term was lost. */
   private void serve(Hold hold) throws InterruptedException, ExecutionException {
+    AtomicBoolean hasReturned = new AtomicBoolean();
     FutureTask<Void> term = new FutureTask<>(() -> {
       lead.run(hold.interruptOnLoss());
+      hasReturned.set(true);
       return null;
     });
     try (hold) {
@@ -63,6 +67,9 @@ final class Campaign {
       thread.start();
       try {
         stopped.await();
+        if (!hasReturned.get() && !term.isCancelled() && hold.isValid()) {
+          hold.claim.outcome = Map.of("outcome", "failed");
+        }
       } catch (InterruptedException e) {
         term.cancel(true);
         Threads.waitUninterruptibly(0, unlimited -> stopped.await()); // The lock must outlast the work.

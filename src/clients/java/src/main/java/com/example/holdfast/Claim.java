@@ -24,10 +24,13 @@ final class Claim {
   Json grant;
   /** Null unless an operator has revoked the hold with a grace period. */
   volatile Revocation revocation;
+  /** The fields that the release reports. */
+  volatile Map<String, String> outcome = Map.of();
 
   private final Owner owner;
   private volatile long deadline = Long.MAX_VALUE;
   private volatile String deadlineReason;
+  private volatile String deadlineCause;
 
   /** The owner may be null. */
   Claim(Session session, String name, Owner owner) {
@@ -47,7 +50,7 @@ final class Claim {
       if (lapse != null) {
         lose(lapse.getMessage(), lapse);
       } else if (Clock.now() >= deadline) {
-        lose(deadlineReason, null);
+        terminate(deadlineCause, deadlineReason);
       }
     }
     return ended.getNow(null);
@@ -59,15 +62,23 @@ final class Claim {
     }
   }
 
+  /** The cause is that of the outcome {@code terminated}. */
+  void terminate(String cause, String why) {
+    if (!ended.isDone()) {
+      ended.complete(LockLostException.of(name, why, null, cause));
+    }
+  }
+
   /** Returns when a revoke or the maximum hold time ends the hold. */
   long deadline() {
     return deadline;
   }
 
   /** Sets the deadline, unless there is an earlier one. */
-  void limit(long time, String reason) {
+  void limit(long time, String cause, String reason) {
     if (time < deadline) {
       deadlineReason = reason;
+      deadlineCause = cause;
       deadline = time;
     }
   }
@@ -76,7 +87,7 @@ final class Claim {
     if (revocation == null || next.deadline < revocation.deadline) {
       revocation = next;
     }
-    limit(next.deadline, "an operator revoked it (" + next.reason() + ")");
+    limit(next.deadline, "revoked", "an operator revoked it (" + next.reason() + ")");
   }
 
   /** Reads the claim, long-polling for up to {@code pollMs} while it is waiting. */
@@ -109,7 +120,9 @@ final class Claim {
       result.complete(null);
       return result;
     }
-    Request request = releaseRequest();
+    if (!session.client.scope.isOpen() && !outcome.isEmpty()) { // Closing the session would drop the outcome.
+      return session.client.sendWhileClosing(releaseRequest()).thenApply(response -> session.lapse());
+    }
     Scope scope = session.scope.child(() -> {
       if (!result.isDone()) {
         HoldfastException why = session.lapse();
@@ -123,19 +136,27 @@ final class Claim {
       owner.releasing++;
       scope.child(() -> owner.releasing--);
     }
-    sendRelease(request, scope, result);
+    sendRelease(scope, result);
     return result;
   }
 
   Request releaseRequest() {
-    return Request.delete("/v1/claims/" + id, null).session(session).batchable("release", Map.of("claimId", id));
+    Map<String, String> body = session.cluster.nodes.hasNewNode && !outcome.isEmpty() ? outcome : null;
+    Request request = Request.delete("/v1/claims/" + id, body).session(session);
+    request.batchable("release", body == null ? Map.of() : body).operation.put("claimId", id);
+    return request;
   }
 
-  private void sendRelease(Request request, Scope scope, CompletableFuture<HoldfastException> result) {
-    session.cluster.send(request, scope, response -> {
+  private void sendRelease(Scope scope, CompletableFuture<HoldfastException> result) {
+    session.cluster.send(releaseRequest(), scope, response -> {
+      if (response.hasUnknownField() && !outcome.isEmpty()) {
+        outcome = Map.of();
+        sendRelease(scope, result);
+        return;
+      }
       if (!response.isOk() && response.status != 404 && response.status != 409 && response.status != 410) {
         // Giving up would leave the lock held for as long as the session is renewed.
-        scope.after(Call.RETRY_MS, () -> sendRelease(request, scope, result));
+        scope.after(Call.RETRY_MS, () -> sendRelease(scope, result));
         return;
       }
       if (!response.isOk() || ended.getNow(null) != null) {

@@ -301,7 +301,13 @@ public final class Hold implements AutoCloseable {
 
   /** Sends a request on the claim. Throws if the hold is not valid, or if the response shows that it is lost. */
   Response post(String verb, Map<String, ?> body) {
-    Response response = send(Request.post("/v1/claims/" + claimId() + verb, body).session(claim.session));
+    return post(verb, body, 0);
+  }
+
+  /** A timeout of 0 means the client's. */
+  Response post(String verb, Map<String, ?> body, long timeoutMs) {
+    Request message = Request.post("/v1/claims/" + claimId() + verb, body);
+    Response response = send(message.session(claim.session).timeout(timeoutMs));
     if (response.hasCode("claim-lost", "claim-ended", "session-expired")) {
       claim.lose(response.error().getMessage(), response.error());
       check();
@@ -318,7 +324,7 @@ public final class Hold implements AutoCloseable {
     return response;
   }
 
-  private LockLostException loss() {
+  LockLostException loss() {
     isUsed.set(true);
     Hold other = guard;
     LockLostException guardLoss = other == null ? null : other.loss();

@@ -111,20 +111,7 @@ public final class Holdfast implements AutoCloseable {
    * @throws LockLostException if the hold was lost, even though the work succeeded or was interrupted by the loss
    */
   public <T, E extends Exception> T withLock(LockRequest request, Work<T, E> work) throws E, InterruptedException {
-    Hold hold = acquirer.acquire(request, Ownership.HOLD_AND_WAIT, Activity.Kind.FUNCTION);
-    try (hold) {
-      try {
-        return work.run(hold);
-      } catch (InterruptedException e) {
-        LockLostException loss = hold.lossBehind(e);
-        if (loss != null) {
-          throw loss;
-        }
-        throw e;
-      }
-    } finally {
-      hold.entry.end();
-    }
+    return runUnderHold(request, null, run -> work);
   }
 
   /**
@@ -341,7 +328,32 @@ public final class Holdfast implements AutoCloseable {
   }
 
   private <E extends Exception> boolean run(Once once, LockRequest request, Job<E> job) throws E, InterruptedException {
-    return this.<Boolean, E>withLock(
-        request, hold -> unnamed == null ? once.run(hold, job) : once.runGuarded(hold, unnamed, job));
+    return this.<Boolean, E>runUnderHold(request, once.note,
+        run -> hold -> unnamed == null ? once.run(hold, run, job) : once.runGuarded(hold, run, unnamed, job));
+  }
+
+  /** The key is that of a run-once job, or null. */
+  private <T, E extends Exception> T runUnderHold(LockRequest request, String key, Function<WorkRun, Work<T, E>> work)
+      throws E, InterruptedException {
+    Hold hold = acquirer.acquire(request, Ownership.HOLD_AND_WAIT, Activity.Kind.FUNCTION);
+    try (hold) {
+      WorkRun run = new WorkRun(hold, key);
+      T result;
+      try {
+        run.start();
+        result = work.apply(run).run(hold);
+      } catch (Throwable e) {
+        run.end(e);
+        LockLostException loss = e instanceof InterruptedException ? hold.lossBehind((InterruptedException) e) : null;
+        if (loss != null) {
+          throw loss;
+        }
+        throw e;
+      }
+      run.end(null);
+      return result;
+    } finally {
+      hold.entry.end();
+    }
   }
 }

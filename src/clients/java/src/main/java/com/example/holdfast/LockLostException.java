@@ -4,16 +4,29 @@ package com.example.holdfast;
 public final class LockLostException extends HoldfastException {
   private static final long serialVersionUID = 1;
 
+  /** The cause of the outcome {@code terminated} if the hold was ended on purpose, and otherwise null. */
+  final String termination;
+
   LockLostException(String message, Throwable cause) {
+    this(message, cause, null);
+  }
+
+  private LockLostException(String message, Throwable cause, String termination) {
     super("lost", "", message, cause);
+    this.termination = termination;
   }
 
   static LockLostException of(String name, String why, Throwable cause) {
-    return new LockLostException("Lock \"" + name + "\" was lost: " + why, cause);
+    boolean isClosed = cause instanceof HoldfastException && ((HoldfastException) cause).code().equals("closed");
+    return of(name, why, cause, isClosed ? "shutdown" : null);
+  }
+
+  static LockLostException of(String name, String why, Throwable cause, String termination) {
+    return new LockLostException("Lock \"" + name + "\" was lost: " + why, cause, termination);
   }
 
   @Override
   LockLostException copy() {
-    return new LockLostException(getMessage(), getCause());
+    return new LockLostException(getMessage(), getCause(), termination);
   }
 }

@@ -13,12 +13,16 @@ public final class LockRequest {
 
   final List<Resource> resources;
   final long waitMs;
+  /** 0 unless the lock is a monitored job. */
+  final long overdueAfterMs;
 
   private final Map<String, Object> options;
   private final Map<String, String> metadata;
 
   private LockRequest(
-      List<Resource> resources, long waitMs, Map<String, Object> options, Map<String, String> metadata) {
+      List<Resource> resources, long waitMs, long overdueAfterMs, Map<String, Object> options,
+      Map<String, String> metadata) {
+    this.overdueAfterMs = overdueAfterMs;
     this.resources = resources;
     this.waitMs = waitMs;
     this.options = options;
@@ -51,7 +55,7 @@ public final class LockRequest {
     if (distinct.isEmpty()) {
       throw new IllegalArgumentException("At least one resource is required.");
     }
-    return new LockRequest(distinct, FOREVER, Map.of(), Map.of());
+    return new LockRequest(distinct, FOREVER, 0, Map.of(), Map.of());
   }
 
   /**
@@ -62,7 +66,7 @@ public final class LockRequest {
    * @return the new request
    */
   public LockRequest waitAtMost(Duration wait) {
-    return new LockRequest(resources, Clock.toMillis(wait), options, metadata);
+    return new LockRequest(resources, Clock.toMillis(wait), overdueAfterMs, options, metadata);
   }
 
   /**
@@ -73,6 +77,23 @@ public final class LockRequest {
    */
   public LockRequest maxHold(Duration duration) {
     return with("maxHoldMs", Clock.toMillis(duration));
+  }
+
+  /**
+   * Makes the lock a monitored job. It applies to one exclusive lock, in {@link Holdfast#withLock},
+   * {@link Holdfast#withLockAsync}, {@link Holdfast#once} and {@link Holdfast#onceNewer}. If the cluster cannot monitor
+   * it, the job still runs, and a warning is logged.
+   *
+   * @param duration how long the job may go without a success, from 1 s to 400 days
+   * @return the new request
+   */
+  public LockRequest overdueAfter(Duration duration) {
+    if (!resources.equals(List.of(Resource.lock(firstLock())))) {
+      throw new IllegalArgumentException("overdueAfter() requires one exclusive lock.");
+    } else if (duration.compareTo(Duration.ofSeconds(1)) < 0 || duration.compareTo(Duration.ofDays(400)) > 0) {
+      throw new IllegalArgumentException("overdueAfter() must be between 1 s and 400 days.");
+    }
+    return new LockRequest(resources, waitMs, Clock.toMillis(duration), options, metadata);
   }
 
   /**
@@ -136,7 +157,7 @@ public final class LockRequest {
   public LockRequest metadata(String key, String value) {
     Map<String, String> more = new HashMap<>(metadata);
     more.put(Names.checkUnicode("metadata key", key), Names.checkUnicode("metadata value", value));
-    return new LockRequest(resources, waitMs, options, more);
+    return new LockRequest(resources, waitMs, overdueAfterMs, options, more);
   }
 
   /** Returns the names of the resources, separated by commas. */
@@ -169,6 +190,6 @@ public final class LockRequest {
   private LockRequest with(String field, Object value) {
     Map<String, Object> more = new HashMap<>(options);
     more.put(field, value);
-    return new LockRequest(resources, waitMs, more, metadata);
+    return new LockRequest(resources, waitMs, overdueAfterMs, more, metadata);
   }
 }

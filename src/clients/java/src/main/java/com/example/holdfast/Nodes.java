@@ -18,6 +18,8 @@ final class Nodes {
   String leader;
   long term;
   boolean hasResponded;
+  /** A node has sent Holdfast-Cluster, and so is not older than 0.5.0. Safe on any thread. */
+  volatile boolean hasNewNode;
 
   /** The ID of the node at each origin. One node can have several, such as a forwarded port and its own address. */
   private final Map<String, String> ids = new HashMap<>();

@@ -9,7 +9,8 @@ final class Once {
   /** The highest number that clients in all languages can compare. */
   private static final long NUMBER_MAX = (1L << 53) - 1;
 
-  private final String note;
+  final String note;
+
   private final boolean isNumbered;
 
   Once(String key) {
@@ -29,30 +30,34 @@ final class Once {
   }
 
   /** Returns true if the job ran. */
-  <E extends Exception> boolean run(Hold hold, Job<E> job) throws E, InterruptedException {
+  <E extends Exception> boolean run(Hold hold, WorkRun run, Job<E> job) throws E, InterruptedException {
     String lock = hold.request.firstLock();
     // Read first, so that a finished job is skipped even if no space is left for notes.
     if (!isDueAfter(hold.notes.fetch(lock))) {
+      run.phase = WorkRun.Phase.SKIPPED;
       return false;
     }
     Json reserved = hold.post(":reserve-note", Map.of("lock", lock, "note", note, "once", !isNumbered)).orThrow();
     if (reserved.isTrue("done") || !isDueAfter(reserved.string("note"))) {
+      run.phase = WorkRun.Phase.SKIPPED;
       return false;
     }
     hold.check();
     job.run(hold);
     hold.check();
+    run.phase = WorkRun.Phase.RECORDING;
     record(hold, lock);
     return true;
   }
 
   /** All clients of a named holder share the hold, so a guard lock in a private session serializes their jobs. */
-  <E extends Exception> boolean runGuarded(Hold hold, Acquirer unnamed, Job<E> job) throws E, InterruptedException {
+  <E extends Exception> boolean runGuarded(Hold hold, WorkRun run, Acquirer unnamed, Job<E> job)
+      throws E, InterruptedException {
     LockRequest request = LockRequest.of(hold.request.firstLock() + "#once");
     Duration wait = Duration.ofMillis(hold.request.waitMs);
     try (Hold guard = unnamed.acquire(request.waitAtMost(wait), Ownership.HOLD_AND_WAIT)) {
       hold.guardWith(guard);
-      return run(hold, job);
+      return run(hold, run, job);
     } finally {
       hold.guardWith(null);
     }

@@ -62,6 +62,11 @@ final class Response {
     return Arrays.asList(codes).contains(code());
   }
 
+  /** Returns true if a node before 0.5.0 has rejected a newer field. A new follower may proxy to an old leader. */
+  boolean hasUnknownField() {
+    return body.list("errors").stream().anyMatch(error -> error.isTrue("unknown"));
+  }
+
   String reason() {
     return body.has("reason") ? body.string("reason") : body.get("ended").string("reason");
   }

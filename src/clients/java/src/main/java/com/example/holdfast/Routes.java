@@ -180,6 +180,7 @@ final class Routes {
     }
     hasDetour &= !address.equals(detourTarget) && response.term <= detourTerm; // The next leader may be reachable.
     nodes.recordId(address, response.node);
+    nodes.hasNewNode |= !response.cluster.isEmpty();
     if (cluster.idCheck.current.id.isEmpty()) {
       cluster.idCheck.current.id = response.cluster;
     }

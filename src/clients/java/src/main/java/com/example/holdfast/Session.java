@@ -220,7 +220,9 @@ final class Session {
       }
       Json end = ends.get(claim.id);
       if (end != null && end.string("reason").equals("revoked")) {
-        claim.lose("an operator revoked it (" + end.string("note") + ")", null);
+        claim.terminate("revoked", "an operator revoked it (" + end.string("note") + ")");
+      } else if (end != null && end.string("reason").equals("max-hold")) {
+        claim.terminate("max-hold", "the cluster ended it (max-hold)");
       } else if (end != null) {
         claim.lose("the cluster ended it (" + end.string("reason") + ")", null);
       }

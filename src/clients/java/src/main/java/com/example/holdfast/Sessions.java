@@ -18,14 +18,14 @@ final class Sessions implements Recovery.Participant {
   final Scope scope;
   /** Closes earlier, when a shutdown begins. */
   final Scope admitting;
+  /** The requests that may outlive {@link #stop}. */
+  final Scope closing;
   /** Null unless the client is a named holder. */
   final NamedHolder named;
 
   private final Map<String, Object> fields;
   private final List<BiConsumer<Session, HoldfastException>> waiting = new ArrayList<>();
   private final HoldfastException internalFailure = new UnavailableException("the client failed internally", null);
-  /** The requests of a closing client. */
-  private final Scope closing;
   private Session current;
   private boolean isStopped;
   private CompletableFuture<Void> withdrawals = CompletableFuture.completedFuture(null);
@@ -143,7 +143,7 @@ final class Sessions implements Recovery.Participant {
     }
   }
 
-  private CompletableFuture<Response> sendWhileClosing(Request request) {
+  CompletableFuture<Response> sendWhileClosing(Request request) {
     CompletableFuture<Response> response = new CompletableFuture<>();
     Scope call = closing.child(() -> response.complete(new Response(200, Json.EMPTY)));
     cluster.send(request.timeout(CLOSE_MS), call, response::complete);

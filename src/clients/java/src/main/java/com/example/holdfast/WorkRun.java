@@ -1,0 +1,68 @@
+package com.example.holdfast;
+
+import java.util.HashMap;
+import java.util.Map;
+
+/** One run of a function under a hold: starts its monitored job, and reports its outcome. Not for the loop. */
+final class WorkRun {
+  /** Limits how long monitoring can delay a job. */
+  private static final long START_MS = 3_000;
+  private static final long REPORT_MS = 2_000;
+
+  Phase phase = Phase.WORKING;
+
+  private final Hold hold;
+  private final Cluster cluster;
+  private final String key;
+
+  /** {@code RECORDING} means that the work has succeeded under a valid hold. */
+  enum Phase { WORKING, SKIPPED, RECORDING }
+
+  /** The key is that of a run-once job, or null. */
+  WorkRun(Hold hold, String key) {
+    this.hold = hold;
+    this.key = key;
+    cluster = hold.claim.session.cluster;
+  }
+
+  /** The loss and the error may be null. */
+  static Map<String, String> outcomeOf(Phase phase, LockLostException loss, Throwable error) {
+    if (phase == Phase.SKIPPED) {
+      return Map.of("outcome", "skipped");
+    } else if (loss == null || phase == Phase.RECORDING && error == null) {
+      return Map.of("outcome", error == null ? "succeeded" : "failed");
+    } else if (phase == Phase.RECORDING || loss.termination == null) {
+      return Map.of("outcome", "lost");
+    }
+    return Map.of("outcome", "terminated", "cause", loss.termination);
+  }
+
+  /** Throws only if the hold is lost. A job that cannot be monitored still runs. */
+  void start() {
+    if (hold.request.overdueAfterMs == 0) {
+      return;
+    }
+    Response response = cluster.nodes.hasNewNode
+        ? hold.post(":start-job", Map.of("overdueAfterMs", hold.request.overdueAfterMs), START_MS)
+        : Response.unavailable("the cluster is older than 0.5.0", null);
+    if (!response.isOk()) {
+      cluster.threads.warn("The job \"" + hold.request + "\" runs unmonitored", response.error());
+    }
+  }
+
+  /** Leaves the outcome for the release. A named holder's hold continues, so its outcome needs a request. */
+  void end(Throwable error) {
+    Map<String, String> fields = new HashMap<>(outcomeOf(phase, hold.loss(), error));
+    if (key != null) {
+      fields.put("jobKey", key);
+    }
+    Session session = hold.claim.session;
+    boolean isNotable = key != null || hold.request.overdueAfterMs > 0 || !fields.get("outcome").equals("succeeded");
+    if (session.client.named == null) {
+      hold.claim.outcome = fields;
+    } else if (isNotable && cluster.nodes.hasNewNode) {
+      Request report = Request.post("/v1/claims/" + hold.claimId() + ":report", fields);
+      cluster.awaitUninterruptibly(report.session(session).timeout(REPORT_MS), session.client.closing);
+    }
+  }
+}
