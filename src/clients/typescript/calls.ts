@@ -15,6 +15,8 @@ export interface ClientCall {
   owner: ClientOwner | undefined;
   /** Undefined until the grant. */
   hold: Hold | undefined;
+  /** The unreleased holds that the callback has acquired without a callback of their own. */
+  openHolds: Set<Hold> | undefined;
   /** True while the callback runs. Async work that it leaves running is no longer nested in it. */
   isRunning: boolean;
   /** True once the callback has called `close` or `shutdown`, which therefore must not wait for it. */
@@ -52,6 +54,7 @@ export class Calls {
       interrupt: new Interrupt(),
       owner: undefined,
       hold: undefined,
+      openHolds: undefined,
       isRunning: false,
       isClosing: false,
     };

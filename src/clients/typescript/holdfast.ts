@@ -452,7 +452,10 @@ class Client implements Holdfast {
   async #acquireOpen(wanted: RequestedResources, options: AnyOptions): Promise<Lock> {
     const call = this.#begin();
     const hold = await this.#acquire(call, wanted, options, "open");
+    const callback = call.enclosing.at(-1);
+    if (callback !== undefined) callback.openHolds = (callback.openHolds ?? new Set()).add(hold);
     hold.onEnd = (isReleased) => {
+      callback?.openHolds?.delete(hold);
       // A hold that the client itself has signaled is still in use.
       if (!isReleased && this.#closing !== undefined) return;
       this.#end(call);

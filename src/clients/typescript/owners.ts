@@ -39,10 +39,11 @@ export function enclosingOwner({ enclosing }: ClientCall): ClientOwner | undefin
 /**
  * Returns the first of `names` that an enclosing callback holds, in any mode. The mode is ignored because the
  * cluster would let an owner with a shared hold wait for an exclusive hold on the same lock, which would
- * deadlock.
+ * deadlock. A hold from `lock()` counts as its callback's, because the caller may be the code that holds it.
  */
 export function heldAlready({ enclosing }: ClientCall, names: readonly string[]): string | undefined {
+  const holds = enclosing.flatMap(({ hold, openHolds = [] }) => [hold, ...openHolds]);
   return names.find((name) =>
-    enclosing.some(({ hold }) => hold?.names.includes(trimName(name)) === true && hold.isHeld),
+    holds.some((hold) => hold?.names.includes(trimName(name)) === true && hold.isHeld),
   );
 }

@@ -54,6 +54,17 @@ describe("concurrent calls inside a callback", () => {
   });
 });
 
+it("a callback that still holds a lock from lock() gets an error for it, instead of waiting forever", async () => {
+  const holdfast = setup.client();
+
+  await holdfast.withLock("outer", async () => {
+    const first = await holdfast.lock("a");
+    await expect(holdfast.lock("a", { waitMs: 100 })).rejects.toMatchObject({ code: "already-held" });
+    await first.release();
+    expect((await holdfast.lock("a")).isHeld).toBe(true);
+  });
+});
+
 describe("shutdown", () => {
   it("ends a nested wait when the enclosing callback returns without it", async () => {
     const holdfast = setup.client();
