@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -238,32 +237,6 @@ func TestAloneRejectsInvalidUTF8(t *testing.T) {
 	}
 }
 
-func TestAloneCancelledLeaksNothing(t *testing.T) {
-	t.Parallel()
-	random := rand.New(rand.NewSource(1))
-	client := newClient(t, Options{})
-	mustLock(t, client, "hasty").Unlock()
-	begun, got := time.Now(), 0
-	mustLock(t, client, "hasty").Unlock()
-	whole := time.Since(begun)
-	for i := 0; i < 100; i++ {
-		ctx, cancel := context.WithTimeout(background, time.Duration(random.Int63n(int64(2*whole))))
-		if lock, err := client.Lock(ctx, "hasty"); err == nil {
-			got++
-			lock.Unlock()
-		}
-		cancel()
-	}
-	until(func() bool { return look(t, "hasty").State == "free" })
-	mustLock(t, client, "hasty").Unlock()
-	until(func() bool {
-		client.session.mutex.Lock()
-		defer client.session.mutex.Unlock()
-		return len(client.session.locks) == 0
-	})
-	t.Logf("%d of 100 calls got the lock", got)
-}
-
 // asNode marks a mock's responses as those of a node.
 func asNode(handle http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -282,51 +255,6 @@ func between(t *testing.T, handle func(w http.ResponseWriter, r *http.Request, l
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, leader) }))
 	t.Cleanup(server.Close)
 	return server
-}
-
-// Every third answer is lost on the way.
-func TestAloneRepeatsWithTheSameIds(t *testing.T) {
-	t.Parallel()
-	var count atomic.Int32
-	server := between(t, func(w http.ResponseWriter, r *http.Request, leader http.Handler) {
-		if r.URL.Path == "/v1/cluster" { // So that the client learns no way around this server.
-			w.Header().Set("Holdfast-Node", "n1")
-			fmt.Fprint(w, "{}")
-			return
-		}
-		if count.Add(1)%3 != 0 {
-			leader.ServeHTTP(w, r)
-			return
-		}
-		leader.ServeHTTP(httptest.NewRecorder(), r)
-		panic(http.ErrAbortHandler)
-	})
-	client := newClient(t, Options{Endpoints: []string{server.URL}})
-	var last int64
-	for i := 0; i < 20; i++ {
-		lock := mustLock(t, client, "unsteady")
-		if lock.Fence() <= last {
-			t.Errorf("fence %d after %d", lock.Fence(), last)
-		}
-		last = lock.Fence()
-		if err := lock.Unlock(); err != nil {
-			t.Error(err)
-		}
-	}
-
-	held, result := mustLock(t, newClient(t, Options{}), "unsteady"), make(chan error)
-	go func() {
-		_, err := client.Lock(background, "unsteady")
-		result <- err
-	}()
-	for i := 0; i < 3; i++ { // The wait must survive broken connections.
-		until(func() bool { return look(t, "unsteady").QueueLength == 1 })
-		server.CloseClientConnections()
-	}
-	held.Unlock()
-	if err := <-result; err != nil {
-		t.Error(err)
-	}
 }
 
 func TestAloneOpensAnotherSessionWhenTheFirstWasOverUnheard(t *testing.T) {

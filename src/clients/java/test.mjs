@@ -34,7 +34,9 @@ try {
     "-XX:ActiveProcessorCount=4",
     `-Djdk.net.hosts.file=${hosts}`,
     "-Dsun.net.inetaddr.ttl=-1",
-    ...["-cp", [work, junit].join(delimiter), "org.junit.runner.JUnitCore"],
+    "-cp",
+    [work, junit].join(delimiter),
+    "org.junit.runner.JUnitCore",
     ...(process.argv.length > 2 ? process.argv.slice(2) : all),
   ];
   const env = { HOLDFAST_BIN: join(project, "../../../bin/holdfast.js"), ...process.env };

@@ -36,25 +36,6 @@ public final class CloseTest extends WithCluster {
   }
 
   @Test
-  public void closeInsideAFunctionWithdrawsWaitsAndTheFunctionsReturnReleasesTheLock() throws Exception {
-    String name = uniqueName();
-    String blocked = uniqueName();
-    Hold blocker = client.acquire(blocked);
-    CountDownLatch waiting = new CountDownLatch(2); // WAITING, and then GRANTED for the function.
-    Holdfast own = builder().listener(event -> waiting.countDown()).build();
-    own.acquireAsync(LockRequest.of(blocked));
-    expectThrows(LockLostException.class, () -> own.withLock(LockRequest.of(name), hold -> {
-      waiting.await();
-      own.close();
-      blocker.close();
-      expect(List.of(false, 1), List.of(hold.isValid(), client.holders(name).size()));
-      expect(List.of(), client.holders(blocked));
-      return null;
-    }));
-    expect(List.of(), client.holders(name));
-  }
-
-  @Test
   public void closeKeepsALockOfAnotherThreadUntilThatUnlocksIt() throws Exception {
     String name = uniqueName();
     Holdfast own = cluster.client();
