@@ -61,7 +61,7 @@ it("a callback that still holds a lock from lock() gets an error for it, instead
     const first = await holdfast.lock("a");
     await expect(holdfast.lock("a", { waitMs: 100 })).rejects.toMatchObject({ code: "already-held" });
     await first.release();
-    expect((await holdfast.lock("a")).isHeld).toBe(true);
+    expect((await holdfast.lock("a")).state).toBe("healthy");
   });
 });
 
