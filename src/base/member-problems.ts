@@ -1,4 +1,7 @@
-/** The ways in which a running member can be unhealthy. Members report these codes to each other. Pure. */
+/**
+ * The ways in which a running member can be unhealthy, and how they rank it as a leader. Members report these
+ * codes to each other. Pure.
+ */
 
 interface ProblemEntry {
   /** Completes a sentence that starts with the member's name. */
@@ -6,18 +9,19 @@ interface ProblemEntry {
   readonly remedy: string;
 }
 
+/** Ordered by how much the problem hurts clients if the leader has it, worst first. */
 export const memberProblems = {
   "disk-stalled": {
     summary: "has a disk write that does not complete",
     remedy: "Check its disk. If the disk has failed, replace the member.",
   },
-  "disk-slow": {
-    summary: "has a persistently slow disk",
-    remedy: "Check what else uses its disk, or move it to a faster one.",
+  isolated: {
+    summary: "is connected to fewer members than a quorum needs",
+    remedy: "Check that the other members are running, and the network between them.",
   },
-  behind: {
-    summary: "has not applied all committed entries",
-    remedy: "If it does not catch up, check its disk and its connection to the leader.",
+  undialable: {
+    summary: "cannot be dialed by any other member",
+    remedy: "Check its address, its DNS entry and the firewall.",
   },
   "certificate-expired": {
     summary: "has an expired certificate",
@@ -27,6 +31,22 @@ export const memberProblems = {
     summary: "has a certificate that does not cover its client address",
     remedy: "Install a certificate that covers the host in its http address. No restart is needed.",
   },
+  "issuer-keys": {
+    summary: "has no signing keys of a JWT issuer",
+    remedy: "Look for issuer-failed in its log.",
+  },
+  behind: {
+    summary: "has not applied all committed entries",
+    remedy: "If it does not catch up, check its disk and its connection to the leader.",
+  },
+  "disk-slow": {
+    summary: "has a persistently slow disk",
+    remedy: "Check what else uses its disk, or move it to a faster one.",
+  },
+  "snapshots-failing": {
+    summary: "repeatedly fails to take a snapshot",
+    remedy: "Look for snapshot-dropped in its log, and check its memory.",
+  },
 } as const satisfies Record<string, ProblemEntry>;
 
 export type MemberProblem = keyof typeof memberProblems;
@@ -35,6 +55,14 @@ export const memberProblemCodes = Object.keys(memberProblems) as readonly Member
 
 export function isMemberProblem(code: string): code is MemberProblem {
   return Object.hasOwn(memberProblems, code);
+}
+
+/**
+ * Returns a member's fitness to lead: 0 if it is fit, and higher if it is worse. Each problem is one bit, so two
+ * members are ordered by the worst problem that they do not share.
+ */
+export function rankFor(problems: readonly MemberProblem[]): number {
+  return memberProblemCodes.reduce((rank, code) => 2 * rank + Number(problems.includes(code)), 0);
 }
 
 /** Returns the problem and its remedy, as two or three sentences for an operator. */

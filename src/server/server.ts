@@ -14,6 +14,7 @@ import { formatAddress } from "../base/host-port.ts";
 import { identityMember, rosterMembers } from "../base/identity.ts";
 import type { Logger } from "../base/logger.ts";
 import { createPrng } from "../base/prng.ts";
+import type { PeerMessage } from "../core/codec/message.ts";
 import { NewerVersionError, newestVersion } from "../core/locks/machine.ts";
 import { countSessions } from "../core/locks/records.ts";
 import { grantedTtlMs } from "../core/locks/settings.ts";
@@ -151,7 +152,7 @@ function certificatesOf({ config, id, log }: ServerOptions, host: string): Certi
   const { clusterName, security } = config;
   if (security.tls === undefined) return undefined;
   const self = { clusterName, id, memberIdentity: security.memberIdentity };
-  return new CertificateReloader({ folder: join(security.tls, id), self, host, log });
+  return new CertificateReloader({ folder: join(security.tls, id), self, host, hosts: security.hosts, log });
 }
 
 class RunningServer implements Server {
@@ -193,7 +194,10 @@ class RunningServer implements Server {
       this.#reloadTimer = setInterval(() => certificates.reload(), certificateReloadMs).unref();
     this.#addresses = new AddressBook(options.config);
     this.#loader = new StateLoader(directoryOptionsOf(options), options.log);
-    this.#issuers = new LazyIssuers(options.dataPath, options.log);
+    this.#issuers = new LazyIssuers(options.dataPath, options.log, (message, to) => {
+      for (const { member } of this.#transport?.peers() ?? [])
+        if (member !== undefined && member === (to ?? member)) this.#transport?.send(member, message);
+    });
     this.#metrics = modules.createMetrics({ version: options.version, readGauges: () => this.#readGauges() });
     certificates?.follow((loaded) => this.#metrics.recordCertificates(loaded));
   }
@@ -230,7 +234,7 @@ class RunningServer implements Server {
     return {
       adminHash: () => this.#certificates?.current.adminHash,
       anonymous: () => anonymousRole(this.#security),
-      jwts: this.#issuers.verifier,
+      jwts: this.#issuers.loaded,
     };
   }
 
@@ -291,7 +295,8 @@ class RunningServer implements Server {
         handshakeTimeoutMs: Math.max(3_000, 2 * config.timing.electionTimeoutMs),
       },
       events: {
-        message: (from, message) => this.#guard(() => this.#driver?.message(from, message)),
+        message: (from, message) => this.#guard(() => this.#handleMessage(from, message)),
+        dialed: () => this.#issuers.loaded?.handleConnected(),
         leaderLost: (member) => this.#guard(() => this.#driver?.leaderLost(member)),
         clients: (from, text) => this.#guard(() => this.#http?.handlePeerMessage(from, text)),
         cut: (member) => this.#http?.handlePeerDisconnect(member),
@@ -302,6 +307,12 @@ class RunningServer implements Server {
         },
       },
     });
+  }
+
+  #handleMessage(from: string, message: PeerMessage): void {
+    if (message.kind === "keys-request" || message.kind === "keys")
+      this.#issuers.loaded?.handleMessage(from, message);
+    else this.#driver?.message(from, message);
   }
 
   #clientOptions(): HttpServerOptions {
@@ -433,7 +444,7 @@ class RunningServer implements Server {
       probe: (member) => transport.probe(member),
       peers: () => transport.peers(),
       joiners: () => transport.joiners(),
-      problems: () => this.#certificates?.problems() ?? [],
+      problems: () => [...(this.#certificates?.problems() ?? []), ...this.#issuers.problems()],
       timings: this.#metrics,
       trace: telemetry.recordEvent,
       applied: (entry, outcome, changes, state) => {
@@ -529,6 +540,7 @@ class RunningServer implements Server {
       connections: this.#http?.connections ?? 0,
       connectionsMax: this.#options.config.node.connections,
       watchers: this.#http?.watchers ?? 0,
+      issuers: this.#issuers.loaded?.statuses() ?? [],
     });
   }
 
@@ -572,11 +584,11 @@ class RunningServer implements Server {
       await handOver(driver, { self: this.#self.id, electionTimeoutMs, log, isFailed: () => this.#isFailed });
     }
     clearInterval(this.#reloadTimer);
-    this.#issuers.close();
     await this.#http?.close();
     clearInterval(this.#ticker);
     this.#driver?.stop();
     await this.#transport?.close();
+    await this.#issuers.close();
     await this.#history?.close();
     await this.#loader.close();
     this.#metrics.close();

@@ -20,7 +20,7 @@ export interface TelemetryOptions {
 }
 
 /** The gauges that come from the HTTP server and the configuration. */
-type OtherGauges = Pick<Gauges, "noteBytesMax" | "connections" | "connectionsMax" | "watchers">;
+type OtherGauges = Pick<Gauges, "noteBytesMax" | "connections" | "connectionsMax" | "watchers" | "issuers">;
 
 /** The interval between checks for unreachable members. */
 const reachabilityCheckMs = 1_000;

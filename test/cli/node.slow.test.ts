@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
@@ -289,5 +289,10 @@ describe("config check", () => {
     expect(await warnings()).toEqual([expect.stringMatching(/ca\.crt .*Regenerate it with/)]);
     expect((await run(["cert", "--config", config, "--to", folder])).code).toBe(0);
     expect(await warnings()).toEqual([]);
+    const moved = join(temporary.path, "moved.yaml");
+    writeFileSync(moved, readFileSync(config, "utf8").replaceAll("127.0.0.1", "127.0.0.9"));
+    expect((await run(["config", "check", moved, ...flags])).stdout).toContain(
+      "clients that connect to 127.0.0.9",
+    );
   });
 });

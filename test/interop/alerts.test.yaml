@@ -47,6 +47,20 @@ tests:
               summary: "n2: the node is running but unhealthy: disk-stalled."
               runbook: docs/operations/troubleshooting.md#unhealthy-member
       - { alertname: HoldfastMemberUnhealthy, eval_time: 20m, exp_alerts: [] }
+  - name: a node cannot fetch an issuer's keys
+    interval: 5m
+    input_series:
+      - series: holdfast_issuer_up{job="prod", instance="n1", issuer="https://issuer.test"}
+        values: 1 0 0 0 0
+    alert_rule_test:
+      - { alertname: HoldfastIssuerFailing, eval_time: 15m, exp_alerts: [] }
+      - alertname: HoldfastIssuerFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { job: prod, instance: n1, issuer: "https://issuer.test", severity: warning }
+            exp_annotations:
+              summary: "n1: cannot fetch the signing keys of https://issuer.test."
+              runbook: docs/operations/workload-identity.md#failures
   - name: a one-day certificate is not renewed
     interval: 5m
     input_series:

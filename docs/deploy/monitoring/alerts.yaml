@@ -37,6 +37,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the node is running but unhealthy: {{ $labels.problem }}."
           runbook: docs/operations/troubleshooting.md#unhealthy-member
+      - alert: HoldfastIssuerFailing
+        expr: holdfast_issuer_up == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: cannot fetch the signing keys of {{ $labels.issuer }}."
+          runbook: docs/operations/workload-identity.md#failures
       - alert: HoldfastMembersDisagree
         expr: sum by (job) (increase(holdfast_state_disagreements_total[1h])) > 0
         labels: { severity: critical }

@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { formatAddress } from "../../base/host-port.ts";
 import { CertificateError, readNodeFolder } from "../../server/certs/folder.ts";
+import { nameMismatchOf } from "../../server/certs/names.ts";
 import { loadClusterFile } from "../../server/config/cluster-file.ts";
 import { clusterFileSchema, formatClusterFileSchema } from "../../server/config/json-schema.ts";
 import { ConfigError, formatOrigin, formatProblem } from "../../server/config/problems.ts";
@@ -48,17 +49,17 @@ export async function configCheck({ operands, options, output }: Invocation<Conf
  * an operator's host has all of them.
  */
 function certificateWarnings({ clusterName, members, security }: ClusterConfig): readonly string[] {
-  const { tls, memberIdentity } = security;
+  const { tls, memberIdentity, hosts } = security;
   if (tls === undefined) return [];
   const present = members.filter(({ id }) => existsSync(join(tls, id)));
   if (present.length === 0)
     return [
       `${tls} contains no member certificates: create them with \`holdfast cert --config FILE${memberIdentity === undefined ? "" : " --external"}\``,
     ];
-  return present.flatMap(({ id }) => {
+  return present.flatMap(({ id, http }) => {
     try {
-      readNodeFolder(join(tls, id), { clusterName, id, memberIdentity }, new Date());
-      return [];
+      const certificates = readNodeFolder(join(tls, id), { clusterName, id, memberIdentity }, new Date());
+      return nameMismatchOf(join(tls, id), certificates, { host: http.host, hosts })?.text ?? [];
     } catch (error) {
       if (error instanceof CertificateError) return [error.message];
       throw error;

@@ -35,7 +35,7 @@ export async function install({ options, output }: Invocation<InstallOptions>): 
   checkHost();
   const target = findTarget(options, output);
   const { id } = target.self;
-  const steps = await plan(target, await originOf(options, output), options).catch(rejectUnreadable);
+  const steps = await plan(target, await originOf(options, output), options, output).catch(rejectUnreadable);
   const descriptions = steps.map(({ text }) => text);
   const unchanged = "This host is up to date; nothing was changed.";
   if (options.dryRun === true) {
@@ -70,9 +70,14 @@ async function originOf({ join, restore, despiteClock }: InstallOptions, output:
   return { kind: "restore", path: restore, sha256 };
 }
 
-async function plan(target: Target, origin: Origin, options: InstallOptions): Promise<readonly Step[]> {
+async function plan(
+  target: Target,
+  origin: Origin,
+  options: InstallOptions,
+  output: Output,
+): Promise<readonly Step[]> {
   const { config, configSource, self } = target;
-  const certificates = planCertificates(target);
+  const certificates = planCertificates(target, output);
   const program = planProgram();
   const health = new Map(
     await Promise.all(config.members.map(async (one) => [one.id, await probeSettled(one)] as const)),

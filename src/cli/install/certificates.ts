@@ -2,7 +2,9 @@
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { readNodeFolder } from "../../server/certs/folder.ts";
+import { nameMismatchOf } from "../../server/certs/names.ts";
 import { replaceFile } from "../../server/storage/files.ts";
+import type { Output } from "../output.ts";
 import { rejection, type Step } from "./step.ts";
 import { asServiceUser, createServiceDirectory } from "./system.ts";
 import type { Target } from "./target.ts";
@@ -11,9 +13,12 @@ import type { Target } from "./target.ts";
 const fileNames = ["ca.crt", "admin.hash", "sequencer.key", "http.crt", "http.key", "node.crt", "node.key"];
 
 /** Throws CertificateError if the node would reject the certificates. */
-export function planCertificates({ config, self, certificatesPath, deliveryPath }: Target): readonly Step[] {
+export function planCertificates(
+  { config, self, certificatesPath, deliveryPath }: Target,
+  output: Pick<Output, "note">,
+): readonly Step[] {
   if (certificatesPath === undefined) return [];
-  const { memberIdentity } = config.security;
+  const { memberIdentity, hosts } = config.security;
   const isDelivered = deliveryPath !== certificatesPath && existsSync(join(deliveryPath, "node.key"));
   if (!isDelivered && !existsSync(certificatesPath))
     throw rejection(
@@ -23,7 +28,12 @@ export function planCertificates({ config, self, certificatesPath, deliveryPath 
         : `Run \`holdfast cert\` on the host that has ca.key, and copy its directory ${self.id} to ${deliveryPath}.`,
     );
   const member = { clusterName: config.clusterName, id: self.id, memberIdentity };
-  readNodeFolder(isDelivered ? deliveryPath : certificatesPath, member, new Date());
+  const folder = isDelivered ? deliveryPath : certificatesPath;
+  const mismatch = nameMismatchOf(folder, readNodeFolder(folder, member, new Date()), {
+    host: self.http.host,
+    hosts,
+  });
+  if (mismatch !== undefined) output.note("warning", `warning: ${mismatch.text}`);
   if (!isDelivered) return [];
   const text = `move the certificates from ${deliveryPath} to ${certificatesPath}`;
   return [{ text, run: () => moveCertificates(deliveryPath, certificatesPath) }];

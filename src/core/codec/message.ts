@@ -12,7 +12,7 @@ import { Fields, Source } from "./fields.ts";
 import { array, flag, list, maybe, packRow, record, type Shape, type Shapes, text } from "./shape.ts";
 
 /** Any message that one member sends to another. */
-export type PeerMessage = Message | SnapshotTransfer | Tally | HealthReport;
+export type PeerMessage = Message | SnapshotTransfer | Tally | HealthReport | KeysMessage;
 
 /**
  * Messages that a follower uses to fetch a snapshot file offered by the leader. `index` is the snapshot's
@@ -56,6 +56,25 @@ export interface HealthReport {
 }
 
 const problemsMax = 32;
+
+/** Messages with which members share a JWT issuer's public keys (`identity/issuer.ts`). `issuer` is its URL. */
+export type KeysMessage = KeysRequest | SharedKeys;
+
+interface KeysRequest {
+  readonly kind: "keys-request";
+  readonly issuer: string;
+  /** True if the sender has seen a JWT with a key that it lacks, so the receiver should fetch again. */
+  readonly isUrgent: boolean;
+}
+
+interface SharedKeys {
+  readonly kind: "keys";
+  readonly issuer: string;
+  /** The issuer's entry in the sender's key cache, as UTF-8 JSON. */
+  readonly json: Uint8Array;
+}
+
+const issuerUrl = text(65_536);
 
 /** Parts are small so that they do not delay heartbeats on a slow link, and are cheap to resend. */
 export const snapshotPartBytesMax = 128 * 1024;
@@ -134,6 +153,8 @@ const shapes = {
   "snapshot-part": message("snapshot-part", { index: atLeastOne, offset: count, total: count, bytes }),
   tally: message("tally", { index: atLeastOne, hash: count }),
   health: message("health", { problems: list(text(64)) }),
+  "keys-request": message("keys-request", { issuer: issuerUrl, isUrgent: flag }),
+  keys: message("keys", { issuer: issuerUrl, json: bytes }),
 };
 
 const names = Object.keys(shapes) as (keyof typeof shapes)[];
@@ -148,10 +169,12 @@ export function encodeMessage(message: PeerMessage): Uint8Array {
 }
 
 /**
- * Returns the message in a form that releases up to 0.3.0 can decode, or undefined if it has no such form.
- * They close the connection on an unknown type or field.
+ * Returns the message in a form that a peer with this protocol minor version can decode, or undefined if it has
+ * no such form. A peer closes the connection on an unknown type or field.
  */
-export function forMinorVersion0(message: PeerMessage): PeerMessage | undefined {
+export function forMinorVersion(minor: number, message: PeerMessage): PeerMessage | undefined {
+  if (minor < 2 && (message.kind === "keys-request" || message.kind === "keys")) return undefined;
+  if (minor >= 1) return message;
   if (message.kind === "health") return undefined;
   return message.kind === "heartbeat" ? { ...message, uncappedCommit: undefined } : message;
 }

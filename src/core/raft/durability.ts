@@ -60,7 +60,7 @@ export function takeJob(state: RaftState): WriteJob | undefined {
     return undefined;
   }
   const jobId = state.nextJobId++;
-  state.job = { jobId, hardState, durableIndexAfter: last, startedTick: state.ticks, lateTicks: 0 };
+  state.job = { jobId, hardState, durableIndexAfter: last, startedTick: state.ticks };
   state.unwrittenFrom = last + 1;
   state.truncateOnDisk = undefined;
   state.snapshotOnDisk = undefined;

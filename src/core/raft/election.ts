@@ -8,6 +8,7 @@ import { isQuorum, votersWithout } from "./configuration.ts";
 import { startLeading, stopLeading } from "./leadership.ts";
 import { isUpToDate, lastIndex, lastTerm } from "./log.ts";
 import { mayCampaign } from "./membership.ts";
+import { hasFitterRival } from "./rank.ts";
 import { adoptTerm, isOwnWriteOlderThan, type RaftState, resetElectionTimer, send, trace } from "./state.ts";
 import type {
   LeaderLostHint,
@@ -59,6 +60,12 @@ export function handleElectionTimeout(state: RaftState): void {
   state.lostLeader = undefined;
   if (isOwnWriteOlderThan(state, state.config.electionTicks)) {
     state.leader = undefined;
+    return;
+  }
+  // An outranked member sits out its first timeout, and waits until every rival's timer has fired.
+  if (state.ticks - state.heardLeaderTick < 2 * state.config.electionTicks && hasFitterRival(state)) {
+    state.leader = undefined;
+    state.electionTimeout = state.config.electionTicks;
     return;
   }
   becomePreCandidate(state, undefined, "election timeout");

@@ -14,6 +14,7 @@
  */
 import { isVoter, votersWithout } from "./configuration.ts";
 import { becomePreCandidate, respondToDeferred } from "./election.ts";
+import { hasFitterRival } from "./rank.ts";
 import { isLeaderSilent } from "./silence.ts";
 import { isOwnWriteOlderThan, type RaftState, trace } from "./state.ts";
 import type { LeaderLossCause, MemberId } from "./types.ts";
@@ -46,7 +47,8 @@ function raiseHint(state: RaftState, leader: MemberId, cause: LeaderLossCause): 
 
 /**
  * Starts a campaign if the leader is considered lost and it is this voter's turn. The remaining voters take
- * turns in round-robin order, two ticks each, starting when the loss was detected.
+ * turns in round-robin order, two ticks each, starting when the loss was detected. An outranked voter skips
+ * its first turn.
  */
 export function maybeCampaignOnHint(state: RaftState): void {
   const { lostLeader, configuration, config } = state;
@@ -59,6 +61,7 @@ export function maybeCampaignOnHint(state: RaftState): void {
     lostLeader.skipSlot = false;
     return;
   }
+  if (sinceOwnTurn === 0 && hasFitterRival(state)) return;
   if (isOwnWriteOlderThan(state, config.electionTicks)) return;
   const reason = lostLeader.cause === "leader-lost" ? "the leader's process is gone" : "the leader is silent";
   becomePreCandidate(state, lostLeader.hint, reason);

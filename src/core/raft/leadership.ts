@@ -32,7 +32,7 @@ export function startLeading(state: RaftState): void {
     majorityIndex: 0,
     majorityProgressTick: state.ticks,
     uncommittedBytes,
-    slowWriteTicks: 0,
+    outranked: undefined,
     transfer: undefined,
   };
   state.termStartIndex = last + 1;

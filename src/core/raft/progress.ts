@@ -70,7 +70,11 @@ export function reasonToStepDown(state: LeaderState): string | undefined {
     return "replication to a quorum stalled";
   // The followers could still commit the entries already sent, but a leader that cannot write must step down
   // (D6).
-  return isOwnWriteOlderThan(state, 3 * electionTicks) ? "local disk stalled" : undefined;
+  return isOwnWriteOlderThan(state, ownWriteTicksMax(state)) ? "local disk stalled" : undefined;
+}
+
+export function ownWriteTicksMax({ config }: RaftState): number {
+  return 3 * config.electionTicks;
 }
 
 /**

@@ -8,8 +8,9 @@
  *    readIndex ─┤      │ replication  append  commit     │     ├─ install    a fetched snapshot to install
  *    writeDone ─┼────▶ │ progress  durability  reads     │ ───▶├─ committed  entries to apply, in order
  *     snapshot ─┤      │ snapshots  conf-change  silence │     ├─ reads      confirmed or dropped
- *     transfer ─┤      │ leader-lost  slow-leader        │     ├─ probe      check that the leader is running
+ *     transfer ─┤      │ leader-lost  rank  step-aside   │     ├─ probe      check that the leader is running
  *       change ─┤      └─────────────────────────────────┘     └─ trace      events for logs and tests
+ *        ranks ─┤
  *   leaderLost ─┘
  *
  * To bound its memory, the host can `evict` applied entries. A `load` output then requests them for a follower.
@@ -37,7 +38,7 @@ import {
 import { captureBaseline, checkDelta, checkState } from "./invariants.ts";
 import { handleLeaderLost, maybeCampaignOnHint, maybeSuspectLeader } from "./leader-lost.ts";
 import { proposalCapacity, propose } from "./leadership.ts";
-import { boundaryAt, evictedIndex, evictTo, lastIndex, lastTime, slice } from "./log.ts";
+import { boundaryAt, evictedIndex, evictTo, lastIndex, lastTime, slice, termAt } from "./log.ts";
 import { configurationAt, isRemoved } from "./membership.ts";
 import { idleHeartbeatTicks } from "./options.ts";
 import { excludeUnreachable, quorumSentTick, reasonToStepDown } from "./progress.ts";
@@ -51,7 +52,6 @@ import {
   sendHeartbeats,
 } from "./replication.ts";
 import { recordLeaderMessage } from "./silence.ts";
-import { maybeTransferFromSlowDisk, recordOwnWrite } from "./slow-leader.ts";
 import { handleSnapshotFetched, handleSnapshotOffer, handleSnapshotTaken } from "./snapshots.ts";
 import {
   createState,
@@ -63,6 +63,7 @@ import {
   send,
 } from "./state.ts";
 import { type FollowerStatus, followersOf, knownLeader, type RaftStatus, statusOf } from "./status.ts";
+import { handleRanks, maybeStepAside } from "./step-aside.ts";
 import { maybeAbortTransfer, maybeFinishTransfer, startTransfer, type TransferResult } from "./transfer.ts";
 import type {
   Addresses,
@@ -151,7 +152,7 @@ function tickLeader(state: LeaderState): void {
   dropDeparted(state);
   const reason = reasonToStepDown(state);
   if (reason !== undefined) return stepDown(state, reason);
-  maybeTransferFromSlowDisk(state);
+  maybeStepAside(state);
   const { leading, config, log } = state;
   const isIdle = leading.heartbeatCommitIndex === lastIndex(log);
   const interval = isIdle ? idleHeartbeatTicks(config) : config.heartbeatTicks;
@@ -257,7 +258,6 @@ export class Raft {
     this.#guarded(() => {
       const state = this.#state;
       const vote = state.job?.hardState;
-      if (isLeading(state)) recordOwnWrite(state);
       finishJob(state, jobId);
       // If the term changed while the vote was being written, the vote no longer counts.
       if (vote !== undefined && vote.currentTerm === state.currentTerm)
@@ -325,6 +325,20 @@ export class Raft {
   /** Returns the configuration in effect at `index`, for a snapshot taken at that index. */
   configurationAt(index: LogIndex): ConfigurationAt {
     return configurationAt(this.#state, index);
+  }
+
+  /** Replaces the members' ranks (`rank.ts`). They take effect on later inputs. */
+  setRanks(ranks: ReadonlyMap<MemberId, number>): void {
+    handleRanks(this.#state, ranks);
+  }
+
+  /**
+   * Returns true if the leader's entry at `index` is known to be of the current term. Until a leader has committed
+   * such an entry, its commit index may be far behind the cluster's (Raft §6.4).
+   */
+  isOfCurrentTerm(index: LogIndex): boolean {
+    const { log, currentTerm } = this.#state;
+    return termAt(log, Math.min(index, lastIndex(log))) === currentTerm;
   }
 
   /** Reports evidence that `member`'s process has ended (see the transport's contract). */

@@ -190,10 +190,9 @@ export function handleHeartbeatResponse(state: RaftState, from: MemberId, respon
   recordEcho(state, progress, response.echo);
   // Do not send entries to a follower that is being offered a snapshot or is about to be offered one.
   if (progress.mode === "snapshot" || needsSnapshot(state, progress)) return;
-  progress.probeSent = false;
-  // The follower is behind, but everything has been sent or the window is full. An empty append detects
-  // whether entries were lost.
-  const nothingToSend = progress.nextIndex > lastIndex(state.log) || isWindowFull(state, progress);
+  // The follower is behind, but everything has been sent, or the leader is waiting for a response. An empty
+  // append detects whether entries were lost. Resending them would flood a follower whose disk has stalled.
+  const nothingToSend = progress.nextIndex > lastIndex(state.log) || isPaused(state, progress);
   if (progress.matchIndex < lastIndex(state.log) && nothingToSend) sendAppend(state, from, []);
 }
 

@@ -98,6 +98,11 @@ interface VolatileState {
   campaignHint: LeaderLostHint | undefined;
   deferred: DeferredRequest[];
 
+  /** The members' fitness to lead (`rank.ts`). A member that is not listed is fit. */
+  ranks: ReadonlyMap<MemberId, number>;
+  /** Consecutive attempts to step aside. A failed one may end the term, so this is not leader state. */
+  stepAsideAttempts: number;
+
   /**
    * Index of the no-op that started this member's latest term as leader, or 0 if none. Earlier entries are
    * never committed by counting replicas (L1). The value is kept after the term ends, because the host may
@@ -151,8 +156,8 @@ export interface Leadership {
    */
   majorityProgressTick: number;
   uncommittedBytes: number;
-  /** The total duration of the consecutive slow writes that have completed (`slow-leader.ts`). */
-  slowWriteTicks: number;
+  /** Set while a reachable voter outranks this leader: when that began, and commitIndex at the time. */
+  outranked: { readonly sinceTick: number; readonly commitIndex: LogIndex } | undefined;
   transfer: { readonly target: MemberId; readonly startedTick: number; sent: boolean } | undefined;
 }
 
@@ -186,10 +191,7 @@ export interface Progress {
   fetchedBytes: number;
   /** Number of times the snapshot download has restarted since the follower last made progress. */
   restarts: number;
-  /**
-   * In probe mode: true while an append is unacknowledged. Cleared by its response or by any heartbeat
-   * response.
-   */
+  /** In probe mode: true while an append is unacknowledged. */
   probeSent: boolean;
   /** Unacknowledged non-empty appends, oldest first. */
   inflight: { readonly lastIndex: LogIndex; readonly bytes: number }[];
@@ -281,8 +283,6 @@ interface InflightJob {
    */
   durableIndexAfter: LogIndex;
   readonly startedTick: number;
-  /** On a leader: the number of ticks for which the job's entries have been committed without this member. */
-  lateTicks: number;
 }
 
 /** The initial state of a member: its options and the contents of its disk. */
@@ -346,6 +346,8 @@ export function createState(start: RaftStart): RaftState {
     votes: new Map(),
     campaignHint: undefined,
     deferred: [],
+    ranks: new Map(),
+    stepAsideAttempts: 0,
     termStartIndex: 0,
     wasMember: provesMembership(start.config, start.configuration),
 

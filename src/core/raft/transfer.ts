@@ -6,8 +6,9 @@
 import { isVoterToStay, votersWithout } from "./configuration.ts";
 import { lastIndex } from "./log.ts";
 import { isReachable, progressOf } from "./progress.ts";
+import { rankOf } from "./rank.ts";
 import { isLeading, type LeaderState, type RaftState, send, trace } from "./state.ts";
-import type { MemberId } from "./types.ts";
+import type { LogIndex, MemberId } from "./types.ts";
 
 export type TransferResult =
   | { readonly kind: "started"; readonly target: MemberId }
@@ -18,7 +19,7 @@ export type TransferResult =
    */
   | { readonly kind: "refused"; readonly reason: string };
 
-/** Starts a leadership transfer. If no target is given, picks the most up-to-date reachable voter. */
+/** Starts a leadership transfer. If no target is given, picks the best one. */
 export function startTransfer(state: RaftState, target: MemberId | undefined): TransferResult {
   if (!isLeading(state)) return { kind: "not-leader" };
   if (state.leading.transfer !== undefined) return { kind: "refused", reason: "a transfer is running" };
@@ -36,17 +37,17 @@ export function startTransfer(state: RaftState, target: MemberId | undefined): T
 }
 
 /**
- * Returns the most up-to-date member that is a voter in both halves and responded within one election
- * timeout.
+ * Returns the fittest member, and among equals the most up-to-date, that is a voter in both halves, responded
+ * within one election timeout, and has the log up to `matchIndexMin`.
  */
-export function bestTarget(state: LeaderState): MemberId | undefined {
-  let best: MemberId | undefined;
-  for (const voter of votersWithout(state.configuration, state.config.self)) {
-    if (!isVoterToStay(state.configuration, voter) || !isReachable(state, progressOf(state, voter))) continue;
-    if (best === undefined || progressOf(state, voter).matchIndex > progressOf(state, best).matchIndex)
-      best = voter;
-  }
-  return best;
+export function bestTarget(state: LeaderState, matchIndexMin: LogIndex = 0): MemberId | undefined {
+  const matchOf = (voter: MemberId): LogIndex => progressOf(state, voter).matchIndex;
+  return votersWithout(state.configuration, state.config.self)
+    .filter(
+      (voter) => isVoterToStay(state.configuration, voter) && isReachable(state, progressOf(state, voter)),
+    )
+    .filter((voter) => matchOf(voter) >= matchIndexMin)
+    .sort((a, b) => rankOf(state, a) - rankOf(state, b) || matchOf(b) - matchOf(a))[0];
 }
 
 /**

@@ -367,8 +367,8 @@ export type TraceEvent =
    */
   | ({ readonly kind: "configuration"; readonly index: LogIndex } & Configuration)
   | { readonly kind: "transfer"; readonly target: MemberId; readonly result: "started" | "sent" | "aborted" }
-  /** The leader's last writes, `ticks` in total, were much slower than a quorum's. A transfer has started. */
-  | { readonly kind: "leader-slow"; readonly ticks: number }
+  /** The leader has started a transfer, because `target` is fitter to lead. */
+  | { readonly kind: "leader-unfit"; readonly target: MemberId }
   | { readonly kind: LeaderLossCause; readonly leader: MemberId; readonly term: Term };
 
 /** The result of a membership change request (`conf-change.ts`). */

@@ -17,6 +17,7 @@ import {
   type NodeCertificates,
   readNodeFolder,
 } from "./folder.ts";
+import { type NameMismatch, nameMismatchOf } from "./names.ts";
 
 /** The TLS settings of one port. */
 export interface PortTls {
@@ -33,6 +34,8 @@ export interface ReloaderOptions {
    * host.
    */
   readonly host: string;
+  /** `security.hosts`. */
+  readonly hosts?: readonly string[];
   readonly log: Logger;
 }
 
@@ -46,7 +49,8 @@ export class CertificateReloader {
   readonly #subscribers: ((certificates: NodeCertificates) => void)[] = [];
   /** The most recent reload error, kept so that it is logged only once. */
   #lastError = "";
-  #coversHost = true;
+  #hosts: readonly string[];
+  #mismatch: NameMismatch | undefined;
   #self: FolderOwner;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -54,6 +58,7 @@ export class CertificateReloader {
   constructor(options: ReloaderOptions) {
     this.#options = options;
     this.#self = options.self;
+    this.#hosts = options.hosts ?? [];
     this.#current = this.#read();
     this.#checkHost();
     this.#maybeWarnExpiry();
@@ -68,7 +73,7 @@ export class CertificateReloader {
     const isExpired = firstToExpire(this.#current).expiresAt.getTime() <= Date.now();
     return [
       ...(isExpired ? ["certificate-expired" as const] : []),
-      ...(this.#coversHost ? [] : ["certificate-name" as const]),
+      ...(this.#mismatch?.isUsable === false ? ["certificate-name" as const] : []),
     ];
   }
 
@@ -86,9 +91,16 @@ export class CertificateReloader {
    * Rereads the files and switches to them if they have changed and are valid. A new `memberIdentity` takes
    * effect only together with files that are valid under it.
    */
-  reload({ memberIdentity }: Pick<FolderOwner, "memberIdentity"> = this.#self): void {
+  reload(
+    {
+      memberIdentity,
+      hosts = this.#hosts,
+    }: Pick<FolderOwner, "memberIdentity"> & Pick<ReloaderOptions, "hosts"> = this.#self,
+  ): void {
     this.#self = { ...this.#self, memberIdentity };
+    this.#hosts = hosts;
     this.#load();
+    this.#checkHost();
     this.#maybeWarnExpiry();
   }
 
@@ -113,7 +125,8 @@ export class CertificateReloader {
     this.#warnedAtMs = Number.NEGATIVE_INFINITY;
     const { file, expiresAt } = firstToExpire(loaded);
     this.#options.log("info", "tls-renewed", { expiresAt: expiresAt.toISOString(), file });
-    this.#checkHost();
+    // Warn again if the new certificate has the same fault.
+    this.#mismatch = undefined;
   }
 
   /** Throws CertificateError if the current certificate covers this node's host but the new one does not. */
@@ -130,12 +143,11 @@ export class CertificateReloader {
 
   /** A certificate for other names does not stop the node, which can still vote and replicate. */
   #checkHost(): void {
-    const { host } = this.#options;
-    const names = mismatchedNames(this.#current, host);
-    this.#coversHost = names === undefined;
-    if (names === undefined) return;
-    const text = `${this.#clientFileOf(this.#current)} is valid for ${names}: clients that connect to ${host}, the address in the cluster file, will reject it. This node is not ready until it has a certificate that also covers ${host}`;
-    this.#options.log("warn", "tls-names", { text });
+    const { folder, host, log } = this.#options;
+    const mismatch = nameMismatchOf(folder, this.#current, { host, hosts: this.#hosts });
+    if (mismatch !== undefined && mismatch.text !== this.#mismatch?.text)
+      log("warn", "tls-names", { text: mismatch.text });
+    this.#mismatch = mismatch;
   }
 
   #clientFileOf({ http }: NodeCertificates): string {

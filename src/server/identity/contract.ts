@@ -1,4 +1,16 @@
-/** What the listener needs in order to accept a JWT in place of a token's secret. Types only. */
+/** What a node needs in order to accept a JWT in place of a token's secret. Types only. */
+import type { KeysMessage } from "../../core/codec/message.ts";
+
+/** Sends a message to one member or, by default, to all others. */
+export type SendKeys = (message: KeysMessage, to?: string) => void;
+
+export interface IssuerStatus {
+  readonly url: string;
+  /** True if this node's last fetch failed. */
+  readonly isFailing: boolean;
+  /** True if this node has a key that is not withdrawn, from any source. */
+  readonly hasKeys: boolean;
+}
 
 /** The check that a JWT failed. It is the `reason` of the 401 response, after `jwt-`. */
 export type JwtCheck =

@@ -6,28 +6,32 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessageOf } from "../../base/error-message.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { KeysMessage } from "../../core/codec/message.ts";
 import type { IssuerConfig } from "../config/types.ts";
 import { replaceFileAsync } from "../storage/files.ts";
-import type { JwtVerdict, JwtVerifier } from "./contract.ts";
+import type { IssuerStatus, JwtVerdict, JwtVerifier, SendKeys } from "./contract.ts";
 import { fetchKeys } from "./fetch-keys.ts";
-import { Issuer } from "./issuer.ts";
-import { parseKey, type SigningKey } from "./keys.ts";
+import { Issuer, type IssuerHost } from "./issuer.ts";
+import { decodeKeySet, encodeKeySet, type KeySet, noKeys } from "./key-set.ts";
+import { isLive } from "./keys.ts";
 import { verifyJwt } from "./verify.ts";
 
 /** The contents of `issuer-keys.json`: the keys by issuer URL. */
-type KeyCache = Readonly<Record<string, readonly Pick<SigningKey, "jwk" | "withdrawnWallMs">[]>>;
+type KeyCache = Readonly<Record<string, unknown>>;
 
 export class Issuers implements JwtVerifier {
   readonly #file: string;
   readonly #log: Logger;
+  readonly #send: SendKeys;
   #byUrl: ReadonlyMap<string, Issuer> = new Map();
   #revision = 0;
   /** Resolves when all writes of the cache file so far have ended. */
   #written = Promise.resolve();
 
-  constructor(dataPath: string, log: Logger) {
+  constructor(dataPath: string, log: Logger, send: SendKeys) {
     this.#file = join(dataPath, "issuer-keys.json");
     this.#log = log;
+    this.#send = send;
   }
 
   get revision(): number {
@@ -38,38 +42,81 @@ export class Issuers implements JwtVerifier {
     return verifyJwt(jwt, this.#byUrl, nowMs);
   }
 
-  /** Stops fetching. The known keys stay usable, for requests that are still in flight. */
-  close(): void {
+  statuses(): readonly IssuerStatus[] {
+    return Array.from(this.#byUrl, ([url, { isFailing, keys }]) => ({
+      url,
+      isFailing,
+      hasKeys: keys.some(isLive),
+    }));
+  }
+
+  /** Repeats the requests that a newly connected member has missed. */
+  handleConnected(): void {
+    for (const issuer of this.#byUrl.values()) if (issuer.isFailing) this.#request(issuer, false);
+  }
+
+  handleMessage(from: string, message: KeysMessage): void {
+    const issuer = this.#byUrl.get(message.issuer);
+    if (issuer === undefined) return;
+    if (message.kind === "keys-request") {
+      // Two failing members would otherwise keep urging each other.
+      if (message.isUrgent && !issuer.isFailing) issuer.handleUnknownKey();
+      return this.#share(issuer, from);
+    }
+    try {
+      issuer.handleShared(decodeKeySet(JSON.parse(new TextDecoder().decode(message.json))));
+    } catch (error) {
+      const text = `ignoring the keys from ${from}: ${errorMessageOf(error)}`;
+      this.#log("warn", "issuer-failed", { issuer: message.issuer, text });
+    }
+  }
+
+  #request({ config }: Issuer, isUrgent: boolean): void {
+    this.#send({ kind: "keys-request", issuer: config.url, isUrgent });
+  }
+
+  #share({ config, known }: Issuer, to?: string): void {
+    this.#send(
+      { kind: "keys", issuer: config.url, json: Buffer.from(JSON.stringify(encodeKeySet(known))) },
+      to,
+    );
+  }
+
+  /** Stops fetching, and resolves once the cache is written. The keys stay usable for requests in flight. */
+  close(): Promise<void> {
     for (const issuer of this.#byUrl.values()) issuer.close();
+    return this.#written;
   }
 
   /** Replaces the issuers, and fetches their keys in the background. */
   configure(configs: readonly IssuerConfig[]): void {
     const before = this.#byUrl;
-    this.close();
-    const host = { log: this.#log, fetchKeys, onKeysChanged: (): void => this.#handleKeysChanged() };
+    void this.close();
+    const host: IssuerHost = {
+      log: this.#log,
+      fetchKeys,
+      onKeysChanged: () => this.#handleKeysChanged(),
+      requestKeys: (issuer, isUrgent) => this.#request(issuer, isUrgent),
+      shareKeys: (issuer) => this.#share(issuer),
+    };
     this.#byUrl = new Map(
       configs.map((config) => {
-        const keys = before.get(config.url)?.keys ?? this.#readCache(config.url);
-        return [config.url, new Issuer(config, keys, host)];
+        const known = before.get(config.url)?.known ?? this.#readCache(config.url);
+        return [config.url, new Issuer(config, known, host)];
       }),
     );
     this.#revision++;
   }
 
-  #readCache(url: string): readonly SigningKey[] {
+  #readCache(url: string): KeySet {
     try {
       const cache = JSON.parse(readFileSync(this.#file, "utf8")) as KeyCache;
-      return (cache[url] ?? []).map(({ jwk, withdrawnWallMs }) => {
-        const key = parseKey(jwk);
-        if (key === undefined || !Number.isSafeInteger(withdrawnWallMs ?? 0)) throw new Error("invalid key");
-        return { ...key, withdrawnWallMs };
-      });
+      return decodeKeySet(cache[url] ?? []);
     } catch (error) {
       const text = `ignoring ${this.#file}: ${errorMessageOf(error)}. The keys will be fetched again`;
       if ((error as NodeJS.ErrnoException).code !== "ENOENT")
         this.#log("warn", "issuer-failed", { issuer: url, text });
-      return [];
+      return noKeys;
     }
   }
 
@@ -80,10 +127,7 @@ export class Issuers implements JwtVerifier {
 
   async #writeCache(): Promise<void> {
     const cache: KeyCache = Object.fromEntries(
-      Array.from(this.#byUrl, ([url, { keys }]) => [
-        url,
-        keys.map(({ jwk, withdrawnWallMs }) => ({ jwk, withdrawnWallMs })),
-      ]),
+      Array.from(this.#byUrl, ([url, { known }]) => [url, encodeKeySet(known)]),
     );
     try {
       await replaceFileAsync(this.#file, Buffer.from(JSON.stringify(cache)));

@@ -9,8 +9,10 @@ export interface SigningKey {
   readonly jwk: JsonWebKey;
   /** Follows from the type of the key, never from a JWT. */
   readonly algorithm: "RS256" | "ES256";
-  /** When this node first saw a JWKS without the key. */
+  /** When a member first saw a JWKS without the key. */
   readonly withdrawnWallMs?: number | undefined;
+  /** The `withdrawnWallMs` of the last withdrawal that the issuer undid, by publishing the key again. */
+  readonly undoneWallMs?: number | undefined;
   hasSigned(jwt: string): boolean;
 }
 
@@ -76,9 +78,23 @@ export function mergeKeys(
   published: readonly SigningKey[],
   nowMs: number,
 ): readonly SigningKey[] {
-  const current = new Set(published.map(({ jwk }) => JSON.stringify(jwk)));
+  const before = new Map(known.map((key) => [identityOf(key), key]));
+  const live = published.map((key) => {
+    const old = before.get(identityOf(key));
+    return { ...key, undoneWallMs: old?.withdrawnWallMs ?? old?.undoneWallMs };
+  });
+  const current = new Set(published.map(identityOf));
   const withdrawn = known
-    .filter(({ jwk }) => !current.has(JSON.stringify(jwk)))
+    .filter((key) => !current.has(identityOf(key)))
     .map((key) => ({ ...key, withdrawnWallMs: key.withdrawnWallMs ?? nowMs }));
-  return [...published, ...withdrawn.slice(0, keysMax)];
+  return [...live, ...withdrawn.slice(0, keysMax)];
+}
+
+/** An issuer may reuse a `kid`, so a key is identified by all of its parameters. */
+export function identityOf({ jwk }: SigningKey): string {
+  return JSON.stringify(jwk);
+}
+
+export function isLive({ withdrawnWallMs }: SigningKey): boolean {
+  return withdrawnWallMs === undefined;
 }

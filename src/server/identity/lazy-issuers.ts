@@ -1,31 +1,39 @@
 /** Loads the JWT code when the first issuer is configured. A node without issuers never loads it. */
 import { errorMessageOf } from "../../base/error-message.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { MemberProblem } from "../../base/member-problems.ts";
 import type { IssuerConfig } from "../config/types.ts";
-import type { JwtVerifier } from "./contract.ts";
+import type { SendKeys } from "./contract.ts";
 import type { Issuers } from "./issuers.ts";
 
 export class LazyIssuers {
   readonly #dataPath: string;
   readonly #log: Logger;
+  readonly #send: SendKeys;
   #issuers: Issuers | undefined;
   #configs: readonly IssuerConfig[] = [];
   #isClosed = false;
 
-  constructor(dataPath: string, log: Logger) {
+  constructor(dataPath: string, log: Logger, send: SendKeys) {
     this.#dataPath = dataPath;
     this.#log = log;
+    this.#send = send;
   }
 
-  get verifier(): JwtVerifier | undefined {
+  get loaded(): Issuers | undefined {
     return this.#issuers;
+  }
+
+  problems(): readonly MemberProblem[] {
+    const lacksKeys = this.#issuers?.statuses().some(({ isFailing, hasKeys }) => isFailing && !hasKeys);
+    return lacksKeys === true ? ["issuer-keys"] : [];
   }
 
   async configure(configs: readonly IssuerConfig[]): Promise<void> {
     this.#configs = configs;
     if (this.#issuers === undefined && configs.length > 0) {
       const module = await import("./issuers.ts");
-      this.#issuers ??= new module.Issuers(this.#dataPath, this.#log);
+      this.#issuers ??= new module.Issuers(this.#dataPath, this.#log, this.#send);
     }
     // Another call may have replaced the list during the import.
     if (!this.#isClosed) this.#issuers?.configure(this.#configs);
@@ -39,8 +47,8 @@ export class LazyIssuers {
     });
   }
 
-  close(): void {
+  async close(): Promise<void> {
     this.#isClosed = true;
-    this.#issuers?.close();
+    await this.#issuers?.close();
   }
 }

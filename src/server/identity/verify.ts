@@ -7,12 +7,12 @@ import { isUtf8 } from "node:buffer";
 import { claimAt, tokenNameOf } from "../config/token-template.ts";
 import type { IssuerConfig } from "../config/types.ts";
 import type { JwtCheck, JwtVerdict } from "./contract.ts";
-import { isJsonObject, type JsonObject, type SigningKey } from "./keys.ts";
+import { isJsonObject, isLive, type JsonObject, type SigningKey } from "./keys.ts";
 
 export interface TrustedIssuer {
   readonly config: IssuerConfig;
   readonly keys: readonly SigningKey[];
-  /** Called for a JWT that none of the known keys has signed. */
+  /** Called for a JWT that none of the published keys has signed. */
   handleUnknownKey(): void;
 }
 
@@ -47,8 +47,9 @@ export function verifyJwt(
     );
   const candidates = issuer.keys.filter(({ jwk }) => jwk["kid"] === kid);
   const key = candidates.find((one) => one.algorithm === alg && one.hasSigned(jwt));
+  // A key may only seem withdrawn, because the last JWKS came from a lagging replica.
+  if (key === undefined || !isLive(key)) issuer.handleUnknownKey();
   if (key !== undefined) return checkClaims(claims, issuer.config, key, nowMs);
-  issuer.handleUnknownKey();
   if (candidates.length === 0) return { kind: "unknown-key", issuer: issuer.config.url };
   return rejected("signature", "The JWT's signature is invalid. Get a new JWT from its issuer.");
 }

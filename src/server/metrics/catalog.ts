@@ -84,6 +84,8 @@ export const metricCatalog = {
     `1 while this node has the problem: ${memberProblemCodes.map((code) => `\`${code}\``).join(", ")}`,
     "problem",
   ),
+  member_rank: gauge("this node's fitness to lead: 0 without problems, and higher for worse ones"),
+  issuer_up: gauge("0 if this node's last fetch of the JWT issuer's keys failed, otherwise 1", "issuer"),
   raft_joiners: gauge("nodes that are connected to this node and waiting to join"),
   raft_last_index: gauge("index of the last log entry"),
   raft_commit_index: gauge("index of the last entry known to be committed"),

@@ -6,11 +6,12 @@
 import { type PerformanceEntry, PerformanceObserver, performance } from "node:perf_hooks";
 import { Counter, Gauge, type Metric, Registry } from "prom-client";
 import { errorCodes } from "../../api/errors.ts";
-import { memberProblemCodes } from "../../base/member-problems.ts";
+import { memberProblemCodes, rankFor } from "../../base/member-problems.ts";
 import { jobStateOf, jobStates } from "../../core/locks/job-state.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
 import type { ClaimChange, Job, LockState } from "../../core/locks/records.ts";
 import type { NodeCertificates } from "../certs/folder.ts";
+import type { IssuerStatus } from "../identity/contract.ts";
 import type { MemberStatus, NodeStatus } from "../node/contract.ts";
 import type { NodeEvent, Timings } from "../node/host.ts";
 import { AppliedCounts, type AppliedEntryId } from "./applied.ts";
@@ -22,6 +23,7 @@ import { isJobMetric, renderJobMetrics } from "./jobs.ts";
 /** The gauge values of the process, read at scrape time. */
 export interface Gauges {
   readonly status: NodeStatus;
+  readonly issuers: readonly IssuerStatus[];
   readonly sessions: number;
   readonly claimsHeld: number;
   readonly claimsWaiting: number;
@@ -257,6 +259,10 @@ export class Metrics implements Timings {
     this.#set("raft_quiet_seconds", secondsOf(status.quietMs));
     for (const problem of memberProblemCodes)
       this.#set("member_problem", Number(status.problems.includes(problem)), { problem });
+    this.#set("member_rank", rankFor(status.problems));
+    this.#gauges.get("issuer_up")?.reset();
+    for (const { url, isFailing } of gauges.issuers)
+      this.#set("issuer_up", Number(!isFailing), { issuer: url });
     // The set of members can change, so remove the old per-member series before setting the current ones.
     for (const [name, gauge] of this.#gauges) if (name.startsWith("raft_peer_")) gauge.reset();
     for (const member of members) if (member.name !== status.name) this.#collectPeer(member, status);

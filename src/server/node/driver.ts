@@ -14,7 +14,6 @@
 
 import { assert, present, unreachable } from "../../base/assert.ts";
 import { memberName } from "../../base/identity.ts";
-import type { MemberProblem } from "../../base/member-problems.ts";
 import { decodeCommand } from "../../core/codec/command.ts";
 import type { PeerMessage, Tally } from "../../core/codec/message.ts";
 import type { KeepAliveItem } from "../../core/locks/commands.ts";
@@ -54,7 +53,7 @@ import type {
 } from "./contract.ts";
 import { DivergenceCheck } from "./divergence-check.ts";
 import { Health } from "./health.ts";
-import type { NodeDriver, NodeHost, NodeOptions, RetainedOptions } from "./host.ts";
+import type { NodeDriver, NodeEvent, NodeHost, NodeOptions, RetainedOptions } from "./host.ts";
 import { Lag } from "./lag.ts";
 import { LeaderTerm, type LeaderTermDeps, type LogFullness } from "./leader-term.ts";
 import { LogCache } from "./log-cache.ts";
@@ -118,7 +117,6 @@ class Driver implements NodeDriver {
     this.#options = options;
     this.#host = options.host;
     this.#divergenceCheck = new DivergenceCheck(options.raft.self);
-    this.#health = new Health(options.raft.electionTicks);
     this.#knownVersion = options.knownVersion ?? newestVersion;
     const { hardState, boundary, entries } = options.storage.restored;
     const { state, snapshot, configuration = configurationOf(options.initialMembers) } = start;
@@ -143,6 +141,14 @@ class Driver implements NodeDriver {
       requestTurn: () => this.#requestTurn(),
       storageFailed: (error) => this.#storageFailed(error),
     });
+    this.#health = new Health({
+      config: options.raft,
+      raft: this.#raft,
+      host: options.host,
+      isBehind: () => this.#missing() > 0,
+      isServing: () => this.isServing,
+      broadcast: (report) => this.#broadcast(report),
+    });
     this.#snapshots = this.#createSnapshots(start);
     this.#recordConfiguration();
   }
@@ -161,7 +167,7 @@ class Driver implements NodeDriver {
         host: {
           monotonicMs: () => host.monotonicMs(),
           send: (to, message) => host.send(to, message),
-          trace: (event) => host.trace(event),
+          trace: (event) => this.#trace(event),
           configurationAt: (index) => this.#raft.configurationAt(index),
           boundaryAt: (index) => this.#raft.boundaryAt(index),
           entries: (from, to, bytesMax, take) => this.#logCache.entries(from, to, bytesMax, take),
@@ -190,8 +196,7 @@ class Driver implements NodeDriver {
     if (this.#raft.isQuorumFresh()) this.#recordContact(this.isServing ? this.#state.revision : undefined);
     this.#snapshots.tick();
     this.#lag.advance(this.#options.tickMs, () => this.#raft.status().commitIndex);
-    const report = this.#health.tick(() => this.#problems());
-    if (report !== undefined) this.#broadcast(report);
+    this.#health.tick();
     this.#leaderTerm?.tick();
     if (hasOutput) this.#turn();
   }
@@ -203,6 +208,8 @@ class Driver implements NodeDriver {
       return this.#snapshots.handleRequest(from, message);
     }
     if (message.kind === "snapshot-part") return this.#snapshots.handlePart(message);
+    // The server passes these to its issuers.
+    if (message.kind === "keys-request" || message.kind === "keys") return;
     if (message.kind === "tally") return this.#handleTally(from, message);
     if (message.kind === "health") return this.#health.handleReport(from, message);
     if (message.kind === "heartbeat-response" && message.term === this.#leaderTerm?.term)
@@ -219,7 +226,9 @@ class Driver implements NodeDriver {
   #recordContact(commitIndex: LogIndex | undefined): void {
     const nowMs = this.#host.monotonicMs();
     this.#lastContactMs = nowMs;
-    if (commitIndex !== undefined) this.#lag.recordCommitted(commitIndex, nowMs, this.#state.revision);
+    if (commitIndex === undefined) return;
+    this.#lag.recordCommitted(commitIndex);
+    if (this.#raft.isOfCurrentTerm(commitIndex)) this.#lag.recordComplete(nowMs, this.#state.revision);
   }
 
   leaderLost(member: MemberId): void {
@@ -445,8 +454,13 @@ class Driver implements NodeDriver {
       ?.member;
   }
 
+  #trace(event: NodeEvent): void {
+    this.#host.trace(event);
+    this.#health.recordEvent(event);
+  }
+
   #executeOutput(output: RaftOutput): void {
-    for (const event of output.trace) this.#host.trace(event);
+    for (const event of output.trace) this.#trace(event);
     for (const { to, message } of output.send) {
       if (message.kind === "heartbeat" && message.term === this.#leaderTerm?.term)
         this.#leaderTerm.roundTrips.recordSent(to, message.echo, this.#host.monotonicMs());
@@ -523,7 +537,7 @@ class Driver implements NodeDriver {
   #write(job: WriteJob): void {
     assert(!this.#isWriting, "one write at a time");
     this.#isWriting = true;
-    this.#health.recordWriteStarted();
+    this.#health.disk.recordWriteStarted();
     const { hardState, truncateFrom, entries, snapshot } = job;
     this.#options.storage.write({ hardState, truncateFrom, entries, snapshot }, (error) => {
       if (this.#isStopped) return;
@@ -540,7 +554,7 @@ class Driver implements NodeDriver {
 
   #finishWrite(job: WriteJob): void {
     this.#isWriting = false;
-    this.#health.recordWriteDone();
+    this.#health.disk.recordWriteDone();
     for (const { to, message } of job.thenSend) this.#host.send(to, message);
     this.#raft.writeDone(job.jobId);
     if (job.snapshot !== undefined) this.#snapshots.recordBoundary(job.snapshot.boundary.index);
@@ -687,15 +701,6 @@ class Driver implements NodeDriver {
     return this.#lag.missing(this.#state.revision, this.#raft.status().commitIndex, this.#host.peers());
   }
 
-  #problems(missing = this.#missing()): readonly MemberProblem[] {
-    const { diskProblem } = this.#health;
-    return [
-      ...(diskProblem === undefined ? [] : [diskProblem]),
-      ...(missing > 0 ? ["behind" as const] : []),
-      ...(this.#host.problems?.() ?? []),
-    ];
-  }
-
   status(): NodeStatus {
     const raft = this.#raft.status();
     const { role, currentTerm, leader, commitIndex, lastIndex } = raft;
@@ -704,7 +709,7 @@ class Driver implements NodeDriver {
     const isFresh = this.#raft.isQuorumFresh();
     const quietMs = isFresh ? 0 : this.#lastContactMs === undefined ? undefined : nowMs - this.#lastContactMs;
     const missing = this.#missing();
-    const problems = this.#problems(missing);
+    const problems = this.#health.problems();
     const { self } = this.#options.raft;
     return {
       ...(this.#isRemoved ? { isRemoved: true } : undefined),

@@ -76,6 +76,7 @@ export class EventLog {
       // network, or a limit that is too low.
       case "snapshot-dropped":
       case "fetch-dropped":
+      case "leader-unfit":
       case "leader-slow":
         return this.#log("warn", kind, fields);
       default:

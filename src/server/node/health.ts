@@ -1,71 +1,112 @@
 /**
- * Tracks this node's own problems, and those that the other members report. A member with a problem reports
- * it periodically, so a healthy cluster sends nothing. Time is counted in ticks, so a pause of the whole
- * process is not blamed on the disk. This module never affects consensus.
+ * Tracks this node's own problems and those that the other members report, and ranks the members by them for
+ * Raft. A member with a problem reports it once per election timeout, so a healthy cluster sends nothing, and a
+ * member that reports nothing counts as fit.
  */
-import { isMemberProblem, type MemberProblem } from "../../base/member-problems.ts";
+import { isMemberProblem, type MemberProblem, rankFor } from "../../base/member-problems.ts";
 import type { HealthReport } from "../../core/codec/message.ts";
+import { isQuorum, isVoter } from "../../core/raft/configuration.ts";
+import type { RaftConfig } from "../../core/raft/options.ts";
+import type { Raft } from "../../core/raft/raft.ts";
 import type { MemberId } from "../../core/raft/types.ts";
+import { DiskMonitor } from "./disk-monitor.ts";
+import type { NodeEvent, NodeHost } from "./host.ts";
 
-/** A write that takes at least this many ticks is slow. */
-const slowWriteTicks = 4;
-/** A disk is stalled after one write, and slow after consecutive slow writes, of this many election timeouts. */
-const diskTimeoutsMax = 3;
-/** A disk that has not been written to for this many election timeouts is no longer reported as slow. */
-const idleTimeoutsMax = 80;
-/** A report expires after this many election timeouts. Reports are sent once per election timeout. */
+export interface HealthDeps {
+  readonly config: RaftConfig;
+  readonly raft: Raft;
+  readonly host: NodeHost;
+  readonly isBehind: () => boolean;
+  readonly isServing: () => boolean;
+  readonly broadcast: (report: HealthReport) => void;
+}
+
+/** A report expires after this many election timeouts. */
 const reportTimeoutsMax = 4;
+/** A connection problem counts once this many consecutive checks have found it, because connecting takes time. */
+const failedChecksMin = 3;
+/** One failed snapshot may be an accident, and the next attempt may be days away. */
+const failedSnapshotsMin = 2;
 
 export class Health {
-  readonly #electionTicks: number;
+  readonly disk: DiskMonitor;
+  readonly #deps: HealthDeps;
   #ticks = 0;
-  /** The tick at which the in-flight write started. */
-  #writingSinceTick: number | undefined;
-  /** The total duration of the latest consecutive slow writes, and the tick at which the last one ended. */
-  #slow = { ticks: 0, untilTick: 0 };
-  #hasReported = false;
+  #isolatedChecks = 0;
+  #undialableChecks = 0;
+  #failedSnapshots = 0;
+  /** This node's problems as of its last report. */
+  #reported: readonly MemberProblem[] = [];
   readonly #reports = new Map<
     MemberId,
     { readonly problems: readonly MemberProblem[]; readonly atTick: number }
   >();
 
-  constructor(electionTicks: number) {
-    this.#electionTicks = electionTicks;
+  constructor(deps: HealthDeps) {
+    this.#deps = deps;
+    this.disk = new DiskMonitor(deps.config.electionTicks);
   }
 
-  /** Advances time by one tick. Returns the report to send to the other members, if one is due. */
-  tick(ownProblems: () => readonly MemberProblem[]): HealthReport | undefined {
-    if (++this.#ticks % this.#electionTicks !== 0) return undefined;
-    for (const [member, { atTick }] of this.#reports)
-      if (this.#ticks - atTick > reportTimeoutsMax * this.#electionTicks) this.#reports.delete(member);
-    const problems = ownProblems();
-    const isDue = problems.length > 0 || this.#hasReported;
-    this.#hasReported = problems.length > 0;
-    return isDue ? { kind: "health", problems } : undefined;
-  }
-
-  recordWriteStarted(): void {
-    this.#writingSinceTick = this.#ticks;
-  }
-
-  recordWriteDone(): void {
-    const ticks = this.#ticks - (this.#writingSinceTick ?? this.#ticks);
-    this.#writingSinceTick = undefined;
-    this.#slow = { ticks: ticks < slowWriteTicks ? 0 : this.#slow.ticks + ticks, untilTick: this.#ticks };
-  }
-
-  get diskProblem(): "disk-stalled" | "disk-slow" | undefined {
-    const ticksMax = diskTimeoutsMax * this.#electionTicks;
-    if (this.#ticks - (this.#writingSinceTick ?? this.#ticks) > ticksMax) return "disk-stalled";
-    const isRecent = this.#ticks - this.#slow.untilTick <= idleTimeoutsMax * this.#electionTicks;
-    return this.#slow.ticks >= ticksMax && isRecent ? "disk-slow" : undefined;
-  }
-
-  handleReport(from: MemberId, { problems }: HealthReport): void {
-    this.#reports.set(from, { problems: problems.filter(isMemberProblem), atTick: this.#ticks });
+  /** Returns this node's current problems. */
+  problems(): readonly MemberProblem[] {
+    const { host, isBehind } = this.#deps;
+    const problems: MemberProblem[] = this.disk.problem === undefined ? [] : [this.disk.problem];
+    if (isBehind()) problems.push("behind");
+    if (this.#isolatedChecks >= failedChecksMin) problems.push("isolated");
+    if (this.#undialableChecks >= failedChecksMin) problems.push("undialable");
+    if (this.#failedSnapshots >= failedSnapshotsMin) problems.push("snapshots-failing");
+    return [...problems, ...(host.problems?.() ?? [])];
   }
 
   reportedBy(member: MemberId): readonly MemberProblem[] {
     return this.#reports.get(member)?.problems ?? [];
+  }
+
+  handleReport(from: MemberId, { problems }: HealthReport): void {
+    this.#reports.set(from, { problems: problems.filter(isMemberProblem), atTick: this.#ticks });
+    this.#updateRanks();
+  }
+
+  /** Observes an event of Raft or of the snapshots, after it was traced. */
+  recordEvent({ kind }: NodeEvent): void {
+    if (kind === "snapshot-dropped") this.#failedSnapshots++;
+    if (kind === "snapshot-made" || kind === "install") this.#failedSnapshots = 0;
+    if (kind === "leader-unfit" && this.disk.problem !== undefined)
+      this.#deps.host.trace({ kind: "leader-slow", ticks: this.disk.slowTicks });
+  }
+
+  tick(): void {
+    const { config, broadcast } = this.#deps;
+    this.disk.tick();
+    if (++this.#ticks % config.electionTicks !== 0) return;
+    for (const [member, { atTick }] of this.#reports)
+      if (this.#ticks - atTick > reportTimeoutsMax * config.electionTicks) this.#reports.delete(member);
+    this.#checkConnections();
+    const problems = this.problems();
+    if (problems.length > 0 || this.#reported.length > 0) broadcast({ kind: "health", problems });
+    this.#reported = problems;
+    this.#updateRanks();
+  }
+
+  /** Without any connection, a node cannot tell whether the fault is its own, and has no peer to report to. */
+  #checkConnections(): void {
+    const { config, raft, host } = this.#deps;
+    const { configuration } = raft.status().configuration;
+    const peers = host.peers().filter(({ connected }) => connected);
+    const isConnected = (voter: MemberId): boolean =>
+      voter === config.self || peers.some(({ member }) => member === voter);
+    const isIsolated =
+      peers.length > 0 && isVoter(configuration, config.self) && !isQuorum(configuration, isConnected);
+    const isUndialable = peers.length > 0 && peers.every(({ isOutboundOnly }) => isOutboundOnly);
+    this.#isolatedChecks = isIsolated ? this.#isolatedChecks + 1 : 0;
+    this.#undialableChecks = isUndialable ? this.#undialableChecks + 1 : 0;
+  }
+
+  #updateRanks(): void {
+    const { config, raft, isServing } = this.#deps;
+    const ranks = new Map(Array.from(this.#reports, ([member, { problems }]) => [member, rankFor(problems)]));
+    // A serving leader falls behind only under load, which would follow leadership to the next member.
+    const own = this.#reported.filter((problem) => problem !== "behind" || !isServing());
+    raft.setRanks(ranks.set(config.self, rankFor(own)));
   }
 }

@@ -28,7 +28,13 @@ import type { SnapshotMaker } from "./snapshot-maker.ts";
 import type { SnapshotEvent } from "./snapshots.ts";
 
 /** An event for logs, metrics and traces. */
-export type NodeEvent = TraceEvent | SnapshotEvent | Disagreement | VersionEvent;
+export type NodeEvent = TraceEvent | SnapshotEvent | Disagreement | VersionEvent | SlowLeaderEvent;
+
+/** The leader that is stepping aside has recently spent `ticks` in slow writes. */
+interface SlowLeaderEvent {
+  readonly kind: "leader-slow";
+  readonly ticks: number;
+}
 
 /** The cluster version changed. The lock machine uses the new version for all entries after `index`. */
 interface VersionEvent {

@@ -1,7 +1,7 @@
 /**
  * Decides whether a node has caught up, and how stale its state is. Under load, a healthy node always trails the commit
  * index by a few entries. Lag therefore counts only if it is large, has persisted, or already existed when
- * the node connected to its peers. This module never affects consensus.
+ * the node connected to its peers.
  */
 import type { LogIndex } from "../../core/raft/types.ts";
 
@@ -25,10 +25,14 @@ export class Lag {
   /** The oldest report of a commit index that is not applied yet. Applying it advances `#currentAtMs`. */
   #pending: { readonly index: LogIndex; readonly atMs: number } | undefined;
 
-  /** Records that the current leader reported this commit index at `atMs`. */
-  recordCommitted(index: LogIndex, atMs: number, applied: LogIndex): void {
+  /** Records that the current leader reported this commit index. */
+  recordCommitted(index: LogIndex): void {
     this.#committed = Math.max(this.#committed, index);
     this.#isOffered = false;
+  }
+
+  /** Records that the reported commit index covered every committed entry at `atMs`. */
+  recordComplete(atMs: number, applied: LogIndex): void {
     this.recordApplied(applied);
     if (applied >= this.#committed) this.#currentAtMs = atMs;
     else this.#pending ??= { index: this.#committed, atMs };

@@ -8,12 +8,7 @@ import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { memberName } from "../../base/identity.ts";
 import { DecodeError } from "../../core/codec/entry.ts";
-import {
-  decodeMessage,
-  encodeMessage,
-  forMinorVersion0,
-  type PeerMessage,
-} from "../../core/codec/message.ts";
+import { decodeMessage, encodeMessage, forMinorVersion, type PeerMessage } from "../../core/codec/message.ts";
 import type { PeerVerification } from "../certs/verify-peer.ts";
 import type { HelloVerdict } from "./checks.ts";
 import type { TransportRejection } from "./contract.ts";
@@ -181,7 +176,7 @@ export class Connection {
   /** Sends a Raft message. Returns false if it was dropped. */
   send(message: PeerMessage): boolean {
     if (!this.canSend) return false;
-    const supported = this.#hello?.protocolMinor === 0 ? forMinorVersion0(message) : message;
+    const supported = forMinorVersion(this.#hello?.protocolMinor ?? 0, message);
     return supported === undefined || this.#link.send("raft", encodeMessage(supported));
   }
 

@@ -38,6 +38,8 @@ export interface TransportEvents {
    * clients (guarantee 5).
    */
   clients?(from: MemberId, text: string): void;
+  /** Reports that a connection that this node dialed is ready for messages. */
+  dialed?(): void;
   /** Reports that a connection to this member closed, so proxied messages sent on it may be lost. */
   cut?(member: MemberId): void;
   /**
@@ -76,6 +78,8 @@ export interface PeerStatus {
   /** `name@incarnation`, once known. */
   readonly member: MemberId | undefined;
   readonly connected: boolean;
+  /** True if this node has dialed the peer, but the peer has not dialed this node. */
+  readonly isOutboundOnly?: boolean;
   /** Milliseconds since the last frame from the peer, or undefined if none has arrived. */
   readonly lastContactMs: number | undefined;
   /**

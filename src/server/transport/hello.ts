@@ -22,9 +22,10 @@ export const protocolMin = 3;
 export const protocolMax = 3;
 /**
  * Counts the compatible additions to the protocol. Each is used only toward a peer that supports it. Version
- * 1: messages in both directions of a connection, health reports, and the uncapped commit index.
+ * 1: messages in both directions of a connection, health reports, and the uncapped commit index. Version 2:
+ * shared issuer keys.
  */
-export const protocolMinor = 1;
+export const protocolMinor = 2;
 
 /** The members of the latest configuration known to be committed, with their addresses where known. */
 export interface KnownMembers {

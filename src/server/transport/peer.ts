@@ -118,6 +118,7 @@ export class Peer {
       name,
       member,
       connected,
+      isOutboundOnly: connected && this.connections.every(({ direction }) => direction === "out"),
       lastContactMs,
       knownVersion,
       revision: this.#revision,

@@ -520,6 +520,7 @@ class SocketTransport implements TcpTransport, ConnectionOwner, PeerOwner, Boots
     if (this.#admission.remember(hello)) this.#events.leaderLost(member);
     if (connection.direction === "out") this.#rejectionPolicy.clear(hello.name);
     peer.opened(connection);
+    if (connection.direction === "out") this.#events.dialed?.();
     this.#maybeEnter();
   }
 

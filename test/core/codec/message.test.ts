@@ -139,6 +139,12 @@ const messages: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc
     .array(fc.constantFrom("behind", "later"), { maxLength: 4 })
     .map((problems): PeerMessage => ({ kind: "health", problems })),
+  fc
+    .tuple(fc.string(), fc.boolean())
+    .map(([issuer, isUrgent]): PeerMessage => ({ kind: "keys-request", issuer, isUrgent })),
+  fc
+    .tuple(fc.string(), fc.uint8Array())
+    .map(([issuer, json]): PeerMessage => ({ kind: "keys", issuer, json })),
   fc.tuple(number, number).map(([index, hash]): PeerMessage => ({ kind: "tally", index: index + 1, hash })),
   fc.tuple(number, number, number, fc.uint8Array({ maxLength: 60 })).map(
     ([index, offset, more, bytes]): PeerMessage => ({

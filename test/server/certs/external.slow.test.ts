@@ -134,17 +134,20 @@ describe("certificates from an external CA", () => {
     expect(() => read(files)).not.toThrow(/holdfast cert/);
   });
 
-  it("are accepted as a delivery by holdfast install", () => {
-    const config = { clusterName: "test", security: { memberIdentity: self.memberIdentity } };
+  it("are accepted as a delivery by holdfast install, which warns about a host that they do not cover", () => {
+    const config = { clusterName: "test", security: { memberIdentity: self.memberIdentity, hosts: [] } };
     const target = {
       config,
-      self,
+      self: { ...self, http: { host: "10.0.0.1" } },
       certificatesPath: join(directory, "installed"),
       deliveryPath: folderWith({}),
     };
 
-    const steps = planCertificates(target as unknown as Target);
+    const note = vi.fn();
 
+    const steps = planCertificates(target as unknown as Target, { note });
+
+    expect(note).toHaveBeenCalledWith("warning", expect.stringContaining("clients that connect to 10.0.0.1"));
     expect(steps).toMatchObject([{ text: expect.stringContaining("move the certificates") }]);
   });
 

@@ -344,6 +344,23 @@ describe("certificate reloading", () => {
     expect(reloader.problems()).toEqual([]);
   });
 
+  it("only warns about a certificate that covers a name in security.hosts instead", () => {
+    renewCertificates(folder, members, { now });
+    writeHttp(["locks.example"]);
+    const reloader = startReloader("n1.internal");
+
+    reloader.reload({ hosts: ["other.example"] });
+    expect(reloader.problems()).toEqual(["certificate-name"]);
+    reloader.reload({ hosts: ["other.example", "locks.example"] });
+    reloader.reload();
+
+    expect(reloader.problems()).toEqual([]);
+    expect(logged.filter(({ event }) => event === "tls-names")).toMatchObject([
+      { text: expect.stringContaining("This node is not ready") },
+      { text: expect.stringContaining("They must connect through locks.example") },
+    ]);
+  });
+
   it("reports a certificate that expires while the node runs", () => {
     renewCertificates(folder, members, { now });
     const reloader = startReloader();

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
 import { fetchKeys } from "../../../src/server/identity/fetch-keys.ts";
 import { Issuer } from "../../../src/server/identity/issuer.ts";
-import { parseJwks, type SigningKey } from "../../../src/server/identity/keys.ts";
+import { isLive, parseJwks, type SigningKey } from "../../../src/server/identity/keys.ts";
 import { authority, issued } from "../../support/certificates.ts";
 import { issuerConfig, Signer } from "../../support/jwt.ts";
 
@@ -22,8 +22,14 @@ describe("an issuer", () => {
   afterEach(() => void vi.useRealTimers());
 
   function start(respond: (signal: AbortSignal) => Promise<readonly SigningKey[]>) {
-    const host = { log: vi.fn(), onKeysChanged: vi.fn(), fetchKeys: vi.fn((_, signal) => respond(signal)) };
-    return { ...host, issuer: new Issuer(issuerConfig, keys, host) };
+    const host = {
+      log: vi.fn(),
+      requestKeys: vi.fn(),
+      shareKeys: vi.fn(),
+      onKeysChanged: vi.fn(),
+      fetchKeys: vi.fn((_, signal) => respond(signal)),
+    };
+    return { ...host, issuer: new Issuer(issuerConfig, { keys, fetchedWallMs: 0 }, host) };
   }
 
   it("is polled every five minutes until it is closed", async () => {
@@ -48,6 +54,18 @@ describe("an issuer", () => {
     }
 
     expect([0, 9_000, 11_000, 24_000].map((ms) => counts.get(ms))).toEqual([2, 2, 3, 4]);
+  });
+
+  it("is asked again after ten seconds if a response withdraws a key", async () => {
+    const responses = [parseJwks({ keys: [new Signer("old").jwk] })];
+    const { issuer } = start(async () => responses.pop() ?? keys);
+    const liveKids = () => issuer.keys.filter(isLive).map(({ jwk }) => jwk["kid"]);
+
+    await vi.advanceTimersByTimeAsync(9_000);
+    expect(liveKids()).toEqual(["old"]);
+    await vi.advanceTimersByTimeAsync(1_000);
+
+    expect(liveKids()).toEqual(["a"]);
   });
 
   it("that hangs keeps its keys, is retried, and is logged once", async () => {

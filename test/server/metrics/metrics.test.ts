@@ -62,6 +62,7 @@ function gaugesOf(members: Gauges["status"]["members"], role: "leader" | "follow
     connections: 7,
     connectionsMax: 10,
     watchers: 8,
+    issuers: [{ url: "https://issuer.example", isFailing: true, hasKeys: true }],
   };
 }
 
@@ -209,6 +210,7 @@ describe("published metrics", () => {
       holdfast_oldest_hold_seconds: 90,
       holdfast_longest_wait_seconds: 1.5,
       holdfast_watchers: 8,
+      'holdfast_issuer_up{issuer="https://issuer.example"}': 0,
     };
     for (const [name, value] of Object.entries(expected)) expect(asLeader.get(name), name).toBe(value);
     expect([...asLeader.keys()].filter((name) => name.includes('member="n1"'))).toEqual([]);

@@ -1,4 +1,5 @@
 /** Runs a single node driver with a disk and a clock that the test controls. */
+import type { MemberProblem } from "../../../src/base/member-problems.ts";
 import { decodeCommand } from "../../../src/core/codec/command.ts";
 import type { PeerMessage } from "../../../src/core/codec/message.ts";
 import type { KeepAliveOutcome, Outcome } from "../../../src/core/locks/outcomes.ts";
@@ -9,6 +10,7 @@ import type { Entry } from "../../../src/core/raft/types.ts";
 import type { Reply } from "../../../src/server/node/contract.ts";
 import type { NodeDriver, NodeEvent, NodeLimits } from "../../../src/server/node/host.ts";
 import type { StartState } from "../../../src/server/node/snapshot-loader.ts";
+import type { SnapshotMaker } from "../../../src/server/node/snapshot-maker.ts";
 import type { EntriesDone, SnapshotFiles } from "../../../src/server/storage/contract.ts";
 import type { PeerStatus } from "../../../src/server/transport/contract.ts";
 import { createTestNode } from "../../../src/testing/node.ts";
@@ -26,6 +28,7 @@ interface DriverFixtureOptions extends Partial<NodeLimits> {
   /** The log on disk at startup. All entries are from one term. */
   readonly entries?: readonly Entry[];
   readonly snapshotFiles?: SnapshotFiles;
+  readonly snapshotMaker?: SnapshotMaker;
   /** The initial state, if it is not empty. */
   readonly start?: StartState;
   readonly raft?: Partial<RaftConfig>;
@@ -56,6 +59,8 @@ export class DriverFixture {
   eachTurn: () => unknown = () => undefined;
   /** The peer status that the transport reports. */
   peers: readonly PeerStatus[] = [];
+  /** The problems that the host reports. */
+  problems: readonly MemberProblem[] = [];
   #write: ((error: Error | undefined) => void) | undefined;
   #turns: (() => void)[] = [];
 
@@ -64,6 +69,7 @@ export class DriverFixture {
     start,
     raft,
     snapshotFiles,
+    snapshotMaker,
     initialMembers = [self],
     settings = {},
     knownVersion = 1,
@@ -97,6 +103,7 @@ export class DriverFixture {
         close: async () => undefined,
       },
       ...noSnapshots(snapshotFiles),
+      ...(snapshotMaker && { snapshotMaker }),
       ...(start === undefined ? {} : { start }),
       tickMs,
       clusterId: "lone",
@@ -109,6 +116,7 @@ export class DriverFixture {
         defer: (turn) => this.#turns.push(turn),
         send: (to, message) => this.sent.push({ to, message }),
         peers: () => this.peers,
+        problems: () => this.problems,
         trace: (event) => this.traced.push(event),
         applied: (entry) =>
           this.applied.push({

@@ -1,7 +1,11 @@
 /** A node that is running but not making progress reports that, to its own probes and to the other members. */
-import { describe, expect, it } from "vitest";
-import type { Heartbeat } from "../../../src/core/raft/types.ts";
+import { describe, expect, it, vi } from "vitest";
+import { rankFor } from "../../../src/base/member-problems.ts";
+import { emptyBoundary } from "../../../src/core/raft/chain.ts";
+import { appendNew, createLog } from "../../../src/core/raft/log.ts";
+import type { Entry, Heartbeat } from "../../../src/core/raft/types.ts";
 import { unreadyReasons } from "../../../src/server/frontend/handlers/routes/cluster.ts";
+import type { SnapshotMaker } from "../../../src/server/node/snapshot-maker.ts";
 import { optionsFor } from "../frontend/http/harness.ts";
 import { DriverFixture } from "./harness.ts";
 
@@ -16,6 +20,24 @@ function follow(fixture: DriverFixture, ms: number, fields: Partial<Heartbeat> =
   }
 }
 
+/** Returns a log of no-ops with these terms. */
+function noops(terms: readonly number[]): readonly Entry[] {
+  const log = createLog(emptyBoundary, []);
+  return terms.map((term) => appendNew(log, { term, time: 0, kind: "noop", data: new Uint8Array(0) }));
+}
+
+function peerOf(name: string, isOutboundOnly = false, connected = true) {
+  return {
+    name,
+    member: `${name}@1`,
+    connected,
+    isOutboundOnly,
+    lastContactMs: 0,
+    knownVersion: 1,
+    revision: 0,
+  };
+}
+
 const reportsOf = ({ sent }: DriverFixture) =>
   sent
     .splice(0)
@@ -23,12 +45,12 @@ const reportsOf = ({ sent }: DriverFixture) =>
 
 describe("a follower that receives heartbeats but no entries", () => {
   it("is behind, and its staleness grows", () => {
-    const fixture = new DriverFixture(three);
-    follow(fixture, 1_000);
+    const fixture = new DriverFixture({ ...three, entries: noops([1]) });
+    follow(fixture, 1_000, { leaderCommit: 1 });
     expect(fixture.node.status()).toMatchObject({ problems: [], stalenessMs: 100 });
     expect(reportsOf(fixture)).toEqual([]);
 
-    follow(fixture, 5_000, { uncappedCommit: 3 });
+    follow(fixture, 5_000, { leaderCommit: 1, uncappedCommit: 4 });
 
     expect(fixture.node.status()).toMatchObject({
       problems: ["behind"],
@@ -76,7 +98,7 @@ describe("a node's disk", () => {
     );
   });
 
-  it("is slow after consecutive slow writes and until a fast one, but the node stays ready", () => {
+  it("is slow until its writes have been fast for a while, but the node stays ready", () => {
     const fixture = new DriverFixture().lead();
     fixture.isDiskSlow = true;
     for (let i = 0; i < 6; i++) {
@@ -89,6 +111,7 @@ describe("a node's disk", () => {
 
     fixture.open("fast");
     fixture.resumeDisk();
+    fixture.pass(6_000);
 
     expect(fixture.node.status().problems).toEqual([]);
   });
@@ -106,6 +129,112 @@ it("a node shows the problems that a member reports until the report expires, an
   follow(fixture, 4_000);
 
   expect(shown()).toEqual([[], [], []]);
+});
+
+it("a follower is current only by a commit index of its leader's term", () => {
+  const fixture = new DriverFixture({ ...three, entries: noops([1, 1, 2]) });
+
+  follow(fixture, 500, { term: 2, leaderCommit: 1 });
+  expect(fixture.node.status()).toMatchObject({ appliedIndex: 1, stalenessMs: undefined });
+  follow(fixture, 100, { term: 2, leaderCommit: 3 });
+
+  expect(fixture.node.status().stalenessMs).toBe(100);
+});
+
+it("a restarted follower is not ready on a commit index of an earlier term", () => {
+  const entries = [...new DriverFixture().lead().stored.values()];
+  const fixture = new DriverFixture({ ...three, entries });
+
+  follow(fixture, 500, { term: 2, leaderCommit: entries.length });
+
+  expect(unreadyReasons(optionsFor(fixture.node), false)).toEqual([
+    "this node has not caught up with the leader yet",
+  ]);
+});
+
+it("a node reports that no peer has dialed it once that persists, and reports its recovery once", () => {
+  const fixture = new DriverFixture(three);
+  fixture.peers = [peerOf("n2", true), peerOf("n3", false, false)];
+
+  follow(fixture, 2_200);
+  expect(reportsOf(fixture)).toEqual([]);
+  follow(fixture, 100);
+  expect(reportsOf(fixture)).toEqual(["n2@1 undialable", "n3@1 undialable"]);
+  fixture.peers = [peerOf("n2", true), peerOf("n3")];
+  follow(fixture, 3_000);
+
+  expect(reportsOf(fixture)).toEqual(["n2@1 ", "n3@1 "]);
+});
+
+it("a node reports failing snapshots from the second failure in a row until a success", () => {
+  const make = vi.fn<SnapshotMaker["make"]>();
+  const fixture = new DriverFixture({ snapshotMaker: { make, close: async () => undefined } }).lead();
+  const failure = { kind: "interrupted", why: "out of memory" } as const;
+
+  const problems = [failure, failure, { kind: "made", bytes: 1, stateHash: "" } as const].map((result) => {
+    fixture.node.snapshot(() => undefined);
+    make.mock.lastCall?.[2](result);
+    return fixture.node.status().problems;
+  });
+
+  expect(problems).toEqual([[], ["snapshots-failing"], []]);
+});
+
+it("members are ranked by the worst problem that they do not share", () => {
+  expect(rankFor([])).toBe(0);
+  expect(rankFor(["undialable"])).toBeGreaterThan(rankFor(["issuer-keys", "behind", "disk-slow"]));
+  expect(rankFor(["issuer-keys", "disk-slow"])).toBeGreaterThan(rankFor(["issuer-keys"]));
+});
+
+it("a certificate problem makes a node unready unless all running members share it", () => {
+  const fixture = new DriverFixture(three).winElection();
+  const reasons = () => unreadyReasons(optionsFor(fixture.node), false);
+  fixture.problems = ["certificate-name", "issuer-keys"];
+  expect(reasons()).toHaveLength(1);
+  fixture.peers = [peerOf("n2")];
+  expect(reasons()).toHaveLength(1);
+
+  fixture.node.message("n2@1", { kind: "health", problems: ["certificate-name"] });
+
+  expect(reasons()).toEqual([]);
+});
+
+describe("a serving leader", () => {
+  /** Leads for three seconds beside a fit n2, and returns the events about stepping aside. */
+  function lead(fixture: DriverFixture): readonly string[] {
+    for (let i = 0; i < 60; i++) {
+      fixture.pass(50);
+      for (const { to, message } of fixture.sent.splice(0))
+        if (to === "n2@1" && message.kind === "heartbeat")
+          fixture.node.message(to, { kind: "heartbeat-response", term: message.term, echo: message.echo });
+        else if (to === "n2@1") fixture.respondAsN2(message);
+    }
+    return fixture.traced.map(({ kind }) => kind).filter((kind) => kind.startsWith("leader-"));
+  }
+
+  it("steps aside for a problem that its host reports", () => {
+    const fixture = new DriverFixture(three).winElection();
+    fixture.problems = ["issuer-keys"];
+
+    expect(lead(fixture)).toEqual(["leader-unfit"]);
+  });
+
+  it("also reports leader-slow if the problem is its disk", () => {
+    const fixture = new DriverFixture(three).winElection();
+    fixture.isDiskSlow = true;
+    fixture.open("s");
+    fixture.settle();
+
+    expect(lead(fixture)).toEqual(["leader-unfit", "leader-slow"]);
+  });
+
+  it("does not step aside for being behind", () => {
+    const fixture = new DriverFixture(three).winElection();
+    fixture.peers = [{ ...peerOf("n2"), revision: 5_000 }];
+
+    expect(lead(fixture)).toEqual([]);
+    expect(fixture.node.status()).toMatchObject({ isServing: true, problems: ["behind"] });
+  });
 });
 
 it("a new leader logs cluster time at doubling intervals, so that a short term loses at most half of it", () => {

@@ -17,7 +17,8 @@ function leaderWithLaggingFollower(): DriverFixture {
 }
 
 function respondAsN3({ node }: DriverFixture): void {
-  node.message("n3@1", { kind: "heartbeat-response", term: node.term, echo: { round: 0, sentTick: 0 } });
+  const result = { kind: "matched", matchIndex: 0 } as const;
+  node.message("n3@1", { kind: "append-response", term: node.term, result, echo: { round: 0, sentTick: 0 } });
 }
 
 function sentToN3(fixture: DriverFixture): readonly Entry[] {

@@ -2,7 +2,7 @@
  * Tests that the snapshot process lowers its CPU priority where allowed. Also tests that a node tolerates a
  * failure to spawn the process.
  */
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { noMembers } from "../../../src/core/raft/configuration.ts";
 import { createProcessMaker, lowerPriority } from "../../../src/server/snapshots/snapshot-process.ts";
 
@@ -83,4 +83,22 @@ it("a snapshot process that cannot be spawned is reported asynchronously as inte
     { kind: "interrupted", why: "cannot start the snapshot process: spawn ENOMEM" },
   ]);
   await maker.close();
+});
+
+it("entries that are read after their snapshot process has exited are not sent to the next one", () => {
+  const starter = { run: vi.fn(), send: vi.fn(), stop: async () => undefined };
+  const entries = vi.fn();
+  createProcessMaker("x", { background: starter, normal: starter }).make(
+    { base: 0, header },
+    entries,
+    vi.fn(),
+  );
+  const { onMessage, ended } = starter.run.mock.lastCall?.at(-1) ?? {};
+
+  onMessage({ kind: "more", from: 1 });
+  ended({ isClean: false, why: "SIGKILL", stderrTail: "" });
+  const [, take] = entries.mock.lastCall ?? [];
+  take([]);
+
+  expect(starter.send).not.toHaveBeenCalled();
 });

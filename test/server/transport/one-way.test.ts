@@ -1,7 +1,7 @@
 /** Two members can talk as long as either of them can dial the other, also across releases. */
-import { connect } from "node:net";
+import { connect, type Socket } from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
-import { decodeMessage, type PeerMessage } from "../../../src/core/codec/message.ts";
+import { decodeMessage, forMinorVersion, type PeerMessage } from "../../../src/core/codec/message.ts";
 import { encodePing } from "../../../src/server/transport/connection.ts";
 import { encodeHello } from "../../../src/server/transport/hello.ts";
 import { Link } from "../../../src/server/transport/link.ts";
@@ -59,29 +59,60 @@ describe("a member that cannot dial its peer", () => {
     expect(n1.notices).toEqual([expect.stringMatching(/^cannot connect to n2 at 127\.0\.0\.1:\d+, so only/)]);
   });
 
-  it("keeps proxied traffic in order when its own dial starts to work", async () => {
+  it("leaves the peer with only an outbound connection, until its own dial works", async () => {
     const { n1, n2, blackHole, right } = await startOneWay();
-    const sent: string[] = [];
-    const send = () => {
-      for (let i = 0; i < 20; i++)
-        if (n1.transport.sendProxied(n2.id, `${sent.length}`.padEnd(999))) sent.push(`${sent.length}`);
-    };
+    const outboundOnly = () => [n1, n2].map(({ transport }) => transport.peers()[0]?.isOutboundOnly);
     const ids = [n1.id, n2.id];
+    expect(outboundOnly()).toEqual([false, true]);
 
-    send();
     n1.transport.setMembers({
       members: ids.map((id) => ({ id, addresses: id === n2.id ? [right] : [] })),
       committed: { index: 0, ids },
     });
-    await until(() => {
-      send();
-      return sent.length >= 1_000;
-    });
-    await until(() => n2.ofClients.length === sent.length);
-    blackHole.close();
 
-    expect(n2.ofClients.map((text) => text.trim())).toEqual(sent);
+    await expect.poll(outboundOnly).toEqual([false, false]);
+    blackHole.close();
   });
+
+  it("sends only after the peer has confirmed, and keeps proxying there when its own dial works", async () => {
+    const members = await freeAddresses(names);
+    const n1 = await startMember(identityOf("n1"), members);
+    const n2 = n1.transport.peers()[0]?.member as string;
+    const hello = encodeHello(helloOf(identityOf("n2"), { protocolMinor: 1 }));
+    const frames: string[] = [];
+    const linkOf = (name: string, socket: Socket) =>
+      new Link(socket, defaultLimits, { frame: (kind) => frames.push(`${name} ${kind}`), closed: () => {} });
+    const first = linkOf("first", connect(n1.transport.port, "127.0.0.1"));
+    first.send("hello", hello);
+    await until(() => frames.includes("first hello"));
+    expect(n1.transport.sendProxied(n2, "too early")).toBe(false);
+    first.send("ping", encodePing(1, 1));
+    await until(() => n1.transport.sendProxied(n2, "a"));
+
+    const server = await listenOn(members[1]?.port as number, (socket) =>
+      linkOf("second", socket).send("hello", hello),
+    );
+    await until(() => frames.includes("second ping"));
+    n1.transport.sendProxied(n2, "b");
+    n1.transport.send(n2, heartbeat(1));
+    const payloads = () => frames.filter((frame) => /clients|raft/.test(frame));
+    await until(() => payloads().length === 3);
+    server.close();
+
+    expect(payloads().sort()).toEqual(["first clients", "first clients", "second raft"]);
+  });
+});
+
+it("issuer keys are sent only to a peer with protocol minor version 2", () => {
+  const messages: PeerMessage[] = [
+    { kind: "health", problems: [] },
+    { kind: "keys-request", issuer: "i", isUrgent: false },
+    { kind: "keys", issuer: "i", json: new Uint8Array(0) },
+  ];
+
+  const sent = [0, 1, 2].map((minor) => messages.flatMap((one) => forMinorVersion(minor, one)?.kind ?? []));
+
+  expect(sent).toEqual([[], ["health"], ["health", "keys-request", "keys"]]);
 });
 
 describe("a peer with protocol minor version 0", () => {

@@ -121,10 +121,13 @@ export function normalizeMember(member: Member, { budget }: Scope): void {
   state.heardLeaderTick = 0;
   // These fields affect only the time of a suspicion, which the explorer allows at any point.
   Object.assign(state.silence, { expectedGapTicks: 1, longGapTicks: 0, longGapAtTick: 0 });
+  // Ranks only delay a campaign, or choose the time and target of a transfer.
+  state.ranks = new Map();
+  state.stepAsideAttempts = 0;
   state.electionElapsed = 0;
   state.electionTimeout = state.config.electionTicks;
   state.nextJobId = state.job === undefined ? 1 : 2;
-  if (state.job !== undefined) state.job = { ...state.job, jobId: 1, startedTick: now, lateTicks: 0 };
+  if (state.job !== undefined) state.job = { ...state.job, jobId: 1, startedTick: now };
   // Each receiver has its own queue, so only the order of messages per receiver matters.
   const byReceiver = (envelopes: readonly Envelope[]): Envelope[] =>
     envelopes.toSorted((a, b) => (a.to < b.to ? -1 : a.to > b.to ? 1 : 0));
@@ -148,8 +151,8 @@ export function normalizeMember(member: Member, { budget }: Scope): void {
     // These fields affect only the time of the next heartbeat.
     heartbeatElapsed: 0,
     heartbeatCommitIndex: 0,
-    // This field affects only the time of a transfer from a slow disk.
-    slowWriteTicks: 0,
+    // This field affects only the time of a transfer to a fitter member.
+    outranked: undefined,
     transfer: transfer && { ...transfer, startedTick: now },
   });
   for (const id of leading.departing.keys()) leading.departing.set(id, now);

@@ -82,16 +82,10 @@ const take = {
    */
   read: (member, { detail }) => void raftOf(member).readIndex(Number(detail)),
   transfer: (member, { detail }) => void raftOf(member).transferLeadership(detail),
-  /** The leader's writes have been much slower than a quorum's for a long time. */
-  slowDisk: (member) => {
-    const { job, config } = member.core;
-    if (job === undefined) throw new Error("no write is in flight");
-    leadershipOf(member).slowWriteTicks = 1e6;
-    member.core.job = {
-      ...job,
-      startedTick: now - config.electionTicks,
-      lateTicks: config.electionTicks - 1,
-    };
+  /** The leader has been the only unfit member for a long time. */
+  unfit: (member) => {
+    raftOf(member).setRanks(new Map([[member.id, 1]]));
+    leadershipOf(member).outranked = { sinceTick: -1e6, commitIndex: 0 };
     tick(member);
   },
   /** A leadership transfer times out, or the leader stops notifying a removed member. */
@@ -186,7 +180,7 @@ export function inputsOf(
     enable("propose", "proposals");
     enable("read", "reads");
     for (const target of ids) if (target !== id) enable("transfer", "transfers", target);
-    if (job !== undefined) enable("slowDisk", "transfers");
+    enable("unfit", "transfers");
     // Hosts add only nodes that are waiting to join, and never add a removed node
     // (src/server/node/membership-plan.ts).
     const mayBeNamed = (one: MemberId): boolean =>

@@ -203,13 +203,7 @@ export const seededRaftBugs: readonly SeededRaftBug[] = [
   {
     name: "a lost append is never retried",
     file: "src/core/raft/replication.ts",
-    changes: [
-      [
-        `needsSnapshot(state, progress)) return;
-  progress.probeSent = false;`,
-        "needsSnapshot(state, progress)) return;",
-      ],
-    ],
+    changes: [["lastIndex(state.log) || isPaused(state, progress);", "lastIndex(state.log);"]],
     scope: "timeouts=1",
     isStuck: true,
   },

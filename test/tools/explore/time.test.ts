@@ -23,7 +23,7 @@ const byClock = new Set<EventName>([
   "silence",
   "heartbeat",
   "giveUp",
-  "slowDisk",
+  "unfit",
   "suspect",
   "turn",
   "respond",

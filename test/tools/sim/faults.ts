@@ -22,6 +22,8 @@ export interface FaultWorld {
   readonly clients: readonly (SimClient | SimApplication)[];
   readonly jobRunners: readonly JobRunner[];
   readonly redisClients: readonly RedisClient[];
+  /** The names of all clients on the network. */
+  readonly clientNames: readonly string[];
   leader(): SimMember | undefined;
   /** Kills the member's process and restarts it after `downMs`. Returns false if it is not running. */
   crash(member: SimMember, downMs: number): boolean;
@@ -260,6 +262,7 @@ export class Faults {
       }
       case "hung-disk":
       case "slow-disk":
+      case "bursty-disk":
       case "mute":
       case "one-way-dial":
       case "short-terms":

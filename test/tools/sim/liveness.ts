@@ -1,7 +1,7 @@
 /**
  * Liveness checks that apply while faults are active:
  * - `ready-is-current`: a member that stays ready has applied what was committed a while ago.
- * - `quorum-serves`: beside one sick disk, the healthy quorum soon commits at its usual speed.
+ * - `service-check.ts`: beside one sick member, clients are soon served at the usual speed.
  * - `dead-session-expires`: a session that is never renewed expires, however often the leader changes.
  *
  * The last two need a healthy quorum, so they run only if sickness is the plan's only fault.
@@ -11,6 +11,7 @@ import type { FaultWorld } from "./faults.ts";
 import type { SimMember } from "./member.ts";
 import { isCalm, isOtherwiseCalm, type Plan } from "./plan.ts";
 import { Violation } from "./recorder.ts";
+import { ServiceCheck } from "./service-check.ts";
 import type { Sickness } from "./sickness.ts";
 
 const everyMs = 250;
@@ -25,20 +26,17 @@ interface Sample {
 export class LivenessCheck {
   readonly #world: FaultWorld;
   readonly #plan: Plan;
-  readonly #sickness: Sickness;
+  readonly #service: ServiceCheck;
   readonly #electionMs: number;
   /** What the serving leaders had applied, oldest first. */
   readonly #samples: Sample[] = [];
   readonly #readySince = new Map<SimMember, { readonly atMs: number; readonly key: string }>();
-  /** The sick member, and those that have not caught up since their sickness. */
-  readonly #unhealthy = new Set<SimMember>();
-  #lastFastWriteMs = 0;
   #deadSinceMs: number | undefined;
 
   constructor(world: FaultWorld, plan: Plan, sickness: Sickness) {
     this.#world = world;
     this.#plan = plan;
-    this.#sickness = sickness;
+    this.#service = new ServiceCheck(world, plan, sickness);
     this.#electionMs = plan.tickMs * plan.electionTicks;
   }
 
@@ -47,7 +45,7 @@ export class LivenessCheck {
     const check = (): void => {
       this.#checkReadyIsCurrent();
       if (hasHealthyQuorum) {
-        this.#checkQuorumServes();
+        this.#service.check();
         this.#checkDeadSession();
       }
       this.#world.scheduler.after(everyMs, check);
@@ -84,42 +82,6 @@ export class LivenessCheck {
         `${member.name} is ready at revision ${revision}, but the leader was at ${missed.revision} ${Math.round(scheduler.now - missed.atMs)} ms ago`,
       );
     }
-  }
-
-  #checkQuorumServes(): void {
-    const { scheduler, recorder } = this.#world;
-    const { active } = this.#sickness;
-    const startMs = scheduler.now;
-    if (!this.#hasHealthyQuorum() || (active !== "hung-disk" && active !== "slow-disk")) {
-      this.#lastFastWriteMs = startMs;
-      return;
-    }
-    // Three timeouts to notice, the write that is then in flight, and an election if the transfer fails.
-    const limitMs = 9 * this.#electionMs + 1_000;
-    if (startMs - this.#lastFastWriteMs > limitMs)
-      throw new Violation(
-        "quorum-serves",
-        `no write was fast for ${limitMs} ms, although a quorum is healthy`,
-      );
-    this.#propose({ kind: "advance-time" }, () => {
-      if (scheduler.now - startMs > 2 * this.#plan.tickMs) return;
-      this.#lastFastWriteMs = scheduler.now;
-      recorder.count("fast write beside a sick disk");
-    });
-  }
-
-  /**
-   * After a sickness, a member is healthy again once it has all committed entries. Until then it depends on a
-   * snapshot or on entries from the leader's disk, which may be the next one to be slow.
-   */
-  #hasHealthyQuorum(): boolean {
-    const { members } = this.#world;
-    const { victim } = this.#sickness;
-    const committed = this.#world.leader()?.driver?.status().commitIndex ?? Infinity;
-    for (const member of this.#unhealthy)
-      if ((member.driver?.status().lastIndex ?? 0) >= committed) this.#unhealthy.delete(member);
-    if (victim !== undefined) this.#unhealthy.add(victim);
-    return this.#unhealthy.size < members.length / 2;
   }
 
   #checkDeadSession(): void {

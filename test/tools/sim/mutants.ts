@@ -1598,7 +1598,7 @@ export const mutants: readonly Mutant[] = [
     file: "src/server/frontend/handlers/routes/cluster.ts",
     changes: [
       ["else if (missing > 0)", "else if (false)"],
-      ['problem !== "behind" &&', "false &&"],
+      ["unreadyProblems.includes(problem) &&", "false &&"],
     ],
     killedBy: ["ready-is-current"],
     plan: { ...onlySick, faults: ["hung-disk"], inflight: 1 },
@@ -1606,7 +1606,43 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a leader with a slow disk keeps leading",
     file: "src/core/raft/raft.ts",
-    changes: [["  maybeTransferFromSlowDisk(state);\n", ""]],
+    changes: [["  maybeStepAside(state);\n", ""]],
+    killedBy: ["fit-leader"],
+    plan: { ...onlySick, faults: ["slow-disk"] },
+  },
+  {
+    name: "one fast write erases the evidence of a slow disk",
+    file: "src/server/node/disk-monitor.ts",
+    changes: [
+      [
+        "this.#writeTicks = undefined;",
+        "this.#writeTicks = undefined;\n    if (!wasSlow) this.#slowTicks.length = 0;",
+      ],
+    ],
+    killedBy: ["fit-leader"],
+    plan: { ...onlySick, faults: ["bursty-disk"] },
+  },
+  {
+    name: "a member that cannot be dialed counts as fit",
+    file: "src/server/node/health.ts",
+    changes: [['problems.push("undialable")', "void 0"]],
+    killedBy: ["fit-leader"],
+    plan: { ...onlySick, faults: ["one-way-dial"] },
+  },
+  {
+    name: "a leader steps aside for a member that is no fitter",
+    file: "src/core/raft/step-aside.ts",
+    changes: [
+      ["rankOf(state, config.self) === 0 || fitterWith", "fitterWith"],
+      [" && outranksSelf(state, target)", ""],
+    ],
+    killedBy: ["leader-stays", "quorum-serves"],
+    plan: { ...onlySick, faults: ["slow-disk"] },
+  },
+  {
+    name: "a follower redirects clients to itself",
+    file: "src/server/node/driver.ts",
+    changes: [["this.#successor : this.#raft.leader", "this.#successor : this.#options.raft.self"]],
     killedBy: ["quorum-serves"],
     plan: { ...onlySick, faults: ["slow-disk"] },
   },

@@ -148,6 +148,7 @@ export const faultKinds = [
   // One member keeps running but is sick, for many election timeouts (`sickness.ts`).
   "hung-disk",
   "slow-disk",
+  "bursty-disk",
   "mute",
   "one-way-dial",
   "short-terms",
@@ -168,6 +169,7 @@ export const calmFaults: readonly FaultKind[] = [
 export const sicknesses = [
   "hung-disk",
   "slow-disk",
+  "bursty-disk",
   "mute",
   "one-way-dial",
   "short-terms",

@@ -1,6 +1,6 @@
 /**
  * Faults in which a member keeps running but does not work properly. Each lasts long enough for the cluster to
- * have to react, and only one is active at a time. `liveness.ts` checks that reaction.
+ * have to react, and only one is active at a time. `service-check.ts` checks that reaction.
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import type { FaultWorld } from "./faults.ts";
@@ -27,6 +27,9 @@ export class Sickness {
     return this.#active?.victim;
   }
 
+  /** When the latest sickness began. */
+  sinceMs = 0;
+
   /** Returns false if another sickness is active, or if this one could have no effect. */
   start(kind: SicknessKind, victim: SimMember, random: Prng): boolean {
     const { members, scheduler } = this.#world;
@@ -34,6 +37,7 @@ export class Sickness {
     const electionMs = this.#plan.tickMs * this.#plan.electionTicks;
     const active = { kind, victim, cure: this.#infect(kind, victim, random, electionMs) };
     this.#active = active;
+    this.sinceMs = scheduler.now;
     scheduler.after(
       random.between(12, 18) * electionMs + 2_000,
       () => this.#active === active && this.cure(),
@@ -54,6 +58,8 @@ export class Sickness {
         return victim.disk.slowDown(Infinity);
       case "slow-disk":
         return victim.disk.slowDown(random.between(8 * this.#plan.tickMs, electionMs));
+      case "bursty-disk":
+        return stallInBursts(this.#world, victim, random.between(electionMs, 2.5 * electionMs));
       case "mute": {
         // The victim keeps receiving heartbeats, but its responses are lost, so it soon gets no more entries.
         const undo = others.map((other) => network.cut(victim.name, other.name));
@@ -61,8 +67,11 @@ export class Sickness {
       }
       case "one-way-dial": {
         // The transport falls back to the connection that the other side dialed (test/server/transport). Above
-        // it, two effects remain: the old connection breaks, and no refused dial reveals the victim's death.
-        const undo = others.map((other) => network.blockDial(other.name, victim.name));
+        // it, the old connection breaks, and no refused dial reveals the victim's death. Clients have no fallback.
+        const undo = [
+          ...others.map((other) => network.blockDial(other.name, victim.name)),
+          ...this.#world.clientNames.map((client) => network.cut(client, victim.name)),
+        ];
         for (const other of others) this.#world.reset(other, victim);
         return () => undo.forEach((one) => void one());
       }
@@ -83,4 +92,21 @@ export class Sickness {
       isCured = true;
     };
   }
+}
+
+/** Blocks the disk for 90% of every period, like a throttled volume, until the returned function is called. */
+export function stallInBursts({ scheduler }: FaultWorld, { disk }: SimMember, periodMs: number): () => void {
+  let isCured = false;
+  let resume = (): void => undefined;
+  const stall = (): void => {
+    if (isCured) return;
+    resume = disk.slowDown(Infinity);
+    scheduler.after(0.9 * periodMs, () => isCured || resume());
+    scheduler.after(periodMs, stall);
+  };
+  stall();
+  return () => {
+    isCured = true;
+    resume();
+  };
 }

@@ -142,5 +142,5 @@ function needOf({ method, target, body }: HttpRequestSent): Need {
 
 /** A batch has status 200 even if the node had no leader for any of its requests. */
 function isDecided(sent: HttpRequestSent, response: SimHttpResponse): boolean {
-  return resultsOf(sent, response).some(({ status }) => status !== 307 && status !== 503);
+  return resultsOf(sent, response).some(({ status, body }) => status !== 307 && body["code"] !== "no-leader");
 }

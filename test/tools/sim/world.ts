@@ -17,6 +17,7 @@ import { Resource } from "../check/resource.ts";
 import { latestCancelMs } from "../check/unattended.ts";
 import { HistoryWriter } from "../check/writer.ts";
 import { SimApplication } from "./application.ts";
+import { catchUpMsMax, progressOf } from "./catch-up.ts";
 import { ChangeWatcher } from "./change-watcher.ts";
 import { SimClient } from "./client.ts";
 import { SimDisk } from "./disk.ts";
@@ -34,6 +35,7 @@ import { isCalm, type Plan, planOf } from "./plan.ts";
 import { isQuorumOf, Recorder, Violation } from "./recorder.ts";
 import { RedisClient } from "./redis-client.ts";
 import { createScheduler, type Scheduler } from "./scheduler.ts";
+import { serviceClientName } from "./service-check.ts";
 import { TokenModel } from "./token-model.ts";
 import { access, TokenOperator } from "./token-operator.ts";
 
@@ -104,12 +106,6 @@ export interface RunOptions {
 
 /** Ends a run at its `untilMs`. */
 class TimeLimitReached extends Error {}
-
-/**
- * The time limit for a member that the quorum depends on to catch up. That takes seconds with 100-byte snapshot
- * parts, or with one entry per read from the leader's disk.
- */
-const catchUpMsMax = 30_000;
 
 export function run(seed: number, options: RunOptions = {}): Promise<RunResult> {
   const world = new World(seed, { ...planOf(seed), ...options.plan }, options.keepLines === true);
@@ -182,6 +178,10 @@ export class World implements FaultWorld {
 
   get #everyClient(): readonly (SimClient | SimApplication | RedisClient | Pipeline | JobRunner)[] {
     return [...this.#leaseHolders, ...this.jobRunners];
+  }
+
+  get clientNames(): readonly string[] {
+    return [serviceClientName, ...this.#everyClient.map(({ name }) => name)];
   }
 
   get #leaseHolders(): readonly (SimClient | SimApplication | RedisClient | Pipeline)[] {
@@ -293,7 +293,8 @@ export class World implements FaultWorld {
         !this.network.isCut(from.name, member.name) &&
         !this.network.isCut(member.name, from.name);
       const knownVersion = connected ? member.knownVersion : undefined;
-      const status = { connected, lastContactMs: undefined, knownVersion, revision: 0 };
+      const isOutboundOnly = connected && !this.network.canDial(member.name, from.name);
+      const status = { connected, isOutboundOnly, lastContactMs: undefined, knownVersion, revision: 0 };
       return [{ name: member.name, member: member.id, ...status }];
     });
   }
@@ -793,13 +794,17 @@ export class World implements FaultWorld {
 
   /**
    * Waits until all members have converged and all operations have completed. Times out after the longest
-   * session lifetime.
+   * session lifetime, which is extended while a lagging member makes progress.
    */
   async #untilConverged(): Promise<void> {
     const { scheduler } = this;
-    const limit = scheduler.now + 4 * this.plan.ttlMs + 30_000;
-    while (scheduler.now < limit) {
+    let limit = scheduler.now + 4 * this.plan.ttlMs + 30_000;
+    const caughtUpBy = limit + catchUpMsMax;
+    while (scheduler.now < Math.min(limit, caughtUpBy)) {
+      const lagging = this.#core.filter(({ driver }) => (driver?.status().missing ?? 0) > 0);
+      const before = lagging.map(progressOf).join();
       await this.#pass(250);
+      if (lagging.map(progressOf).join() !== before) limit = Math.max(limit, scheduler.now + 2_000);
       if (this.#whyNotConverged() !== undefined) continue;
       const changes = this.#leaderChanges - this.#changesBefore;
       // Membership changes may remove the leader and then its successor.

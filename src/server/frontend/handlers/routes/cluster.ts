@@ -7,7 +7,7 @@ import type { TransferLeadershipBody } from "../../../../api/schemas.ts";
 import type { ClusterView, ConfigurationView, JoinerView, MemberView } from "../../../../api/types.ts";
 import { unreachable } from "../../../../base/assert.ts";
 import { memberName } from "../../../../base/identity.ts";
-import { describeProblem, memberProblems } from "../../../../base/member-problems.ts";
+import { describeProblem, type MemberProblem, memberProblems } from "../../../../base/member-problems.ts";
 import { countSessions } from "../../../../core/locks/records.ts";
 import { firstToExpire } from "../../../certs/folder.ts";
 import type { FetchStatus, NodeStatus, View } from "../../../node/contract.ts";
@@ -161,11 +161,21 @@ export function unreadyReasons(options: HttpServerOptions, isClosing: boolean): 
     reasons.push("this leader has not yet committed an entry in its term");
   if (fetching !== undefined) reasons.push(describeFetch(fetching));
   else if (missing > 0) reasons.push(`${missing} committed entries have not been applied yet`);
-  // A slow disk is no reason: if all disks were slow, no node would be ready.
   for (const problem of problems)
-    if (problem !== "behind" && problem !== "disk-slow")
+    if (unreadyProblems.includes(problem) && !isSharedByAll(problem, status))
       reasons.push(`this node ${memberProblems[problem].summary}`);
+  if (reasons.length === 0 && status.stalenessMs === undefined)
+    reasons.push("this node has not caught up with the leader yet");
   return reasons;
+}
+
+/** The other problems matter only in a leader, or are covered above. */
+const unreadyProblems: readonly MemberProblem[] = ["disk-stalled", "certificate-expired", "certificate-name"];
+
+/** If so, a load balancer has no better node to choose. */
+function isSharedByAll(problem: MemberProblem, { members }: NodeStatus): boolean {
+  const running = members.filter(({ state }) => state === "up");
+  return running.length > 1 && running.every(({ problems }) => problems.includes(problem));
 }
 
 /**
