@@ -18,6 +18,7 @@ import {
   type FastifyRequest,
   fastify,
 } from "fastify";
+import { urgentHeader } from "../../../api/frames.ts";
 import {
   matchRoute,
   methodsOf,
@@ -108,9 +109,7 @@ export function createApp(context: HttpContext, proxy?: LeaderProxy): FastifyIns
     const requestClass = classOf(target.match.kind === "route" ? target.match.id : undefined, {
       headers: message.headers,
       body: undefined,
-      get caller() {
-        return peekCaller(options, message);
-      },
+      caller: message.headers[urgentHeader] === undefined ? undefined : peekCaller(options, message),
     });
     context.requestQueue.submit(requestClass, {
       owner: () => ownerOf(peekCaller(options, message)),

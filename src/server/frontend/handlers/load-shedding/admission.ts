@@ -18,8 +18,8 @@ export interface ClassifiedRequest {
   readonly headers: Readonly<Record<string, unknown>>;
   /** Undefined if it has not been read yet. */
   readonly body: unknown;
-  /** Read only if the request asks for priority. */
-  readonly caller: Caller;
+  /** Needed only if the request asks for priority. */
+  readonly caller: Caller | undefined;
 }
 
 /** One connection's pending requests. */
@@ -33,7 +33,8 @@ export function classOf(id: RouteId | undefined, request: ClassifiedRequest): Re
   const declared = id === undefined ? "ordinary" : routeOf(id).admission;
   if (declared === "batch" && request.body !== undefined) return classOfBatch(request.body);
   if (declared !== "lookup") return declared;
-  const isUrgent = request.headers[urgentHeader] !== undefined && hasRole(request.caller, "operate");
+  const { headers, caller } = request;
+  const isUrgent = headers[urgentHeader] !== undefined && caller !== undefined && hasRole(caller, "operate");
   return isUrgent ? "release" : "ordinary";
 }
 
