@@ -129,3 +129,6 @@ export function splitVerb(rawPath: string): { readonly path: string; readonly ve
 /** The bounds of a monitored job's `overdueAfterMs`: a second, and a little over a year. */
 export const overdueAfterMsMin = 1_000;
 export const overdueAfterMsMax = 400 * 86_400_000;
+
+/** The maximum number of claims that one request can acknowledge. */
+export const acksMax = 64;

@@ -124,6 +124,10 @@ const waitedMs = {
   description:
     "How long the first claim in the queue has waited. Standbys count only if no other claim waits.",
 } as const;
+const ack = {
+  ...count,
+  description: "The claim has ended. Send this number in the `acks` of the session's next acquire.",
+} as const;
 const standby = { type: "boolean", description: "The claim is a campaign for leadership." } as const;
 const outcome = { type: "string", enum: jobOutcomes, description: "How the work ended." } as const;
 const cause = {
@@ -257,7 +261,7 @@ export const responseSchemas = {
   ),
   EndedClaim: shape(
     { ...claimIdentity, state: literal("ended"), reason: text, revision },
-    { fence, heldMs: count, mutualExclusion },
+    { fence, heldMs: count, mutualExclusion, ack },
   ),
   Blocker: shape(
     { ...claimIdentity, label: text, metadata: strings },
@@ -704,6 +708,7 @@ export const responseSchemas = {
       leader: text,
       leaderUrl: text,
       forgotten: { type: "boolean" },
+      ack,
       limit: text,
       max: count,
       name: text,

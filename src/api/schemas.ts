@@ -6,6 +6,7 @@
 import { jobOutcomes, terminationCauses } from "../base/job-outcomes.ts";
 import { roles } from "./access.ts";
 import {
+  acksMax,
   claimIdPattern,
   overdueAfterMsMax,
   overdueAfterMsMin,
@@ -365,6 +366,12 @@ const acquireFields = {
       "ID of a claim that this session holds. If set, the new claim skips the queue for shared locks that the session already holds.",
   },
   metadata,
+  acks: {
+    type: "array",
+    items: { type: "integer", minimum: 1, maximum: 999_999_999_999_999 },
+    maxItems: acksMax,
+    description: "The `ack` numbers of this session's ended claims that the cluster may forget.",
+  },
   standby: {
     type: "boolean",
     description:

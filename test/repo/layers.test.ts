@@ -79,7 +79,7 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   "server/storage": {
     pure: false,
-    imports: ["base", "core/codec", "core/raft/types.ts", "core/raft/chain.ts"],
+    imports: ["base", "core/codec", "core/raft/types.ts", "core/raft/chain.ts", "core/raft/entry-list.ts"],
     packages: ["node:", "level"],
   },
   "server/certs": {
@@ -171,6 +171,7 @@ const layers: Readonly<Record<string, Layer>> = {
       "core/locks/records.ts",
       "core/locks/settings.ts",
       "core/locks/barriers.ts",
+      "core/locks/acks.ts",
       "core/locks/check.ts",
       "core/locks/job-state.ts",
       "core/locks/names.ts",

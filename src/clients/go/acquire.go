@@ -159,6 +159,7 @@ func (a *acquisition) attempt(ctx context.Context, s *session) (*Lock, response,
 	} else {
 		body["owner"], body["onDisconnect"] = l.owner.id, "keep"
 	}
+	s.addAcks(body)
 	sent := a.client.clock.now()
 	last, err := s.request(ctx, request{method: "POST", path: "/v1/claims", session: s.id, body: body, newFields: a.newFields})
 	isRejected := last.Code != "" && hasCode(err, last.Code) && last.Code != "internal" && !last.isRetried
@@ -179,6 +180,7 @@ func (a *acquisition) attempt(ctx context.Context, s *session) (*Lock, response,
 		// A named holder's claim is not released, because its other clients may be using it. If it is still waiting, the cluster cancels it
 		// once it is no longer polled.
 		s.disown(l)
+		s.recordFinal(last.claimView)
 	} else {
 		a.withdraw(l)
 	}

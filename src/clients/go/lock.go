@@ -293,6 +293,7 @@ func (l *Lock) release(report func(error)) {
 				err = lostError(l.name, err)
 			}
 			s.disown(l)
+			s.recordFinal(released.claimView)
 			report(err)
 			return
 		}

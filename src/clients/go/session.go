@@ -31,6 +31,7 @@ type session struct {
 	renewal     response      // The last renewal, which was sent at renewalSent.
 	renewalSent time.Duration
 	claims      int64
+	acks        []int64
 	locks       map[*Lock]struct{} // Requested, or granted and not yet unlocked.
 	pending     map[string]*Lock   // Requested, by claim ID.
 	reported    map[string]error   // A named holder's losses that Unlock has already reported, by claim ID.
@@ -116,6 +117,25 @@ func (s *session) register(ctx context.Context, a *acquisition) *Lock {
 		l.lose(context.Cause(s.ctx))
 	}
 	return l
+}
+
+// recordFinal takes the final response to a claim. The next acquire lets the cluster forget that claim.
+func (s *session) recordFinal(claim claimView) {
+	if claim.Ack > 0 {
+		s.mutex.Lock()
+		defer s.mutex.Unlock()
+		s.acks = append(s.acks, claim.Ack)
+	}
+}
+
+// addAcks adds no field for a cluster that has never sent an ack, because nodes before 0.5.0 would reject it.
+func (s *session) addAcks(body map[string]any) {
+	const acksMax = 64
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if count := min(len(s.acks), acksMax); count > 0 {
+		body["acks"], s.acks = s.acks[:count:count], s.acks[count:]
+	}
 }
 
 // forget records that no work runs under the claim, so that its end may be acknowledged.

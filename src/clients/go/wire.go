@@ -59,7 +59,7 @@ func (r response) reportedCluster() string {
 
 type claimView struct {
 	ClaimID, State, Reason string
-	Fence, Revision        int64
+	Fence, Revision, Ack   int64
 	MaxHoldLeftMs          *int64
 	Resources              []resourceView
 	BlockedBy              []holderView

@@ -77,11 +77,14 @@ export class ClaimAttempt {
         throw error;
       },
     );
-    if (response?.kind === "denied") return response;
-    if (response !== undefined)
-      return response.kind === "held" ? this.#hold(response.claim) : { kind: "denied", response };
-    void this.#giveUp();
-    return { kind: "session-over" };
+    if (response === undefined) {
+      void this.#giveUp();
+      return { kind: "session-over" };
+    }
+    if (response.kind === "held") return this.#hold(response.claim);
+    const result: DeniedAttempt = response.kind === "denied" ? response : { kind: "denied", response };
+    this.#session.recordFinal(result.response);
+    return result;
   }
 
   /** The process may exit as soon as the call fails, which would leave the claim in the queue. */
@@ -106,6 +109,7 @@ export class ClaimAttempt {
       // session, so the claim would otherwise stay queued after this process is killed.
       ...(this.#session.isNamedHolder && { onDisconnect: "cancel" }),
       ...(this.#request.isStandby === true && { standby: true }),
+      ...this.#session.takeAcks(),
       ...(since !== undefined && { latestSince: since }),
     };
   }

@@ -14,7 +14,7 @@ import { expectView, HoldfastError, LockLostError, RefusedError } from "./errors
 import type { Job, JobCheck, JobHold } from "./jobs.ts";
 import { outcomeOf, type WorkEnd } from "./outcome.ts";
 import { type LockResource, normalizeName, type PermitsResource } from "./resources.ts";
-import { type ProblemBody, problemOf } from "./responses.ts";
+import { type ProblemBody, parseClaim, problemOf } from "./responses.ts";
 import type { JobReport } from "./run-reports.ts";
 import { type ClientSession, type Dependent, isClaimOver } from "./session.ts";
 
@@ -455,7 +455,7 @@ export class Hold implements Lock, Dependent {
         { claimId: this.claimId, sessionId: session.id },
         this.#report,
       );
-      if (response.status === 200) return;
+      if (response.status === 200) return session.recordFinal(parseClaim(response));
       const problem = problemOf(response);
       if (!isClaimOver(response)) throw new RefusedError(problem);
       // The operator's reason for killing the session is available only in a renewal response.

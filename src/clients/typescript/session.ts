@@ -4,6 +4,7 @@
  * `lease.ts` determines how long the session is valid.
  */
 
+import { acksMax } from "../../api/names.ts";
 import type { EndedHold, KeepAliveView, SessionView } from "../../api/types.ts";
 import { errorMessageOf } from "../../base/error-message.ts";
 import { deriveController, sleep } from "./abort.ts";
@@ -26,7 +27,7 @@ import { createLeaseKeeper, type LeaseKeeper } from "./lease-keeper.ts";
 import { labelOf, namedPrefix, namedSessionId } from "./named-session.ts";
 import { omitUndefined } from "./omit-undefined.ts";
 import { type Requests, replacedDetail } from "./requests.ts";
-import { problemOf, viewOf } from "./responses.ts";
+import { type ClaimResponse, parseClaim, problemOf, viewOf } from "./responses.ts";
 import type { JobReport } from "./run-reports.ts";
 import { createThreadKeeper } from "./thread-keeper.ts";
 
@@ -127,6 +128,7 @@ export class ClientSession {
   /** Callbacks to run when the session ends. */
   readonly #waiting = new Set<() => void>();
   #claims = 0;
+  readonly #acks: number[] = [];
   #phase: LeasePhase = "healthy";
   /**
    * The client has stopped using all holds that ended at or before this revision. Renewals send it as `seen`.
@@ -405,6 +407,17 @@ export class ClientSession {
     return `${isScoped ? scopedPrefix : "c_"}${randomHex(this.clock.host, 16)}`;
   }
 
+  /** Takes the final response to a claim's requests. The next acquire lets the cluster forget that claim. */
+  recordFinal(response: ClaimResponse): void {
+    const final = response.kind === "rejected" ? response.problem : response.claim;
+    if (this.isOwn && "ack" in final && final.ack !== undefined) this.#acks.push(final.ack);
+  }
+
+  /** A cluster that has never sent an `ack` gets no field, which nodes before 0.5.0 would reject. */
+  takeAcks(): { readonly acks: readonly number[] } | undefined {
+    return this.#acks.length === 0 ? undefined : { acks: this.#acks.splice(-acksMax) };
+  }
+
   /** Resolves with the result of `work`, or with undefined if the session ends first. */
   whileAlive<T>(work: Promise<T>): Promise<T | undefined> {
     return new Promise((resolve, reject) => {
@@ -505,7 +518,7 @@ export class ClientSession {
         .catch((error: unknown) => {
           if (!(error instanceof HoldfastError)) throw error;
         });
-      if (response !== undefined && isClaimOver(response)) return;
+      if (response !== undefined && isClaimOver(response)) return this.recordFinal(parseClaim(response));
       this.retire();
       // Once the lease has expired, these retries do not keep the process alive.
       const isIdle = isOver(this.#keeper.current());

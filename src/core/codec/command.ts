@@ -119,6 +119,7 @@ const commands = new Kinds<UnstampedCommand>(
       ...terms,
       ...laterTerms,
       isStandby: added(flag),
+      acks: added(list(count)),
     },
     release: { ...claimFields, exitCode: added(count), report: added(jobReport) },
     cancel: { claimId: id, fence: maybe(count) },

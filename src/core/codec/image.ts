@@ -282,6 +282,7 @@ const records = new Kinds<ImageRecord>({
   },
   report: { claimId: id, report: jobReport },
   standbys: { claimIds: ids },
+  acknowledged: { claimIds: ids },
 });
 
 const anyRecord = oneOf(records);

@@ -4,6 +4,7 @@
  */
 import { present } from "../../base/assert.ts";
 import { trimName } from "../../base/trim-name.ts";
+import { acknowledgeClaims } from "./acks.ts";
 import {
   type AcquireCommand,
   type CancelCommand,
@@ -53,6 +54,7 @@ export function acquire(state: LockState, command: AcquireCommand, touched: Touc
 function acquireOrRetry(state: LockState, command: AcquireCommand, touched: Touched): Outcome {
   const session = findSession(state, command.sessionId);
   if ("kind" in session) return session;
+  if (command.acks !== undefined) acknowledgeClaims(state, session, command.acks);
   const known = state.table.claim(command.claimId);
   if (known !== undefined) return handleRetry(state, known, command);
   const conflict = claimIdConflict(state, session, command.claimId);

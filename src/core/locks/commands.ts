@@ -230,6 +230,8 @@ export interface AcquireCommand extends ClaimTerms {
   readonly waitMs: number;
   /** True for a campaign, whose wait is not a sign of contention. Undefined before `jobsVersion`. */
   readonly isStandby?: boolean | undefined;
+  /** The numbers of the session's claims that the client will not retry. Undefined before `acksVersion`. */
+  readonly acks?: readonly number[] | undefined;
 }
 
 export interface ReleaseCommand {

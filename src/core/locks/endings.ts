@@ -18,6 +18,7 @@ import {
   type ClaimedResource,
   type ClaimRejection,
   type Denial,
+  type Forgotten,
   isKey,
   type LockState,
   ownDeadline,
@@ -280,18 +281,22 @@ export function rememberEnded(state: LockState, claim: Claim): void {
 
 /**
  * Evicts up to `count` of the oldest ended claims, stopping once only `max` remain. Applies to `onlySession`
- * if given, and otherwise to all sessions. For IDs of the form `<ref>_<n>`, records the highest evicted n so
- * that the ID cannot be reused.
+ * if given, and otherwise to all sessions.
  */
 export function forgetBeyond(state: LockState, max: number, count: number, onlySession?: Session): void {
   for (let i = 0; i < count; i++) {
     const forgotten = state.table.forgetOldest(max, onlySession);
     if (forgotten === undefined) return;
-    const { session, id, revision } = forgotten;
-    session.forgottenRevision = Math.max(session.forgottenRevision, revision);
-    const number = ordinalOf(session.ref, id);
-    if (number !== undefined && number > session.forgottenUpTo) session.forgottenUpTo = number;
+    recordForgotten(state, forgotten);
   }
+}
+
+/** For IDs of the form `<ref>_<n>`, records the highest forgotten n, so that the ID cannot be reused. */
+export function recordForgotten(state: LockState, { session, id, revision }: Forgotten): void {
+  state.acknowledged.delete(id);
+  session.forgottenRevision = Math.max(session.forgottenRevision, revision);
+  const number = ordinalOf(session.ref, id);
+  if (number !== undefined && number > session.forgottenUpTo) session.forgottenUpTo = number;
 }
 
 /** Returns n for a claim ID of the form `<ref>_<n>` with this ref, or undefined for any other ID. */

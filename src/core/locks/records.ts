@@ -478,6 +478,10 @@ export interface ClaimTable {
    * otherwise to all sessions. A multi-resource claim counts once per resource.
    */
   forgetOldest(max: number, session?: Session): Forgotten | undefined;
+  /** Forgets a claim, which must be remembered. */
+  forget(id: string): Forgotten;
+  /** Returns the fencing token of a claim that the session remembers, or 0 if the claim was never granted. */
+  rememberedFence(id: string, session: Session): number | undefined;
   /**
    * Compacts memory. Call between entries, when no record is in use. `revision` is the index of the last
    * applied entry.
@@ -659,6 +663,8 @@ export interface LockState {
   readonly resources: Records<Resource>;
   /** The count and IDs of the remembered claims, in the order in which the claims ended. */
   readonly remembered: Remembered;
+  /** The IDs of the remembered claims that their clients have acknowledged, in that order (`acks.ts`). */
+  readonly acknowledged: Set<string>;
   /**
    * Resources that may have unblocked waiters since they were last checked (`next-claims.ts`). Empty between
    * entries.

@@ -67,3 +67,6 @@ export const exitCodeVersion = 10;
 
 /** First version with job outcomes, monitored jobs and standbys. */
 export const jobsVersion = 11;
+
+/** First version in which clients can acknowledge ended claims. */
+export const acksVersion = 11;

@@ -2,6 +2,7 @@
 import { expect } from "vitest";
 import { succeeded } from "../driver.ts";
 import { rememberedClaims, type Scenario } from "../scene.ts";
+import { untilJobsAreSupported } from "./outcomes.ts";
 
 const grant = /"state":"held"/;
 
@@ -82,6 +83,34 @@ export const lostResponses: readonly Scenario[] = [
       await scene.until("the release of the ghost grant", async () => {
         return (await scene.operator.lock(scene.name("a"))).state === "free";
       });
+    },
+  },
+  {
+    title: "acknowledges releases and rejections, also beside a long hold, so that the cluster forgets them",
+    needs: ["outcomes"],
+    prepare: untilJobsAreSupported,
+    async run(scene) {
+      const { operator } = scene;
+      const [{ client }, { client: other }] = [await scene.client(), await scene.client()];
+      await operator.compete(scene.name("taken"));
+      const long = await client.lock(scene.name("long"));
+      const ref = (await operator.holderOf(scene.name("long"))).claimId.replace(/_1$/, "");
+      await client.release(await client.lock(scene.name("a")));
+      expect((await client.request(scene.name("taken"), { waitMs: 0 }).reply).error).toBeDefined();
+      await client.release(await client.lock(scene.name("a")));
+
+      for (let i = 0; i <= rememberedClaims; i++) await other.release(await other.lock(scene.name("b")));
+
+      const claims = await Promise.all(
+        [1, 2, 3, 4].map((n) => operator.request("GET", `claims/${ref}_${n}`)),
+      );
+      expect(claims.map(({ state, code }) => state ?? code)).toEqual([
+        "held",
+        "not-found",
+        "not-found",
+        "ended",
+      ]);
+      await client.release(long);
     },
   },
   {

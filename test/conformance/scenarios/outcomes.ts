@@ -6,7 +6,7 @@ import type { Scenario, Scene } from "../scene.ts";
 const monitored = { overdueAfterMs: 3_600_000 };
 
 /** A new cluster drops outcomes until it has raised its version. */
-function untilJobsAreSupported(scene: Scene): Promise<void> {
+export function untilJobsAreSupported(scene: Scene): Promise<void> {
   return scene.until("support for jobs", async () => {
     return "removed" in (await scene.operator.request("DELETE", "jobs/none"));
   });

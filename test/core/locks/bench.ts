@@ -46,6 +46,7 @@ export interface AcquireOptions {
   readonly minHoldMs?: number;
   readonly owner?: string;
   readonly metadata?: Metadata;
+  readonly acks?: readonly number[];
 }
 
 function requested({ lock, mode, semaphore, permits, capacity }: AcquireOptions): ResourceRequest {
@@ -195,6 +196,7 @@ export class Bench {
       owner: options.owner,
       metadata: options.metadata ?? [],
       cancelOnDisconnect: true,
+      ...(options.acks && { acks: options.acks }),
     });
   }
 

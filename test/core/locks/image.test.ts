@@ -286,13 +286,14 @@ describe("a state image", () => {
   });
 });
 
-it("a restored state has the jobs, reports and standbys, and applies later entries alike", () => {
+it("a restored state has the jobs, reports, standbys and acknowledged claims, and applies later entries alike", () => {
   const seen = new Set<string>();
   for (let seed = 1; seed <= 60; seed++) {
     const log = new RandomLog(createPrng(seed, "jobs"), jobsVersion);
     const { state, log: entries } = log.bench;
     for (let round = 0; round < 12; round++) {
-      for (const part of ["jobs", "reports", "standbys"] as const) if (state[part].size > 0) seen.add(part);
+      for (const part of ["jobs", "reports", "standbys", "acknowledged"] as const)
+        if (state[part].size > 0) seen.add(part);
       const restored = restore(imageOf(state), jobsVersion);
       for (let step = 0; step < 10; step++) log.step();
       for (const entry of entries.slice(-10)) apply(restored, entry);
@@ -301,5 +302,5 @@ it("a restored state has the jobs, reports and standbys, and applies later entri
       expect(stateHash(restored), `seed ${seed}`).toBe(stateHash(state));
     }
   }
-  expect([...seen].sort()).toEqual(["jobs", "reports", "standbys"]);
+  expect([...seen].sort()).toEqual(["acknowledged", "jobs", "reports", "standbys"]);
 });

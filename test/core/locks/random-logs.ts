@@ -10,6 +10,7 @@ import type { KeyChange, ResourceRequest } from "../../../src/core/locks/command
 import { type Claim, isKey, realmOf } from "../../../src/core/locks/records.ts";
 import { stateHash } from "../../../src/core/locks/snapshot/hash.ts";
 import {
+  acksVersion,
   jobsVersion,
   killGoneVersion,
   latestVersion,
@@ -232,6 +233,8 @@ export class RandomLog {
       metadata: [],
       cancelOnDisconnect: true,
       ...(version >= jobsVersion && chance(0.3) && { isStandby: true }),
+      ...(version >= acksVersion &&
+        chance(0.5) && { acks: [1, 2, 3, 4].map(() => between(1, this.#claims.length)) }),
     };
   }
 

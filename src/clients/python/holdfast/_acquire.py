@@ -89,7 +89,9 @@ class Acquisition:
         """Releases the cancelled claim now, rather than after the next renewal."""
         current = self._current
         if current is not None:
-            current[0].release(current[1].id, _GIVE_UP_SECONDS)
+            response = current[0].release(current[1].id, _GIVE_UP_SECONDS)
+            if response is not None:
+                current[0].record_final(response[1])
 
     @property
     def _left(self) -> float:
@@ -135,6 +137,7 @@ class Acquisition:
             if status >= 500:  # The outcome is unknown, so the claim stays current and gets released.
                 raise rejection_error(body)
             session.remove(claim)
+            session.record_final(body)
             self._current = None
             if self._adopt(session, sent, body):
                 return
@@ -152,6 +155,7 @@ class Acquisition:
         wait = min(self._wait_max, self._left)
         self._is_last_claim = wait < self._wait_max
         fields = {**self._target.fields, "claimId": claim.id, "waitMs": int(wait * 1000), "pollMs": 0}
+        fields.update(session.take_acks())
         if self.owner is not None:
             fields["owner"] = self.owner
         if self._latest_since is not None:  # A resubmitted claim must not displace a newer one.

@@ -436,6 +436,7 @@ class Release:
             runtime.finish_closing()
             return not self._is_needed
         status, body = response
+        hold._session.record_final(body)
         if status >= 400:
             self._loss = self._loss or str(body.get("detail", status))
             hold.lost.set()

@@ -30,6 +30,7 @@ from ._outcomes import CLOSED, MAX_HOLD, REVOKED
 # After one of these responses to a release, the claim holds nothing.
 _RELEASED = (200, 404, 409, 410)
 _CLAIM_POLLS_MAX = 4
+_ACKS_MAX = 64
 
 
 class Session:
@@ -54,6 +55,7 @@ class Session:
         self._seen = 0
         self._failure = "no node responded"
         self._numbers = itertools.count(1)
+        self._acks: list[int] = []
         sent, view = self._open(nodes, fields)
         self._ref = view["sessionRef"]
         self._extend(sent, view)
@@ -96,6 +98,19 @@ class Session:
     def next_claim_id(self) -> str:
         """The cluster rejects a delayed duplicate of a numbered ID even after it has forgotten the claim."""
         return f"{self._ref}_{next(self._numbers)}" if self.name is None else str(uuid.uuid4())
+
+    def record_final(self, body: Json) -> None:
+        """Takes the final response to a claim. The next acquire lets the cluster forget that claim."""
+        if "ack" in body:
+            self._acks.append(body["ack"])
+
+    def take_acks(self) -> Json:
+        """A cluster that has never sent an `ack` gets no field, which nodes before 0.5.0 would reject."""
+        acks: list[int] = []
+        with contextlib.suppress(IndexError):  # Another thread has taken the last one.
+            while self._acks and len(acks) < _ACKS_MAX:
+                acks.append(self._acks.pop())
+        return {"acks": acks} if acks else {}
 
     def add(self, claim: Claim) -> None:
         with self._mutex:

@@ -78,6 +78,8 @@ function checkTable(state: LockState): void {
     ordered === ended.size && ordered === ended.all.size,
     "every remembered claim must be in the global list",
   );
+  for (const id of state.acknowledged)
+    assert(ended.byId.positionOf(id) !== 0, "an acknowledged claim must be remembered", { id });
   const live = [...state.sessions.values()];
   held.check(live);
   ended.check([...live, ...state.ended]);

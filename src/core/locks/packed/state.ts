@@ -32,6 +32,7 @@ export function createLockState(options: TableOptions = {}): LockState {
     notes: new Map(),
     jobs: new Map(),
     reports: new Map(),
+    acknowledged: new Set(),
     standbys: new Set(),
     tokens: new Map(),
     shares: new Map(),

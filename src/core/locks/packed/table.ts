@@ -8,10 +8,11 @@
  *
  * Which holds are packed is not part of the replicated state, and can differ between members.
  */
+import { assert } from "../../../base/assert.ts";
 import { SlotMap } from "../../../base/slot-map.ts";
 import { indexOwner, unindexOwner } from "../owners.ts";
 import type { Claim, ClaimTable, Forgotten, Records, Resource, Session, SessionClaims } from "../records.ts";
-import { endRevision } from "./claim-rows.ts";
+import { endRevision, fence } from "./claim-rows.ts";
 import { EndedClaims } from "./ended-claims.ts";
 import { HeldClaims } from "./held-claims.ts";
 import type { KeyIndex } from "./key-index.ts";
@@ -113,15 +114,31 @@ export class PackedTable implements ClaimTable {
 
   forgetOldest(max: number, session?: Session): Forgotten | undefined {
     const { oldest, weight } = session === undefined ? this.ended.all : listsOf(session).endedRows;
-    if (weight <= max) return undefined;
+    return weight <= max ? undefined : this.#forgetAt(oldest);
+  }
+
+  forget(id: string): Forgotten {
+    const position = this.ended.byId.positionOf(id);
+    assert(position !== 0, "only a remembered claim can be forgotten", { id });
+    return this.#forgetAt(position);
+  }
+
+  #forgetAt(position: number): Forgotten {
     const { rows } = this.ended;
     const forgotten = {
-      id: rows.firstString(oldest),
-      session: rows.record(oldest).session,
-      revision: rows.number(oldest, endRevision),
+      id: rows.firstString(position),
+      session: rows.record(position).session,
+      revision: rows.number(position, endRevision),
     };
-    this.ended.remove(oldest);
+    this.ended.remove(position);
     return forgotten;
+  }
+
+  rememberedFence(id: string, session: Session): number | undefined {
+    const { byId, rows } = this.ended;
+    const position = byId.positionOf(id);
+    if (position === 0 || rows.record(position).session !== session) return undefined;
+    return Math.max(0, rows.number(position, fence));
   }
 
   tidy(revision: number): void {

@@ -112,6 +112,7 @@ function hashSessions(hasher: Hasher, state: LockState, sum?: ResourceSum): void
   for (const job of state.jobs.values()) hashJob(hasher.text("job"), job);
   for (const [claimId, report] of state.reports) hashReport(hasher.text("report").text(claimId), report);
   for (const claimId of state.standbys) hasher.text("standby").text(claimId);
+  for (const claimId of state.acknowledged) hasher.text("acknowledged").text(claimId);
 }
 
 function hashJob(hasher: Hasher, job: Job): void {

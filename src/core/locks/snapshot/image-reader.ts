@@ -101,7 +101,8 @@ export class ImageReader {
       case "report":
         return void this.#state.reports.set(record.claimId, record.report);
       case "standbys":
-        for (const id of record.claimIds) this.#state.standbys.add(id);
+      case "acknowledged":
+        for (const id of record.claimIds) this.#state[record.kind].add(id);
         return;
       default:
         throw new ImageError(`unknown record kind ${String((record as { kind: unknown }).kind)}`);

@@ -45,7 +45,8 @@ export type ImageRecord =
   | NoteImage
   | ({ readonly kind: "job" } & Job)
   | { readonly kind: "report"; readonly claimId: string; readonly report: JobReport }
-  | { readonly kind: "standbys"; readonly claimIds: readonly string[] };
+  | { readonly kind: "standbys"; readonly claimIds: readonly string[] }
+  | { readonly kind: "acknowledged"; readonly claimIds: readonly string[] };
 
 /** The first record of an image. */
 interface HeadImage
@@ -157,6 +158,7 @@ export function* imageOf(state: LockState): Generator<ImageRecord, void, undefin
   for (const job of state.jobs.values()) yield { kind: "job", ...job };
   for (const [claimId, report] of state.reports) yield { kind: "report", claimId, report };
   for (const claimIds of inChunks(state.standbys)) yield { kind: "standbys", claimIds };
+  for (const claimIds of inChunks(state.acknowledged)) yield { kind: "acknowledged", claimIds };
 }
 
 function marksOf({ revision, exclusiveMark, sharedMark }: Lock): LockMarks {

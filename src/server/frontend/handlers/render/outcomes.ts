@@ -10,7 +10,7 @@ import type { HttpServerOptions } from "../contract.ts";
 import type { ResponseBudget } from "../load-shedding/response-budget.ts";
 import { chosenClaimId } from "../request/session-ref.ts";
 import { type Problem, type ProblemFields, reportBug } from "./problems.ts";
-import { claimView, endedSessionView, obstacleView } from "./views.ts";
+import { ackView, claimView, endedSessionView, obstacleView } from "./views.ts";
 
 // CLIs before 0.3.0 recognize these errors by "No session" and "No semaphore" at the start of `detail`.
 export const sessionUnknown: Problem = {
@@ -265,7 +265,7 @@ function rejectedClaim(claim: Claim, view: View, budget?: ResponseBudget): Probl
     detail: isTimeout
       ? `The resource did not become available within waitMs (${obstacle.reason}${blockerSuffix}).`
       : `The resource is not available (${obstacle.reason}${blockerSuffix}). Set waitMs to wait for it.`,
-    fields: { claimId: chosenClaimId(claim), ...obstacle },
+    fields: { claimId: chosenClaimId(claim), ...obstacle, ...ackView(claim, view) },
   };
 }
 

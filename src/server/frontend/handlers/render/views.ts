@@ -2,6 +2,7 @@
  * Renders state machine records in their wire format. Read-only and synchronous, because records are valid
  * only inside the node's callback. Session IDs are client secrets and are never included.
  */
+
 import { isUtf8 } from "node:buffer";
 import { encodeSequencer } from "../../../../api/sequencer.ts";
 import type {
@@ -18,6 +19,7 @@ import type {
   WireMetadata,
 } from "../../../../api/types.ts";
 import { present } from "../../../../base/assert.ts";
+import { ackOf } from "../../../../core/locks/acks.ts";
 import { barrierBlock, lastHoldOf } from "../../../../core/locks/barriers.ts";
 import type { Metadata } from "../../../../core/locks/commands.ts";
 import { visibleNote } from "../../../../core/locks/note-store.ts";
@@ -252,6 +254,7 @@ export function claimView(claim: Claim, view: View, budget?: ResponseBudget): Cl
       reason: end.reason,
       ...held,
       revision: claim.revision,
+      ...ackView(claim, view),
     };
   }
   if (grant === undefined) return waitingView(claim, view, budget);
@@ -271,6 +274,11 @@ export function claimView(claim: Claim, view: View, budget?: ResponseBudget): Cl
     heldSince: wallTime(grant.wallMs),
     revision: claim.revision,
   };
+}
+
+export function ackView(claim: Claim, { state }: View): { readonly ack: number } | undefined {
+  const ack = ackOf(state, claim);
+  return ack === undefined ? undefined : { ack };
 }
 
 function waitingView(claim: Claim, view: View, budget?: ResponseBudget): WaitingClaimView {

@@ -22,6 +22,7 @@ import type { Metadata, ResourceRequest, SemaphoreRequest } from "../../../../co
 import type { Claim } from "../../../../core/locks/records.ts";
 import type { Settings } from "../../../../core/locks/settings.ts";
 import {
+  acksVersion,
   jobsVersion,
   latestVersion,
   minHoldVersion,
@@ -271,7 +272,8 @@ export function acquireProposal(
     owner,
     metadata: metadataOf("/metadata", body.metadata, settings),
     cancelOnDisconnect: onDisconnect === undefined ? !isKept : onDisconnect === "cancel",
-    // An older member cannot decode this field, and a campaign must not fail for its sake.
+    // An older member cannot decode these fields, and a claim must not fail for their sake.
+    acks: known.version >= acksVersion ? body.acks : undefined,
     ...(body.standby === true && known.version >= jobsVersion && { isStandby: true }),
   };
 }

@@ -154,6 +154,7 @@ final class Acquisition implements Recovery.Participant {
     if (isStandby && client.cluster.nodes.hasNewNode) {
       body.put("standby", true);
     }
+    session.addAcks(body);
     Request post = Request.post("/v1/claims", body).session(session);
     if (named != null) {
       named.addOwner(request, body);
@@ -242,6 +243,8 @@ final class Acquisition implements Recovery.Participant {
     claim.forget();
     if (mustRelease && named == null) {
       claim.release();
+    } else {
+      session.recordFinal(response);
     }
     claim = null;
     if (response.isOk() && response.reason().equals("max-hold")) {

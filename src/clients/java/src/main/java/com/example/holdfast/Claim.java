@@ -162,6 +162,7 @@ final class Claim {
       if (!response.isOk() || ended.getNow(null) != null) {
         session.renewSoon();
       }
+      session.recordFinal(response);
       HoldfastException rejection = response.isOk() ? null : response.error();
       result.complete(rejection == null ? null : LockLostException.of(name, rejection.getMessage(), rejection));
       scope.close();

@@ -1,5 +1,6 @@
 package com.example.holdfast;
 
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -14,6 +15,7 @@ import java.util.function.Consumer;
  */
 final class Session {
   private static final long HEDGE_MIN_MS = 500;
+  private static final int ACKS_MAX = 64;
 
   final Sessions client;
   final Cluster cluster;
@@ -28,6 +30,7 @@ final class Session {
   final Map<String, Claim> reported = new HashMap<>();
 
   private final String ref;
+  private final List<Long> acks = new ArrayList<>();
   private volatile long leaseEnd;
   private volatile HoldfastException renewalFailure;
   private volatile HoldfastException endedBy;
@@ -65,6 +68,22 @@ final class Session {
   /** The cluster rejects a delayed duplicate of a numbered claim forever. A named holder has no shared counter. */
   String nextClaimId() {
     return client.named == null ? ref + "_" + ++claimCount : Sessions.randomId();
+  }
+
+  /** Takes the final response to a claim. The next acquire lets the cluster forget that claim. */
+  void recordFinal(Response response) {
+    if (response.body.has("ack")) {
+      acks.add(response.body.number("ack"));
+    }
+  }
+
+  /** A cluster that has never sent an ack gets no field, which nodes before 0.5.0 would reject. */
+  void addAcks(Map<String, Object> body) {
+    List<Long> taken = acks.subList(Math.max(0, acks.size() - ACKS_MAX), acks.size());
+    if (!taken.isEmpty()) {
+      body.put("acks", List.copyOf(taken));
+      taken.clear();
+    }
   }
 
   /** Returns why the session cannot be relied on, or null. Safe on any thread. */
