@@ -113,7 +113,7 @@ function directoryOptionsOf({
   config,
   id,
 }: ServerOptions): Parameters<typeof openDataDirectory>[0] {
-  return { path: dataPath, expect: { clusterName: config.clusterName, name: id } };
+  return { path: dataPath, expect: { clusterName: config.clusterName, name: id }, isStreamed: true };
 }
 
 /**
@@ -398,9 +398,9 @@ class RunningServer implements Server {
     const { identity, storage } = directory;
     const { config, id, log } = this.#options;
     const { timing } = config;
-    const { boundary, entries } = storage.restored;
+    const { boundary, headers } = storage.restored;
     this.#metrics.recordStart(
-      entries.at(-1) ?? boundary,
+      headers?.last ?? boundary,
       countSessions(start.state),
       start.snapshot?.index ?? 0,
     );
@@ -423,7 +423,6 @@ class RunningServer implements Server {
       host: this.#hostOf(identityMember(identity), telemetry),
     });
     this.#driver = driver;
-    storage.releaseRestored();
     const deliverTick = (): void => this.#guard(() => driver.tick());
     this.#ticker = setInterval(() => {
       // After a stall, drain the socket backlog first. Then deliver a single tick, regardless of how many

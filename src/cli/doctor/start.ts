@@ -44,7 +44,7 @@ async function startWith(
   files: SnapshotFiles,
   before: number,
 ): Promise<TrialStart> {
-  const directory = await openDataDirectory({ ...target, entriesBefore: before });
+  const directory = await openDataDirectory({ ...target, entriesBefore: before, isStreamed: true });
   if (directory.kind === "new") return { directory, start: undefined };
   const scope = { clusterId: directory.identity.clusterId ?? "" };
   const { restored } = directory.storage;

@@ -14,7 +14,7 @@ export const chainStart = 0;
 export const emptyBoundary: LogBoundary = { index: 0, term: 0, time: 0, chain: chainStart };
 
 /** The retained part of a log, independent of how its entries are stored. */
-interface RetainedLog {
+export interface RetainedLog {
   readonly boundary: LogBoundary;
   readonly entries: { at(position: number): LogBoundary | undefined };
 }

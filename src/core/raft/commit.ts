@@ -5,7 +5,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { quorumReached } from "./configuration.ts";
-import { entryAt, lastIndex, termAt } from "./log.ts";
+import { bytesInMemory, lastIndex, termAt } from "./log.ts";
 import { updateWasMember } from "./membership.ts";
 import { progressOf, recordQuorumProgress } from "./progress.ts";
 import { isLeading, type LeaderState, type RaftState, trace } from "./state.ts";
@@ -37,10 +37,7 @@ export function handleOwnDurable(state: LeaderState): void {
 export function advanceCommit(state: RaftState, index: LogIndex): void {
   if (index <= state.commitIndex) return;
   assert(index <= lastIndex(state.log), "the commit index must not be beyond the end of the log", { index });
-  if (isLeading(state)) {
-    for (let i = state.commitIndex + 1; i <= index; i++)
-      state.leading.uncommittedBytes -= entryAt(state.log, i).data.length;
-  }
+  if (isLeading(state)) state.leading.uncommittedBytes -= bytesInMemory(state.log, state.commitIndex, index);
   state.commitIndex = index;
   updateWasMember(state);
   if (state.config.traceReplication) {

@@ -4,7 +4,6 @@
  * data and keeps the 24 bytes per entry that Raft's consistency checks need. Positions are 0-based, and the
  * list does not interpret its entries.
  */
-import { assert, present } from "../../base/assert.ts";
 import { numberAt } from "../../base/numbers.ts";
 import { entryKinds } from "./chain.ts";
 import type { Entry, EntryKind, LogBoundary, LogIndex } from "./types.ts";
@@ -89,9 +88,17 @@ export class EntryList {
       this.#blocks.push(packBlock(this.#recent.splice(0, blockSize)));
   }
 
+  /** Appends an entry that is evicted from the start. All earlier entries must be evicted too. */
+  pushEvicted(header: LogBoundary): void {
+    this.push(withoutData(header));
+    this.#evicted++;
+    const block = this.#blocks.at(-1);
+    if (block !== undefined) block.payload = undefined;
+  }
+
   /** Keeps only the first `length` entries. */
   truncate(length: number): void {
-    assert(length >= this.#evicted, "an evicted entry must not be truncated", { length });
+    this.#evicted = Math.min(this.#evicted, length);
     while (this.#blocks.length > 0 && length <= this.#packed) this.#unpackLast();
     this.#recent.length = Math.min(this.#recent.length, length - this.#packed);
   }
@@ -109,8 +116,7 @@ export class EntryList {
   evictFirst(count: number): void {
     if (count <= this.#evicted) return;
     this.#evicted = count;
-    // The block with the last evicted entry keeps its payload, because a truncation may have to unpack it.
-    const end = (count - 1 + this.#dropped) >>> blockBits;
+    const end = (count + this.#dropped) >>> blockBits;
     for (const block of this.#blocks.slice(0, end)) block.payload = undefined;
   }
 
@@ -128,6 +134,13 @@ export class EntryList {
     this.#blocks.splice(0, dropped >>> blockBits);
     this.#dropped = dropped & (blockSize - 1);
   }
+}
+
+const noData = new Uint8Array(0);
+
+/** Returns the placeholder of an evicted entry, which `entryAt` never returns. */
+function withoutData({ index, term, time, chain }: LogBoundary): Entry {
+  return { index, term, time, chain, kind: "noop", data: noData };
 }
 
 function packBlock(entries: readonly Entry[]): Block {
@@ -158,7 +171,8 @@ function unpackHeader({ firstIndex, headers }: Block, i: number): LogBoundary {
 }
 
 function unpackEntry(block: Block, i: number): Entry {
-  const { kinds, ends, data } = present(block.payload, "the payload of a block");
+  if (block.payload === undefined) return withoutData(unpackHeader(block, i));
+  const { kinds, ends, data } = block.payload;
   const { index, term, time, chain } = unpackHeader(block, i);
   const kind = entryKinds[kinds[i] as number] as EntryKind;
   return { index, term, time, chain, kind, data: data.subarray(i === 0 ? 0 : ends[i - 1], ends[i]) };

@@ -6,7 +6,7 @@ import { assert } from "../../base/assert.ts";
 import { maybeCommit } from "./commit.ts";
 import { isReplica, replicasWithout } from "./configuration.ts";
 import { markUnwritten } from "./durability.ts";
-import { appendNew, entryAt, lastIndex, lastTime } from "./log.ts";
+import { appendNew, bytesInMemory, lastIndex, lastTime } from "./log.ts";
 import { maybeAdoptConfiguration } from "./membership.ts";
 import { createProgress, reachableQuorumIndex } from "./progress.ts";
 import { isLeading, type LeaderState, type RaftState, trace } from "./state.ts";
@@ -18,9 +18,7 @@ import type { EntryKind, LogIndex, MemberId, ProposeResult } from "./types.ts";
  */
 export function startLeading(state: RaftState): void {
   const last = lastIndex(state.log);
-  let uncommittedBytes = 0;
-  for (let index = state.commitIndex + 1; index <= last; index++)
-    uncommittedBytes += entryAt(state.log, index).data.length;
+  const uncommittedBytes = bytesInMemory(state.log, state.commitIndex, last);
   state.leading = {
     sinceTick: state.ticks,
     progress: new Map(),

@@ -67,6 +67,14 @@ export function entryAt(log: RaftLog, index: LogIndex): Entry {
   return present(log.entries.entryAt(index - log.boundary.index - 1), `entry ${index}`);
 }
 
+/** Returns the size of the data that is in memory, of the entries after index `after` up to `to`. */
+export function bytesInMemory(log: RaftLog, after: LogIndex, to: LogIndex): number {
+  let bytes = 0;
+  for (let index = Math.max(after, evictedIndex(log)) + 1; index <= to; index++)
+    bytes += entryAt(log, index).data.length;
+  return bytes;
+}
+
 /** Creates the next entry and appends it. */
 export function appendNew(
   log: RaftLog,

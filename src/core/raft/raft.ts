@@ -360,7 +360,8 @@ export class Raft {
         maybeFinishTransfer(state);
       }
       const write = takeJob(state);
-      const committed = slice(state.log, state.lastApplied + 1, state.commitIndex, Number.MAX_SAFE_INTEGER);
+      const from = Math.max(state.lastApplied, evictedIndex(state.log)) + 1;
+      const committed = slice(state.log, from, state.commitIndex, Number.MAX_SAFE_INTEGER);
       state.lastApplied = state.commitIndex;
       const output: RaftOutput = {
         send: state.outSend,

@@ -299,13 +299,19 @@ export interface RaftStart {
    */
   readonly snapshot: LogBoundary | undefined;
   readonly entries: readonly Entry[];
+  /**
+   * The whole log, verified and evicted, for the core to take over. `entries` then needs only the configuration
+   * entries.
+   */
+  readonly headers?: RaftLog["entries"] | undefined;
   readonly prng: Prng;
 }
 
 /** Creates the state at startup. Every member starts as a follower, even the previous leader (E6). */
 export function createState(start: RaftStart): RaftState {
   checkRaftConfig(start.config);
-  const log = createLog(start.boundary, start.entries);
+  const { boundary, headers } = start;
+  const log = headers === undefined ? createLog(boundary, start.entries) : { boundary, entries: headers };
   const last = lastIndex(log);
   const appliedIndex = (start.snapshot ?? log.boundary).index;
   assert(

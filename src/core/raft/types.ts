@@ -300,7 +300,10 @@ export interface RaftOutput {
    * applied, because the snapshot includes them.
    */
   readonly install: LogBoundary | undefined;
-  /** Newly committed entries in log order, each returned once. */
+  /**
+   * Newly committed entries in log order, each returned once. Omits those of `RaftStart.headers`, which the host
+   * reads from storage.
+   */
   readonly committed: readonly Entry[];
   /** Reads that can be served once the state machine has applied `index`. */
   readonly reads: readonly ReadReady[];

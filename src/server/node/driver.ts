@@ -34,6 +34,7 @@ import type {
   RaftOutput,
   WriteJob,
 } from "../../core/raft/types.ts";
+import { ApplyQueue } from "./apply-queue.ts";
 import { Attachments } from "./attachments.ts";
 import { Changes } from "./change-feed.ts";
 import type {
@@ -80,9 +81,6 @@ export function createNode(options: NodeOptions): NodeDriver {
   return new Driver(options);
 }
 
-/** The maximum number of entries applied per turn. Applying this many takes a few milliseconds. */
-const appliesPerTurnMax = 500;
-
 class Driver implements NodeDriver {
   readonly #options: RetainedOptions;
   readonly #host: NodeHost;
@@ -98,8 +96,7 @@ class Driver implements NodeDriver {
   readonly #knownVersion: number;
   readonly changes: Changes;
 
-  /** Committed entries that are not applied yet. */
-  #toApply: Entry[] = [];
+  readonly #toApply: ApplyQueue;
   /** A snapshot that has been fetched, verified and stored. Set while Raft decides whether to install it. */
   #fetched: LoadedSnapshot | undefined;
   #isTurnScheduled = false;
@@ -118,7 +115,7 @@ class Driver implements NodeDriver {
     this.#host = options.host;
     this.#divergenceCheck = new DivergenceCheck(options.raft.self);
     this.#knownVersion = options.knownVersion ?? newestVersion;
-    const { hardState, boundary, entries } = options.storage.restored;
+    const { hardState, boundary, entries, headers } = options.storage.restored;
     const { state, snapshot, configuration = configurationOf(options.initialMembers) } = start;
     this.#state = state;
     this.changes = new Changes(state.revision);
@@ -130,6 +127,7 @@ class Driver implements NodeDriver {
       boundary,
       snapshot,
       entries,
+      headers,
     });
     this.#logCache = new LogCache({
       raft: this.#raft,
@@ -149,6 +147,7 @@ class Driver implements NodeDriver {
       isServing: () => this.isServing,
       broadcast: (report) => this.#broadcast(report),
     });
+    this.#toApply = new ApplyQueue(this.#raft, this.#logCache, () => this.#requestTurn());
     this.#snapshots = this.#createSnapshots(start);
     this.#recordConfiguration();
   }
@@ -472,7 +471,7 @@ class Driver implements NodeDriver {
     for (const readId of output.readsDropped) this.#leaderTerm?.dropRead(readId);
     if (output.fetch !== undefined) this.#snapshots.offer(output.fetch.from, output.fetch.last);
     if (output.install !== undefined) this.#install(output.install);
-    for (const entry of output.committed) this.#toApply.push(entry);
+    this.#toApply.add(output.committed);
     this.#leaderTerm?.recordReadsConfirmed(output.reads);
     this.#applyBatch();
     if (this.#isStopped) return;
@@ -487,12 +486,11 @@ class Driver implements NodeDriver {
    * Applying all of it in one turn would starve ticks and messages.
    */
   #applyBatch(): void {
-    for (const entry of this.#toApply.splice(0, appliesPerTurnMax)) {
+    for (const entry of this.#toApply.takeBatch(this.#state.revision)) {
       this.#applyEntry(entry);
       if (this.#isStopped) return;
     }
     this.#lag.recordApplied(this.#state.revision);
-    if (this.#toApply.length > 0) this.#requestTurn();
     // A joining member has no configuration yet, and a snapshot must contain one.
     if (this.#raft.configurationAt(this.#state.revision).configuration === noMembers) return;
     const isLogFull = this.#logFullness() !== "no";
@@ -518,7 +516,7 @@ class Driver implements NodeDriver {
       "an installed snapshot advances the state",
     );
     this.#state = state;
-    this.#toApply = [];
+    this.#toApply.clear();
     this.#snapshots.recordInstalled(last);
     this.#divergenceCheck.recordInstalled();
     this.changes.forgetAll(last.index);

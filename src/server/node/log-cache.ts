@@ -20,7 +20,7 @@ export interface LogCacheOptions {
   readonly storageFailed: (error: Error) => void;
 }
 
-/** Receives one or more consecutive entries, or undefined if the first has been compacted. */
+/** Receives one or more consecutive entries, or undefined if the first has been compacted or may be outdated. */
 export type TakeEntries = (entries: readonly Entry[] | undefined) => void;
 
 export class LogCache {
@@ -54,16 +54,19 @@ export class LogCache {
     });
   }
 
-  /** Supplies committed entries starting at `from`, synchronously unless they have to be read from storage. */
+  /** Supplies entries starting at `from`, synchronously unless they have to be read from storage. */
   entries(from: LogIndex, to: LogIndex, bytesMax: number, take: TakeEntries): void {
     const { raft, storage, complete, storageFailed } = this.#options;
     if (from <= raft.boundaryIndex) return take(undefined);
     if (from > raft.evictedIndex) return take(raft.entries(from, to, bytesMax));
+    const { currentTerm, commitIndex } = raft.status();
     storage.read(from, Math.min(to, raft.evictedIndex), bytesMax, (error, entries) =>
       complete(() => {
         if (error !== undefined) return storageFailed(error);
         // The log was compacted during the read, so storage may have deleted some of the entries.
         if (from <= raft.boundaryIndex) return take(undefined);
+        // After a restart, evicted entries may be uncommitted, so a new leader may have replaced them.
+        if (to > commitIndex && raft.currentTerm !== currentTerm) return take(undefined);
         const damaged = this.#firstDamaged(from, entries);
         if (damaged === undefined) take(entries);
         else storageFailed(new Error(`stored entry ${damaged} is missing or does not match the log`));

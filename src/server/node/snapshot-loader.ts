@@ -110,6 +110,7 @@ function checkEntries(entries: readonly Entry[], known: number): void {
 }
 
 /** Returns the reason why the snapshot does not match the log, or undefined if they match. */
-function logMismatchOf(last: LogBoundary, stored: StoredState): string | undefined {
-  return isSamePrefix(retainedAt(stored, last.index), last) ? undefined : "it does not match the log";
+function logMismatchOf(last: LogBoundary, { boundary, headers, entries }: StoredState): string | undefined {
+  const stored = retainedAt({ boundary, entries: headers ?? entries }, last.index);
+  return isSamePrefix(stored, last) ? undefined : "it does not match the log";
 }

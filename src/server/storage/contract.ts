@@ -17,6 +17,7 @@
  * 7. `read` may overlap writes and other reads. It omits only entries that a write has dropped in the meantime,
  *    or that the disk has lost.
  */
+import type { EntryList } from "../../core/raft/entry-list.ts";
 import type { Entry, HardState, LogBoundary, LogIndex, SnapshotStep } from "../../core/raft/types.ts";
 
 /** One atomic, durable write. At least one of the four fields is present. */
@@ -44,6 +45,8 @@ export interface StoredState {
   /** The latest snapshot recorded by a step, or undefined if there is none yet. */
   readonly snapshot: LogBoundary | undefined;
   readonly entries: readonly Entry[];
+  /** Present if the log was streamed, in which case `entries` is incomplete (`store-reader.ts`). */
+  readonly headers?: EntryList | undefined;
   /**
    * The total number of durable steps written to this data directory. Peers remember the highest value that
    * they have seen.
@@ -64,8 +67,6 @@ export interface RaftStorage {
    * `done` is called asynchronously.
    */
   read(from: LogIndex, to: LogIndex, bytesMax: number, done: EntriesDone): void;
-  /** Empties `restored.entries`, which would otherwise stay in memory until the process exits. */
-  releaseRestored(): void;
   /** Waits for the write in flight, then releases the files. Idempotent. */
   close(): Promise<void>;
 }
@@ -84,7 +85,6 @@ export function withWrites(storage: RaftStorage, write: RaftStorage["write"]): R
     },
     write,
     read: (from, to, bytesMax, done) => storage.read(from, to, bytesMax, done),
-    releaseRestored: () => storage.releaseRestored(),
     close: () => storage.close(),
   };
 }

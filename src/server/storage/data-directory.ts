@@ -53,6 +53,7 @@ import {
   readStore,
   type StoreDatabase,
 } from "./store-check.ts";
+import type { ReadOptions } from "./store-reader.ts";
 
 /**
  * A directory that `init` created and that does not belong to a cluster yet. It is locked and holds no
@@ -164,15 +165,15 @@ export function initDataDirectory(options: {
 
 /**
  * Opens and locks the directory, and loads its log into memory. Verifies that the directory is intact and
- * belongs to the expected node. With `entriesBefore`, loads only that many entries before the latest
- * snapshot. Older entries are needed only if that snapshot is corrupt. Rejects with DataDirectoryError.
+ * belongs to the expected node. Rejects with DataDirectoryError.
  * Errors with code `damaged` or `lost` are also recorded in the directory.
  */
-export async function openDataDirectory(options: {
-  readonly path: string;
-  readonly expect: { readonly clusterName: string; readonly name: string };
-  readonly entriesBefore?: number;
-}): Promise<NewDirectory | BootstrappedDirectory> {
+export async function openDataDirectory(
+  options: {
+    readonly path: string;
+    readonly expect: { readonly clusterName: string; readonly name: string };
+  } & ReadOptions,
+): Promise<NewDirectory | BootstrappedDirectory> {
   const path = resolve(options.path);
   try {
     checkNotRejected(path);
@@ -181,9 +182,7 @@ export async function openDataDirectory(options: {
       const what = `${path} belongs to ${identityMember(identity)}, which has been removed from its cluster`;
       throw failure("removed", path, what);
     }
-    return isMember(identity)
-      ? await openFounded(path, identity, options.entriesBefore)
-      : await openNew(path, identity);
+    return isMember(identity) ? await openFounded(path, identity, options) : await openNew(path, identity);
   } catch (error) {
     throw asDirectoryError(path, error);
   }
@@ -347,7 +346,7 @@ function founded(path: string, identity: Identity, storage: RaftStorage): Bootst
 async function openFounded(
   path: string,
   identity: Identity,
-  entriesBefore: number | undefined,
+  options: ReadOptions,
 ): Promise<BootstrappedDirectory> {
   const storePath = join(path, storeDirectoryName);
   let db: StoreDatabase | undefined;
@@ -369,7 +368,7 @@ async function openFounded(
     syncDirectory(storePath);
     anchor = await rereadOnDamage(async () => openAnchorFile(join(path, anchorFileName)));
     const store = db;
-    const content = await rereadOnDamage(() => readStore(store, entriesBefore));
+    const content = await rereadOnDamage(() => readStore(store, options));
     const head = checkConsistency(identity, anchor, content);
     checkInfoLog();
     await rewriteAnchor(anchor, head);

@@ -88,7 +88,7 @@ export interface StepParts {
   readonly clusterId: string;
   readonly memberId: MemberId;
   readonly head: StoreHead;
-  readonly content: Pick<StoreContent, "start" | "boundary" | "entries" | "unread" | "stale">;
+  readonly content: Pick<StoreContent, "start" | "boundary" | "entries" | "streamed" | "unread" | "stale">;
 }
 
 export function createStepStorage(parts: StepParts): RaftStorage {
@@ -127,15 +127,23 @@ class StepStorage implements RaftStorage {
 
   constructor(parts: StepParts) {
     const { head, content } = parts;
-    const { start, boundary, entries, unread, stale } = content;
+    const { start, boundary, entries, streamed, unread, stale } = content;
     const { hardState, step } = head;
     const partial = unread === undefined ? undefined : { logStart: unread.from - 1 };
-    this.restored = { hardState, boundary, ...partial, snapshot: start?.last, entries, step };
+    this.restored = {
+      hardState,
+      boundary,
+      ...partial,
+      snapshot: start?.last,
+      entries,
+      headers: streamed?.headers,
+      step,
+    };
     this.#parts = parts;
     this.#head = head;
     this.#start = start && { boundary, last: start.last };
-    this.#end = entries.at(-1) ?? boundary;
-    this.#sizes = entries.map(sizeOf);
+    this.#end = streamed?.headers.last ?? entries.at(-1) ?? boundary;
+    this.#sizes = streamed?.sizes ?? entries.map(sizeOf);
     this.#bytes = sum(this.#sizes);
     this.#stale = stale;
     this.#unread = unread;
@@ -254,11 +262,6 @@ class StepStorage implements RaftStorage {
       if (entries instanceof Error) done(this.#fail(entries), []);
       else done(undefined, entries);
     });
-  }
-
-  releaseRestored(): void {
-    // Emptied in place, because the code that opened the directory still refers to this array.
-    (this.restored.entries as Entry[]).length = 0;
   }
 
   close(): Promise<void> {

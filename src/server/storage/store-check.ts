@@ -10,7 +10,13 @@ import type { CompactedRanges } from "./compaction.ts";
 import { failure, isEnvironmentError, isLocked } from "./failure.ts";
 import type { TornFiles } from "./level-log.ts";
 import { decodeKey, entryKey } from "./records.ts";
-import { createStoreReader, type IndexRange, type StoreContent, type StoreReader } from "./store-reader.ts";
+import {
+  createStoreReader,
+  type IndexRange,
+  type ReadOptions,
+  type StoreContent,
+  type StoreReader,
+} from "./store-reader.ts";
 
 /** `level` is typed as its browser implementation, which lacks some methods of the Node.js one. */
 export type StoreDatabase = Level<Uint8Array, Uint8Array> & CompactedRanges;
@@ -117,8 +123,8 @@ const recordsMax = 3;
  * Seeks into the key range before the log can be slow, because LevelDB may have to skip a million tombstones
  * there. They therefore run on otherwise idle threads while the log is being read.
  */
-export async function readStore(db: StoreDatabase, entriesBefore?: number): Promise<StoreContent> {
-  const reader = createStoreReader(entriesBefore);
+export async function readStore(db: StoreDatabase, options?: ReadOptions): Promise<StoreContent> {
+  const reader = createStoreReader(options);
   // Iterate instead of looking up by key: a lookup trusts LevelDB's Bloom filter, and a flipped bit there
   // would hide the latest record.
   const records = await db.iterator({ lt: entryKey(0), limit: recordsMax }).all();

@@ -2,12 +2,21 @@
  * Verifies the records of a store in key order, from LevelDB or from the simulated disk. Trusts only what
  * Holdfast's own CRCs, the hash chain and the head record confirm. Never skips or repairs a record.
  */
+import { versionRaisedBy } from "../../core/codec/command.ts";
 import { decodeEntry } from "../../core/codec/entry.ts";
 import { Slab } from "../../core/codec/slab.ts";
-import { chainOf, emptyBoundary, isSamePrefix, retainedAt } from "../../core/raft/chain.ts";
+import { chainOf, emptyBoundary, isSamePrefix, type RetainedLog, retainedAt } from "../../core/raft/chain.ts";
+import { EntryList } from "../../core/raft/entry-list.ts";
 import type { Entry, LogBoundary, LogIndex } from "../../core/raft/types.ts";
 import { DamageError } from "./failure.ts";
-import { decodeHead, decodeKey, decodeStart, type LogStart, type StoreHead } from "./records.ts";
+import {
+  decodeHead,
+  decodeKey,
+  decodeStart,
+  entryKeyBytes,
+  type LogStart,
+  type StoreHead,
+} from "./records.ts";
 
 /**
  * The verified contents of a store. `head`, `founding` and `start` are undefined if their records are
@@ -21,7 +30,10 @@ export interface StoreContent {
    * The position just before the first loaded entry: the log start, or an entry before the latest snapshot.
    */
   readonly boundary: LogBoundary;
+  /** If the log was streamed, only those that change the configuration or the lock machine version. */
   readonly entries: readonly Entry[];
+  /** The header and the stored size of every entry, if the log was streamed. */
+  readonly streamed?: { readonly headers: EntryList; readonly sizes: number[] } | undefined;
   /** The entries that were not loaded: from the log start up to and including `boundary`. */
   readonly unread: IndexRange | undefined;
   /** Entries that were dropped but not deleted yet. Their contents are not verified. */
@@ -48,11 +60,17 @@ export interface StoreReader {
   end(): StoreContent;
 }
 
-/**
- * Creates a reader that loads at most `entriesBefore` entries from before the latest snapshot (default: all
- * of them). Older entries are needed only if that snapshot is corrupt, and skipping them speeds up startup.
- */
-export function createStoreReader(entriesBefore = Infinity): StoreReader {
+export interface ReadOptions {
+  /**
+   * How many entries to load from before the latest snapshot (default: all of them). Older entries are needed
+   * only if that snapshot is corrupt, and skipping them speeds up startup.
+   */
+  readonly entriesBefore?: number;
+  /** Verifies the entries without keeping their data, so that starting takes no more memory than running. */
+  readonly isStreamed?: boolean;
+}
+
+export function createStoreReader({ entriesBefore = Infinity, isStreamed }: ReadOptions = {}): StoreReader {
   let head: StoreHead | undefined;
   let founding: Uint8Array | undefined;
   let start: LogStart | undefined;
@@ -60,6 +78,8 @@ export function createStoreReader(entriesBefore = Infinity): StoreReader {
   let boundary: LogBoundary | undefined = emptyBoundary;
   let from = 0;
   const entries: Entry[] = [];
+  const streamed: StoreContent["streamed"] = isStreamed ? { headers: new EntryList(), sizes: [] } : undefined;
+  let last: Entry | undefined;
   const slab = new Slab();
   const stale: IndexRange[] = [];
 
@@ -72,16 +92,19 @@ export function createStoreReader(entriesBefore = Infinity): StoreReader {
   const addEntry = (index: LogIndex, value: Uint8Array): void => {
     if (index <= (start?.boundary.index ?? 0)) return addTo(stale, index);
     if (index < from) return;
-    const entry = decodeEntry(slab.copyOf(value));
+    const entry = decodeEntry(isStreamed ? value : slab.copyOf(value));
     if (entry.index !== index) throw new DamageError(`entry ${entry.index} is stored at index ${index}`);
     if (index === from) {
       const { term, time, chain } = entry;
       boundary = { index, term, time, chain };
       return;
     }
-    const problem = discontinuityOf(entries.at(-1) ?? requireBoundary(boundary), entry);
+    const problem = discontinuityOf(last ?? requireBoundary(boundary), entry);
     if (problem !== undefined) throw new DamageError(problem);
-    entries.push(entry);
+    last = entry;
+    if (streamed === undefined || isNeededAtStartup(entry)) entries.push(entry);
+    streamed?.headers.pushEvicted(entry);
+    streamed?.sizes.push(entryKeyBytes + value.length);
   };
 
   const requireBoundary = (position: LogBoundary | undefined): LogBoundary => {
@@ -99,14 +122,18 @@ export function createStoreReader(entriesBefore = Infinity): StoreReader {
       else addEntry(decoded.index, value);
     },
     end() {
-      const held = { boundary: requireBoundary(boundary), entries };
-      checkEnd(entries.at(-1) ?? (start === undefined ? undefined : held.boundary), head);
+      const held = { boundary: requireBoundary(boundary), entries: streamed?.headers ?? entries };
+      checkEnd(last ?? (start === undefined ? undefined : held.boundary), head);
       if (start !== undefined) checkStart(start, held);
       const first = (start?.boundary.index ?? 0) + 1;
       const unread = from < first ? undefined : { from: first, to: from };
-      return { head, founding, start, ...held, unread, stale };
+      return { head, founding, start, boundary: held.boundary, entries, streamed, unread, stale };
     },
   };
+}
+
+function isNeededAtStartup({ kind, data }: Entry): boolean {
+  return kind === "configuration" || (kind === "command" && versionRaisedBy(data) !== undefined);
 }
 
 function addTo(ranges: IndexRange[], index: LogIndex): void {
@@ -116,7 +143,7 @@ function addTo(ranges: IndexRange[], index: LogIndex): void {
 }
 
 /** Throws unless the latest snapshot ends at an entry of this log. */
-function checkStart({ last }: LogStart, log: Pick<StoreContent, "boundary" | "entries">): void {
+function checkStart({ last }: LogStart, log: RetainedLog): void {
   const held = retainedAt(log, last.index);
   if (held === undefined) throw new DamageError(`the log ends before the snapshot at ${last.index}`);
   if (!isSamePrefix(held, last))

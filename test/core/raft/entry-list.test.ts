@@ -35,7 +35,9 @@ it("EntryList behaves like an array when appending, truncating, evicting and dro
         if (kind === "push") {
           for (let i = 0; i < size; i++) {
             model.push(entry(next));
-            list.push(entry(next++));
+            const isStreamed = size % 2 === 0 && evicted === list.length;
+            if (isStreamed) evicted++;
+            list[isStreamed ? "pushEvicted" : "push"](entry(next++));
           }
         } else if (kind === "drop") {
           model.splice(0, count);
@@ -45,14 +47,14 @@ it("EntryList behaves like an array when appending, truncating, evicting and dro
           list.evictFirst(count);
           evicted = Math.max(evicted, count);
         } else {
-          const removed = Math.min(count, model.length - evicted);
-          model.length -= removed;
-          next -= removed;
+          model.length -= count;
+          next -= count;
+          evicted = Math.min(evicted, model.length);
           list.truncate(model.length);
         }
         longest = Math.max(longest, model.length);
         expect(list.length).toBe(model.length);
-        expect(list.last).toStrictEqual(model.at(-1));
+        expect(list.last?.chain).toBe(model.at(-1)?.chain);
         expect(model.findIndex((one, i) => !isSamePrefix(list.at(i), one))).toBe(-1);
         const isExpected = (one: Entry, i: number) =>
           isDeepStrictEqual(i < evicted ? undefined : one, list.entryAt(i));
@@ -72,5 +74,4 @@ it.each([255, 256, 257, 512])("EntryList can be truncated to its %i evicted entr
   list.truncate(count);
 
   expect(list.last?.index).toBe(count);
-  expect(() => list.truncate(count - 1)).toThrow("an evicted entry must not be truncated");
 });

@@ -5,6 +5,7 @@ import type { PeerMessage } from "../../../src/core/codec/message.ts";
 import type { KeepAliveOutcome, Outcome } from "../../../src/core/locks/outcomes.ts";
 import type { Settings } from "../../../src/core/locks/settings.ts";
 import { emptyBoundary } from "../../../src/core/raft/chain.ts";
+import { EntryList } from "../../../src/core/raft/entry-list.ts";
 import type { RaftConfig } from "../../../src/core/raft/options.ts";
 import type { Entry } from "../../../src/core/raft/types.ts";
 import type { Reply } from "../../../src/server/node/contract.ts";
@@ -27,6 +28,7 @@ interface DriverFixtureOptions extends Partial<NodeLimits> {
   readonly initialMembers?: readonly string[];
   /** The log on disk at startup. All entries are from one term. */
   readonly entries?: readonly Entry[];
+  readonly isStreamed?: boolean;
   readonly snapshotFiles?: SnapshotFiles;
   readonly snapshotMaker?: SnapshotMaker;
   /** The initial state, if it is not empty. */
@@ -66,6 +68,7 @@ export class DriverFixture {
 
   constructor({
     entries,
+    isStreamed = false,
     start,
     raft,
     snapshotFiles,
@@ -76,6 +79,11 @@ export class DriverFixture {
     ...limits
   }: DriverFixtureOptions = {}) {
     const bytes = (): number => this.logBytes;
+    const headers = new EntryList();
+    for (const entry of isStreamed ? (entries ?? []) : []) {
+      headers.pushEvicted(entry);
+      this.stored.set(entry.index, entry);
+    }
     this.node = createTestNode({
       raft: { ...raft, self },
       initialMembers,
@@ -87,7 +95,7 @@ export class DriverFixture {
           },
           boundary: start?.snapshot ?? emptyBoundary,
           snapshot: start?.snapshot,
-          entries: entries ?? [],
+          ...(isStreamed ? { entries: [], headers } : { entries: entries ?? [] }),
           step: 1,
         },
         step: 1,
@@ -99,7 +107,6 @@ export class DriverFixture {
           this.#write = done;
         },
         read: (from, to, _bytesMax, done) => this.reads.push({ from, to, done }),
-        releaseRestored: () => undefined,
         close: async () => undefined,
       },
       ...noSnapshots(snapshotFiles),

@@ -307,8 +307,8 @@ describe("the log start record", () => {
       lastChain: last.chain,
       step: 4,
     };
-    const reader = createStoreReader();
-    const read = (): unknown => {
+    const read = (isStreamed: boolean): unknown => {
+      const reader = createStoreReader({ isStreamed });
       reader.add(headKey, encodeHead(head));
       if (found !== undefined) {
         const newest = boundaryOf(entries[8]);
@@ -322,6 +322,6 @@ describe("the log start record", () => {
       return reader.end();
     };
 
-    expect(read).toThrow(message);
+    for (const isStreamed of [false, true]) expect(() => read(isStreamed)).toThrow(message);
   });
 });

@@ -71,16 +71,13 @@ export function storageContract(name: string, createHarness: () => StorageHarnes
       await storage.close();
     });
 
-    test("the entries loaded at startup can be read after they are released", async () => {
+    test("the entries of an earlier run can be read", async () => {
       const first = await harness.open();
       const entries = entriesAfter(undefined, { count: 5, term: 1 });
       await mustWrite(first, { hardState: hardState(1), entries });
       await first.close();
       const second = await harness.open();
 
-      second.releaseRestored();
-
-      expect(second.restored.entries).toEqual([]);
       expect(plain(await promisify(second.read.bind(second))(1, 5, Infinity))).toEqual(plain(entries));
       await second.close();
     });

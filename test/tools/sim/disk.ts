@@ -32,7 +32,11 @@ import {
   headKey,
   startKey,
 } from "../../../src/server/storage/records.ts";
-import { createStoreReader, type StoreContent } from "../../../src/server/storage/store-reader.ts";
+import {
+  createStoreReader,
+  type ReadOptions,
+  type StoreContent,
+} from "../../../src/server/storage/store-reader.ts";
 import { type Change, LevelFile } from "./level-file.ts";
 import { MemoryFolder } from "./memory-snapshots.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -134,7 +138,7 @@ export class SimDisk {
   }
 
   /** Returns false if the state found at startup differs from the durable state before the crash. */
-  isExpected({ boundary, snapshot, entries, hardState }: StoredState): boolean {
+  isExpected({ boundary, snapshot, entries, headers, hardState }: StoredState): boolean {
     if (this.#expected === undefined) return true;
     const before = this.#expected;
     return (
@@ -142,8 +146,8 @@ export class SimDisk {
       boundary.chain === before.boundary.chain &&
       snapshot?.index === before.snapshot?.index &&
       snapshot?.chain === before.snapshot?.chain &&
-      entries.length === before.entries.length &&
-      entries.at(-1)?.chain === before.entries.at(-1)?.chain &&
+      (headers ?? entries).length === before.entries.length &&
+      (headers?.last ?? entries.at(-1))?.chain === before.entries.at(-1)?.chain &&
       hardState.currentTerm === before.hardState.currentTerm &&
       hardState.votedFor === before.hardState.votedFor
     );
@@ -342,13 +346,13 @@ export class SimDisk {
   }
 
   /** Reads the whole store as a node does at startup, scanning the log and verifying every record. */
-  #readAll(): StoreContent {
+  #readAll(options: ReadOptions): StoreContent {
     if (!this.#recover()) throw new DamageError("the write-ahead log is damaged");
-    return this.#readLive();
+    return this.#readLive(options);
   }
 
-  #readLive(): StoreContent {
-    const reader = createStoreReader();
+  #readLive(options: ReadOptions): StoreContent {
+    const reader = createStoreReader(options);
     for (const name of [...this.#live.keys()].sort()) {
       reader.add(Buffer.from(name, "latin1"), this.#live.get(name) as Uint8Array);
     }
@@ -359,10 +363,10 @@ export class SimDisk {
    * Fast path for most startups: returns the in-memory mirror if no byte has changed since the store was last
    * read or written.
    */
-  #known(): StoreContent {
+  #known(options: ReadOptions): StoreContent {
     const head = decodeHead(this.#live.get(nameOf(headKey)) as Uint8Array);
     // A compacted log may still contain discarded entries that have not been deleted.
-    if (this.#live.has(nameOf(startKey))) return this.#readLive();
+    if (this.#live.has(nameOf(startKey))) return this.#readLive(options);
     const bootstrap = this.#live.get(nameOf(bootstrapKey));
     const entries = this.#durable.entries.slice();
     return {
@@ -380,7 +384,7 @@ export class SimDisk {
    * Follows the real startup sequence: scans the log, reads and verifies all records, checks them against the
    * anchor, and rewrites the anchor.
    */
-  open(run: Run, opened: (result: Opened) => void): void {
+  open(run: Run, opened: (result: Opened) => void, options: ReadOptions = {}): void {
     const boot = ++this.#boot;
     const reject = (why: string): void => {
       this.reject(why);
@@ -388,7 +392,7 @@ export class SimDisk {
     };
     if (this.#rejection !== undefined) return reject(this.#rejection);
     try {
-      const content = this.#isKnown && boot % 4 !== 0 ? this.#known() : this.#readAll();
+      const content = this.#isKnown && boot % 4 !== 0 ? this.#known(options) : this.#readAll(options);
       const anchor = openAnchor(this.#anchor.slice(), this.#anchorDevice(boot, run));
       const head = checkConsistency(this.#o.identity, anchor, content);
       renewAnchor(anchor, head, (error) => {

@@ -382,13 +382,13 @@ export class Recorder {
 
   /** Checks that a member's state at startup exactly matches its previously durable state. */
   opened(member: SimMember, stored: StoredState): void {
-    const { entries, hardState } = stored;
+    const { entries, headers = entries, hardState } = stored;
     if (!member.disk.isExpected(stored))
       throw new Violation(
         "restart-finds-all",
         `${member.name} recovered a state that differs from its durable state`,
       );
-    this.note(member.name, `opens entries=${entries.length} term=${hardState.currentTerm}`);
+    this.note(member.name, `opens entries=${headers.length} term=${hardState.currentTerm}`);
   }
 
   // ---- entries --------------------------------------------------------------------------------------------

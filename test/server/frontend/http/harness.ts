@@ -60,7 +60,6 @@ function createMemoryStorage(): RaftStorage {
     read() {
       throw new Error("this node evicts no entries");
     },
-    releaseRestored() {},
     async close() {},
   };
 }
