@@ -10,6 +10,8 @@ import type { NodeOptions } from "./node/host.ts";
 const queuedProposals = 20_000;
 /** About two seconds of entries under full load, which covers a follower's usual lag. */
 const logCacheBytesMax = 1 << 20;
+/** Replaying less log than this takes a fraction of a second. */
+const interimSnapshotBytesMin = 4 << 20;
 
 export function raftConfigOf({ timing }: ClusterConfig, identity: Identity): NodeOptions["raft"] {
   return {
@@ -27,6 +29,7 @@ export function nodeLimitsOf({ node }: ClusterConfig, budgets: MemoryBudgets): N
     logBytes: node.logBytes,
     logCacheBytes: Math.min(logCacheBytesMax, node.snapshotEveryBytes / 32),
     snapshotEveryBytes: node.snapshotEveryBytes,
+    interimSnapshotBytes: Math.max(interimSnapshotBytesMin, node.snapshotEveryBytes / 8),
     snapshotPartBytes: snapshotPartBytesMax,
     queuedProposals,
     textLength: budgets.textLength,

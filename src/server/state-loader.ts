@@ -12,7 +12,7 @@ import type { LogBoundary } from "../core/raft/types.ts";
 import { directoryFailure, diskFailure, newerVersionFailure, type ServerFailure } from "./failures.ts";
 import { writeRestored } from "./node/restore.ts";
 import { loadStart, type StartLoad, type StartState } from "./node/snapshot-loader.ts";
-import type { SnapshotMaker } from "./node/snapshot-maker.ts";
+import { createMaker, type SnapshotMaker } from "./node/snapshot-maker.ts";
 import { readBackup } from "./snapshots/backup-file.ts";
 import { createProcessMaker } from "./snapshots/snapshot-process.ts";
 import type { SnapshotFiles } from "./storage/contract.ts";
@@ -91,7 +91,7 @@ export class StateLoader {
     const { identity, storage, snapshotsPath, path } = directory;
     const { clusterId } = identity as Identity & { clusterId: string };
     const files = openSnapshotFiles(snapshotsPath);
-    const maker = createProcessMaker(snapshotsPath);
+    const maker = createMaker(files, createProcessMaker(snapshotsPath));
     this.#files = files;
     this.#maker = maker;
     const scope = { clusterId, checksum: crc32 };

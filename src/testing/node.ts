@@ -24,6 +24,8 @@ const boundless: NodeLimits = {
   logBytes: Number.MAX_SAFE_INTEGER,
   logCacheBytes: Infinity,
   snapshotEveryBytes: Number.MAX_SAFE_INTEGER,
+  smallStateWeight: -1,
+  interimSnapshotBytes: Infinity,
   snapshotPartBytes: 1_000,
   queuedProposals: 100_000,
   textLength: Infinity,

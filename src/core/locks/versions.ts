@@ -70,3 +70,6 @@ export const jobsVersion = 11;
 
 /** First version in which clients can acknowledge ended claims. */
 export const acksVersion = 11;
+
+/** First version in which members compare the whole of a small state. */
+export const wholeStateCheckVersion = 11;

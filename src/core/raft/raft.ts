@@ -269,10 +269,10 @@ export class Raft {
   /**
    * Reports that a snapshot up to entry `last` is durable, so the log can be compacted up to the previous
    * snapshot. `mayPin` is true if the log has room to retain the entries needed by followers that are still
-   * fetching an older snapshot.
+   * fetching an older snapshot. The entries after `keepAfter` stay in any case.
    */
-  snapshotTaken(last: LogBoundary, mayPin: boolean): void {
-    this.#guarded(() => handleSnapshotTaken(this.#state, last, mayPin));
+  snapshotTaken(last: LogBoundary, mayPin: boolean, keepAfter = last.index): void {
+    this.#guarded(() => handleSnapshotTaken(this.#state, last, mayPin, keepAfter));
   }
 
   /** Reports that a follower requested the part of snapshot `index` that starts at byte `offset`. */

@@ -15,18 +15,24 @@ import { boundaryAt, chainAt, compactTo, lastIndex, resetTo, termAt } from "./lo
 import { compactConfigurations, installConfiguration, updateWasMember } from "./membership.ts";
 import { isReachable } from "./progress.ts";
 import { isLeading, type RaftState, send, trace } from "./state.ts";
-import type { ConfigurationAt, LogBoundary, MemberId, SnapshotOffer } from "./types.ts";
+import type { ConfigurationAt, LogBoundary, LogIndex, MemberId, SnapshotOffer } from "./types.ts";
 
 /**
  * Compacts the log once a snapshot up to `last` is durable. The log then starts at the previous snapshot. Two
  * snapshots are kept, and the log continues from either without a gap (S10). Older entries are retained in
- * two cases:
+ * three cases:
+ * - The host keeps those after `keepAfter` for lagging followers, if it takes snapshots often.
  * - Entries that are not yet on this member's disk must still be written, even though a majority has them.
  * - Reachable followers need the entries after the snapshot that they are fetching (S4). If the log has no
  *   capacity for those entries (`mayPin` is false), the followers are offered the latest snapshot instead.
  *   One slow follower must not stall the cluster.
  */
-export function handleSnapshotTaken(state: RaftState, last: LogBoundary, mayPin: boolean): void {
+export function handleSnapshotTaken(
+  state: RaftState,
+  last: LogBoundary,
+  mayPin: boolean,
+  keepAfter: LogIndex,
+): void {
   assert(last.index <= state.lastApplied, "a snapshot must include only applied entries", { last });
   const { snapshot, log } = state;
   // A newer snapshot has been installed in the meantime.
@@ -35,7 +41,8 @@ export function handleSnapshotTaken(state: RaftState, last: LogBoundary, mayPin:
     last,
   });
   const written = boundaryAt(log, Math.max(log.boundary.index, state.durableIndex));
-  const boundary = lowest([snapshot ?? log.boundary, written, ...(mayPin ? pinned(state) : [])]);
+  const kept = boundaryAt(log, Math.max(log.boundary.index, keepAfter));
+  const boundary = lowest([kept, snapshot ?? log.boundary, written, ...(mayPin ? pinned(state) : [])]);
   if (boundary.index > log.boundary.index) compactTo(log, boundary);
   state.snapshot = last;
   compactConfigurations(state, last.index);

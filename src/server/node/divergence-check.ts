@@ -4,13 +4,17 @@
  * quorum has faulty memory or a faulty build. It must stop before serving incorrect data. This file only
  * detects divergence; the driver stops the process.
  *
- * The hash covers what a client could observe: outcomes, grants, ended claims and totals. The full state is
- * hashed only when a snapshot is read, because that takes time proportional to the state size.
+ * The hash covers what a client could observe: outcomes, grants, ended claims and totals. Now and then
+ * it also covers the whole of a small state, whose snapshots come from memory and so would preserve a fault. The
+ * snapshots of a large state are rebuilt from the log.
  */
 import { createHasher, type Hasher } from "../../base/hash.ts";
 import type { Tally } from "../../core/codec/message.ts";
 import type { Outcome } from "../../core/locks/outcomes.ts";
 import type { ClaimChange, LockState } from "../../core/locks/records.ts";
+import { stateHash } from "../../core/locks/snapshot/hash.ts";
+import { smallWeightMax, weightWithin } from "../../core/locks/snapshot/weight.ts";
+import { wholeStateCheckVersion } from "../../core/locks/versions.ts";
 import { isQuorum } from "../../core/raft/configuration.ts";
 import type { Configuration, LogIndex, MemberId } from "../../core/raft/types.ts";
 
@@ -19,6 +23,9 @@ import type { Configuration, LogIndex, MemberId } from "../../core/raft/types.ts
  * entries.
  */
 export const spanEntries = 256;
+
+/** The number of entries between two hashes of a whole state. That is about the interval of its snapshots. */
+export const wholeStateEntries = 128 * spanEntries;
 
 /**
  * The number of recent spans kept per member. A member that lags further behind is compared once it catches
@@ -74,6 +81,7 @@ export class DivergenceCheck {
         .uint(claim.grant?.fence ?? 0);
     if (index % spanEntries !== 0) return undefined;
     this.#span = undefined;
+    if (index % wholeStateEntries === 0 && isWholeStateCompared(state)) span.text(stateHash(state));
     const tally: Tally = { kind: "tally", index, hash: finishHash(span, state) };
     this.#note(this.#self, tally);
     return tally;
@@ -117,6 +125,10 @@ export class DivergenceCheck {
   keepOnly(isMember: (member: MemberId) => boolean): void {
     for (const member of this.#reported.keys()) if (!isMember(member)) this.#reported.delete(member);
   }
+}
+
+function isWholeStateCompared(state: Readonly<LockState>): boolean {
+  return state.version >= wholeStateCheckVersion && weightWithin(state, smallWeightMax) !== undefined;
 }
 
 function finishHash(span: Hasher, state: Readonly<LockState>): number {

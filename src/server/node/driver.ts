@@ -20,6 +20,7 @@ import type { KeepAliveItem } from "../../core/locks/commands.ts";
 import { apply, hasBootstrapped, NewerVersionError, newestVersion } from "../../core/locks/machine.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { Claim, LockState } from "../../core/locks/records.ts";
+import { smallWeightMax, weightWithin } from "../../core/locks/snapshot/weight.ts";
 import { createConfiguration, isReplica, noMembers, replicasWithout } from "../../core/raft/configuration.ts";
 import { Raft } from "../../core/raft/raft.ts";
 import type {
@@ -161,6 +162,7 @@ class Driver implements NodeDriver {
         maker: snapshotMaker,
         self: raft.self,
         everyBytes: Math.min(limits.snapshotEveryBytes, limits.logBytes / 4),
+        interimBytes: limits.interimSnapshotBytes,
         partBytes: limits.snapshotPartBytes,
         retryTicks: raft.electionTicks,
         host: {
@@ -170,12 +172,16 @@ class Driver implements NodeDriver {
           configurationAt: (index) => this.#raft.configurationAt(index),
           boundaryAt: (index) => this.#raft.boundaryAt(index),
           entries: (from, to, bytesMax, take) => this.#logCache.entries(from, to, bytesMax, take),
-          taken: (last) => {
+          smallState: () => {
+            const weight = weightWithin(this.#state, limits.smallStateWeight ?? smallWeightMax);
+            return weight === undefined ? undefined : { state: this.#state, size: weight / smallWeightMax };
+          },
+          taken: (last, keepAfter) => {
             // Prevent a slow follower from filling the log. Once the log is half full, stop retaining entries
             // for a follower that is fetching an older snapshot. That follower restarts with the latest
             // snapshot.
             const mayPin = this.#options.storage.logBytes < limits.logBytes / 2;
-            this.#raft.snapshotTaken(last, mayPin);
+            this.#raft.snapshotTaken(last, mayPin, keepAfter);
             this.#turn();
           },
           fetched: (loaded) => this.#handleFetched(loaded),

@@ -142,6 +142,10 @@ export interface NodeLimits {
   readonly logCacheBytes: number;
   /** The log growth in bytes that triggers a snapshot. Capped at a quarter of `logBytes`. */
   readonly snapshotEveryBytes: number;
+  /** A state of at most this weight is snapshotted from memory. The default is `smallWeightMax`. */
+  readonly smallStateWeight?: number;
+  /** The least log growth in bytes that triggers an interim snapshot of a small state. */
+  readonly interimSnapshotBytes: number;
   /**
    * Number of snapshot bytes per message sent to a member that is fetching a snapshot. At most
    * `snapshotPartBytesMax`.

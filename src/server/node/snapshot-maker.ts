@@ -3,6 +3,8 @@
  * snapshot, applies the committed entries up to the target index, and writes out its state. The snapshot is
  * therefore consistent as of one index, regardless of the node's concurrent activity (S7). The job runs in a
  * child process (`snapshot-process.ts`). In tests and the simulator, it runs inline on the caller's thread.
+ *
+ * A small state needs no second machine: the node encodes it in one turn, and the job only writes the bytes.
  */
 import { decodeCommand } from "../../core/codec/command.ts";
 import { SnapshotEncoder, type SnapshotHeader } from "../../core/codec/snapshot.ts";
@@ -25,6 +27,13 @@ export interface SnapshotJob {
    * growth.
    */
   readonly isLate?: boolean;
+  /** The whole snapshot, if the node has encoded it from memory. */
+  readonly encoded?: EncodedState | undefined;
+}
+
+interface EncodedState {
+  readonly chunks: Iterable<Uint8Array>;
+  readonly hash: string;
 }
 
 /** Supplies one or more entries starting at `from`, or undefined if the job was cancelled. */
@@ -61,13 +70,29 @@ export function createInlineMaker(files: SnapshotFiles): SnapshotMaker {
   };
 }
 
+/** Writes encoded states itself, and leaves the other jobs to `large`. */
+export function createMaker(files: SnapshotFiles, large: SnapshotMaker): SnapshotMaker {
+  const small = createInlineMaker(files);
+  return {
+    make: (job, entries, done) => (job.encoded === undefined ? large : small).make(job, entries, done),
+    close: async () => void (await Promise.all([small.close(), large.close()])),
+  };
+}
+
+/** Encodes the whole state at once, so that it may change while the file is written. */
+export function encodeState(header: SnapshotHeader, state: LockState): EncodedState {
+  const hash = stateHash(state);
+  return { chunks: [...chunksOf(header, state, hash)], hash };
+}
+
 /** Runs one snapshot job. An unreadable base snapshot counts as a disk failure. */
 export function makeSnapshot(
   files: SnapshotFiles,
-  { base, header }: SnapshotJob,
+  { base, header, encoded }: SnapshotJob,
   entries: EntrySource,
   done: (result: SnapshotJobResult) => void,
 ): void {
+  if (encoded !== undefined) return writeEncoded(files, header.last.index, encoded, done);
   const catchUp = (state: LockState): void => {
     if (state.revision === header.last.index) return write(state);
     entries(state.revision + 1, (batch) => {
@@ -105,11 +130,20 @@ export function writeSnapshot(
   state: LockState,
   done: (result: Extract<SnapshotJobResult, { readonly kind: "made" | "failed" }>) => void,
 ): void {
-  files.create(header.last.index, "own", (error, file) => {
+  const hash = stateHash(state);
+  writeEncoded(files, header.last.index, { chunks: chunksOf(header, state, hash), hash }, done);
+}
+
+function writeEncoded(
+  files: SnapshotFiles,
+  index: LogIndex,
+  { chunks, hash }: EncodedState,
+  done: Parameters<typeof writeSnapshot>[3],
+): void {
+  files.create(index, "own", (error, file) => {
     if (error !== undefined || file === undefined)
       return done({ kind: "failed", error: error ?? new Error("no file") });
-    const hash = stateHash(state);
-    writeChunks(file, chunksOf(header, state, hash), (failure) => {
+    writeChunks(file, chunks[Symbol.iterator](), (failure) => {
       if (failure !== undefined) return done({ kind: "failed", error: failure });
       const { bytes } = file;
       file.finish((finishError) => {
@@ -142,7 +176,7 @@ export function* chunksOf(
 
 function writeChunks(
   file: UnfinishedFile,
-  chunks: Generator<Uint8Array, void>,
+  chunks: Iterator<Uint8Array>,
   done: (error: Error | undefined) => void,
 ): void {
   const next = (error: Error | undefined): void => {

@@ -8,17 +8,22 @@
  *     offered ─▶ parts fetched and verified ─▶ durable ─▶ fetched ─▶ the core installs or ignores it
  */
 import { assert } from "../../base/assert.ts";
-import { createHasher } from "../../base/hash.ts";
 import { memberName } from "../../base/identity.ts";
 import { entryBytes } from "../../core/codec/entry.ts";
 import type { SnapshotPart, SnapshotRequest } from "../../core/codec/message.ts";
 import { NewerVersionError } from "../../core/locks/machine.ts";
+import type { LockState } from "../../core/locks/records.ts";
 import type { ConfigurationAt, Entry, LogBoundary, LogIndex, MemberId } from "../../core/raft/types.ts";
 import type { SnapshotFiles, UnfinishedFile } from "../storage/contract.ts";
 import type { FetchStatus } from "./contract.ts";
 import type { TakeEntries } from "./log-cache.ts";
 import { PartWindow } from "./part-window.ts";
-import type { EntrySource, SnapshotJobResult, SnapshotMaker } from "./snapshot-maker.ts";
+import {
+  type EntrySource,
+  encodeState,
+  type SnapshotJobResult,
+  type SnapshotMaker,
+} from "./snapshot-maker.ts";
 import {
   damageOr,
   feedChunks,
@@ -27,6 +32,7 @@ import {
   SnapshotReader,
   type SnapshotScope,
 } from "./snapshot-reader.ts";
+import { type ScheduleOptions, type SnapshotKind, SnapshotSchedule } from "./snapshot-schedule.ts";
 
 /** An event for logs and traces. */
 export type SnapshotEvent =
@@ -43,13 +49,10 @@ export type SnapshotEvent =
   | { readonly kind: "fetch-done"; readonly index: LogIndex; readonly bytes: number; readonly ms: number }
   | { readonly kind: "fetch-dropped"; readonly index: LogIndex; readonly why: string };
 
-export interface SnapshotsOptions {
+export interface SnapshotsOptions extends ScheduleOptions {
   readonly scope: SnapshotScope;
   readonly files: SnapshotFiles;
   readonly maker: SnapshotMaker;
-  readonly self: MemberId;
-  /** A snapshot is triggered after this many bytes of entries have been applied. */
-  readonly everyBytes: number;
   /** The maximum number of snapshot bytes per reply. */
   readonly partBytes: number;
   /** A request for a part is retried after this many ticks without a reply. */
@@ -68,7 +71,10 @@ interface SnapshotsHost {
   configurationAt(index: LogIndex): ConfigurationAt;
   /** Returns the boundary at an index that is still in the log. */
   boundaryAt(index: LogIndex): LogBoundary;
-  taken(last: LogBoundary): void;
+  /** Returns the applied state if it can be encoded in one turn, with its size as a fraction of that limit. */
+  smallState(): { readonly state: LockState; readonly size: number } | undefined;
+  /** The log must keep the entries after `keepAfter`. */
+  taken(last: LogBoundary, keepAfter: LogIndex): void;
   fetched(loaded: LoadedSnapshot): void;
   /** Runs a completion handler. An invariant violation in it must terminate the process. */
   guard(input: () => void): void;
@@ -109,8 +115,6 @@ const feedBytes = 256 * 1024;
 const slowFactor = 2;
 /** The number of snapshots created at full priority after a slow one, before returning to low priority. */
 const fullPriorityCount = 16;
-/** The delay before retrying a failed snapshot that was triggered by a full log. */
-const forcedRetryMs = 10_000;
 /** A backup counts as abandoned if no part is requested for this long. */
 const backupIdleMs = 30_000;
 /**
@@ -123,14 +127,12 @@ export class Snapshots {
   readonly #options: SnapshotsOptions;
   /** This member's latest snapshot. */
   #newest: LogBoundary | undefined;
-  /** The total size in bytes of the entries applied since the latest snapshot. */
-  #bytesBehind = 0;
-  /** A snapshot is created when `#bytesBehind` reaches this value. */
-  #threshold: number;
+  /** The index of the latest regular snapshot, up to which the next one compacts the log. */
+  #regularIndex: LogIndex;
+  readonly #schedule: SnapshotSchedule;
   /** The snapshot being created. */
   #making: { readonly last: LogBoundary; isCancelled: boolean } | undefined;
   #fetch: Fetch | undefined;
-  #forcedNotBeforeMs = 0;
   /** The number of upcoming snapshots to create at full priority. */
   #fullPriorityLeft = 0;
   /** For each snapshot, the time at which a backup last requested a part. */
@@ -142,20 +144,8 @@ export class Snapshots {
   constructor(options: SnapshotsOptions, newest: LogBoundary | undefined) {
     this.#options = options;
     this.#newest = newest;
-    this.#threshold = this.#nextThreshold();
-  }
-
-  /**
-   * Returns `everyBytes` plus up to 25% jitter. The jitter varies by member and snapshot, so that members do
-   * not all snapshot at the same time.
-   */
-  #nextThreshold(): number {
-    const { self, everyBytes } = this.#options;
-    const hash = createHasher()
-      .text(self)
-      .uint(this.#newest?.index ?? 0)
-      .digest();
-    return everyBytes * (1 + hash / 2 ** 55);
+    this.#regularIndex = newest?.index ?? 0;
+    this.#schedule = new SnapshotSchedule(options, this.#regularIndex);
   }
 
   stop(): void {
@@ -166,18 +156,14 @@ export class Snapshots {
   // ---- creating -------------------------------------------------------------------------------------------
 
   recordApplied(entry: Entry): void {
-    this.#bytesBehind += entryBytes(entry);
+    this.#schedule.recordApplied(entryBytes(entry));
   }
 
-  /**
-   * Starts a snapshot if one is due. `last` returns the boundary of the last applied entry. If `isLogFull` is
-   * set, a single new entry is enough, because the log may be full of entries between the two retained
-   * snapshots, and those can be compacted only after a third snapshot.
-   */
+  /** Starts a snapshot if one is due. `last` returns the boundary of the last applied entry. */
   maybeMake(last: () => LogBoundary, isLogFull: boolean): void {
-    if (this.#making !== undefined || this.#bytesBehind === 0) return;
-    const isForced = isLogFull && this.#options.host.monotonicMs() >= this.#forcedNotBeforeMs;
-    if (isForced || this.#bytesBehind >= this.#threshold) this.#make(last());
+    if (this.#making !== undefined) return;
+    const kind = this.#schedule.takeDue(isLogFull, this.#options.host.monotonicMs);
+    if (kind !== undefined) this.#make(last(), kind);
   }
 
   /**
@@ -213,16 +199,19 @@ export class Snapshots {
 
   /** True if the latest snapshot covers every applied entry. */
   get isCurrent(): boolean {
-    return this.#bytesBehind === 0 && this.#making === undefined;
+    return this.#schedule.bytesBehind === 0 && this.#making === undefined;
   }
 
-  #make(last: LogBoundary): void {
+  #make(atLeast: LogBoundary, kind: SnapshotKind = "regular"): void {
     const { scope, maker, host, everyBytes } = this.#options;
+    const small = host.smallState();
+    if (small === undefined && kind === "interim") return;
+    const last = small === undefined ? atLeast : host.boundaryAt(small.state.revision);
     const base = this.#newest?.index ?? 0;
     if (last.index <= base) return;
     const making = { last, isCancelled: false };
     this.#making = making;
-    const bytesBefore = this.#bytesBehind;
+    const { appliedBytes } = this.#schedule;
     const beganMs = host.monotonicMs();
     host.trace({ kind: "snapshot-begun", index: last.index, entries: last.index - base });
     const entries: EntrySource = (from, take) =>
@@ -233,24 +222,24 @@ export class Snapshots {
     const header = { clusterId, last, configuration: host.configurationAt(last.index) };
     const isLate = this.#fullPriorityLeft > 0;
     if (isLate) this.#fullPriorityLeft--;
-    maker.make({ base, header, isLate }, entries, (result) =>
+    const encoded = small && encodeState(header, small.state);
+    maker.make({ base, header, isLate, encoded }, entries, (result) =>
       this.#run(() => {
         this.#making = undefined;
         if (result.kind === "failed") return host.storageFailed(result.error);
-        // After a failure, wait until the log has grown by the threshold again. If every attempt fails,
-        // writes are rejected once the log is full.
-        this.#threshold = this.#nextThreshold() + (result.kind === "made" ? 0 : this.#bytesBehind);
-        if (result.kind !== "made") this.#forcedNotBeforeMs = host.monotonicMs() + forcedRetryMs;
+        if (result.kind !== "made") this.#schedule.recordFailed(last.index, host.monotonicMs());
         if (result.kind !== "made" || making.isCancelled) {
           host.trace({ kind: "snapshot-dropped", index: last.index, why: dropReasonOf(result) });
           return this.#handleEnded(dropReasonOf(result));
         }
         this.#newest = last;
-        this.#bytesBehind -= bytesBefore;
-        if (this.#bytesBehind >= slowFactor * everyBytes) this.#fullPriorityLeft = fullPriorityCount;
+        this.#schedule.recordMade(kind, last.index, appliedBytes, small?.size ?? 1);
+        if (this.#schedule.bytesBehind >= slowFactor * everyBytes) this.#fullPriorityLeft = fullPriorityCount;
         const ms = Math.round(host.monotonicMs() - beganMs);
         host.trace({ kind: "snapshot-made", index: last.index, bytes: result.bytes, ms });
-        host.taken(last);
+        const keepAfter = kind === "regular" ? this.#regularIndex : 0;
+        if (kind === "regular") this.#regularIndex = last.index;
+        host.taken(last, keepAfter);
         this.#handleEnded(undefined);
       }),
     );
@@ -270,8 +259,8 @@ export class Snapshots {
   recordInstalled(last: LogBoundary): void {
     if (this.#making !== undefined) this.#making.isCancelled = true;
     this.#newest = last;
-    this.#bytesBehind = 0;
-    this.#threshold = this.#nextThreshold();
+    this.#regularIndex = last.index;
+    this.#schedule.recordMade("regular", last.index, this.#schedule.appliedBytes, 1);
   }
 
   /** Records that a backup requested a part of this snapshot. */

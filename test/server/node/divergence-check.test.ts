@@ -6,7 +6,11 @@ import { describe, expect, it } from "vitest";
 import type { Tally } from "../../../src/core/codec/message.ts";
 import { createLockState } from "../../../src/core/locks/packed/state.ts";
 import { createConfiguration, jointOf } from "../../../src/core/raft/configuration.ts";
-import { DivergenceCheck, spanEntries } from "../../../src/server/node/divergence-check.ts";
+import {
+  DivergenceCheck,
+  spanEntries,
+  wholeStateEntries,
+} from "../../../src/server/node/divergence-check.ts";
 import { DriverFixture } from "./harness.ts";
 
 const three = createConfiguration(["n1", "n2", "n3"]);
@@ -35,6 +39,18 @@ describe("the divergence check", () => {
     expect(tallies[0]).toEqual(tallies[1]);
     expect(tallies[0]?.index).toBe(spanEntries);
     expect(applied(c, 1, spanEntries, 1)?.hash).not.toBe(tallies[0]?.hash);
+  });
+
+  it("finds a fault that has not affected any result, once all members hash the whole state", () => {
+    const hashOf = (version: number, termStart: number, last: number) => {
+      const [check, state] = [new DivergenceCheck("n1"), { ...createLockState(), version, termStart }];
+      check.recordApplied(last - spanEntries + 1, { kind: "done" }, [], state);
+      return check.recordApplied(last, { kind: "done" }, [], state)?.hash;
+    };
+
+    expect(hashOf(11, 0, wholeStateEntries)).not.toBe(hashOf(11, 1, wholeStateEntries));
+    expect(hashOf(11, 0, spanEntries)).toBe(hashOf(11, 1, spanEntries));
+    expect(hashOf(10, 0, wholeStateEntries)).toBe(hashOf(10, 1, wholeStateEntries));
   });
 
   it("skips a range of entries during which the node started or installed a snapshot", () => {

@@ -393,6 +393,7 @@ class Member {
         maker: this.#maker ?? createInlineMaker(files),
         self: "n1@1",
         everyBytes: this.#everyBytes,
+        interimBytes: Infinity,
         partBytes: snapshotPartBytesMax,
         retryTicks: 3,
         host: {
@@ -407,6 +408,7 @@ class Member {
               some.push(entries[from - 1 + some.length] as Entry);
             take(some);
           },
+          smallState: () => undefined,
           taken: (last) => this.taken.push(last),
           fetched: (loaded) => this.fetched.push(loaded),
           guard: (input) => input(),
@@ -827,5 +829,54 @@ describe("a snapshot transfer", () => {
     expectTransferred();
     to.snapshots.handlePart({ ...stray, index: last.index });
     expect(to.failure).toBeUndefined();
+  });
+});
+
+describe("a node", () => {
+  /** Applies `count` entries that leave the state small, unless the session has a long label. */
+  function run(count: number, label = "") {
+    const disk = new Disk();
+    const limits = { smallStateWeight: 2, interimSnapshotBytes: 1_000, snapshotEveryBytes: 8_000 };
+    const fixture = new DriverFixture({ snapshotFiles: disk.open(), ...limits }).lead();
+    const session = { sessionId: "s", sessionRef: "0".repeat(16), ttlMs: 60_000, lockDelayMs: 0 };
+    fixture.propose({ kind: "open-session", ...session, label, metadata: [["key", label]] });
+    for (let i = 0; i < count; i++) {
+      fixture.propose({ kind: "advance-time" });
+      fixture.settle();
+      // The state changes while a snapshot is written.
+      disk.step();
+    }
+    disk.settle();
+    return { disk, fixture, compactions: fixture.traced.filter((event) => event.kind === "compact") };
+  }
+
+  it("snapshots a small state often, but keeps as much log as for a large one", () => {
+    const [small, large] = [run(1_000).compactions, run(1_000, "x".repeat(250)).compactions];
+
+    expect(small.length).toBeGreaterThan(5 * large.length);
+    const keptBy = (events: typeof small) =>
+      Math.min(
+        ...events.filter(({ boundary }) => boundary > 0).map(({ snapshot, boundary }) => snapshot - boundary),
+      );
+    expect(keptBy(small) / keptBy(large)).toBeGreaterThan(0.8);
+    expect(keptBy(small) / keptBy(large)).toBeLessThan(1.25);
+  });
+
+  it("writes the same bytes from memory as a replay of its log does", () => {
+    const { disk, fixture, compactions } = run(100);
+    const log = fixture.applied.map(({ entry }) => entry);
+    const { index, term, time, chain } = log[(compactions.at(-1)?.snapshot ?? 0) - 1] as Entry;
+    const other = new Disk();
+
+    const header = { ...scope, configuration, last: { index, term, time, chain } };
+    makeSnapshot(
+      other.open(),
+      { base: 0, header },
+      (_, take) => take(log),
+      () => undefined,
+    );
+    other.settle();
+
+    expectSame(disk.folder.whole(index), other.folder.whole(index));
   });
 });

@@ -194,6 +194,7 @@ export class SimMember {
         if (opened.kind === "opened") return this.#load(boot, opened.storage, opened.snapshotFiles);
         this.#failStartup(opened.why);
       },
+      { isStreamed: true },
     );
   }
 
@@ -252,6 +253,9 @@ export class SimMember {
         logBytes: this.#o.logBytes,
         logCacheBytes: this.#o.logCacheBytes,
         snapshotEveryBytes: this.#o.snapshotEveryBytes,
+        // Members may differ in how they make snapshots, but must write the same bytes.
+        smallStateWeight: createPrng(seed, `small ${id} ${boot}`).pick([-1, 100, 5_000]),
+        interimSnapshotBytes: this.#o.snapshotEveryBytes / 2,
         snapshotPartBytes: this.#o.snapshotPartBytes,
       },
       knownVersion: this.#knownVersion,
