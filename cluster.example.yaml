@@ -58,6 +58,7 @@ node:
   logBytes: 1073741824 # writes are rejected once the log reaches this size
   snapshotEveryBytes: 33554432 # log growth that triggers a snapshot, and compaction up to the previous one
   historyBytes: 268435456 # disk space for `holdfast history`; 0 disables it
+  memoryBytes: 0 # including the snapshot process; 0 is the cgroup's limit or the host's memory
 
 # Addresses to bind, if they differ from this node's entry in `members` (for example, behind a port mapping).
 # listen: { http: 127.0.0.1:7400, peer: 127.0.0.1:7410 }

@@ -1,12 +1,15 @@
-/** How a node divides its heap between the replicated state and its clients' requests. */
+/** How a node divides its memory between the replicated state, the snapshot process and its clients' requests. */
+import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { defaultLimits, type ListenerLimits } from "./frontend/listener/limits.ts";
 
 export interface MemoryBudgets {
+  /** For the node and its snapshot process together. */
+  readonly totalBytes: number;
+  /** One copy of the state. It includes the next two. */
+  readonly stateBytes: number;
   /** The total length of labels, owners and metadata. */
   readonly textLength: number;
-  /** Claims, excluding their strings. */
-  readonly claimBytes: number;
   /** Notes never expire, so they get a separate budget to keep them from crowding out sessions and claims. */
   readonly noteBytes: number;
   readonly listener: ListenerLimits;
@@ -15,13 +18,28 @@ export interface MemoryBudgets {
 /** Thousands of callers that share one client may receive their short responses at the same time. */
 const responseBytesMin = 1 << 22;
 
-export function memoryBudgetsOf(heapBytes = getHeapStatistics().heap_size_limit): MemoryBudgets {
+/** What both processes take under load with an empty state. */
+const baseBytes = 320 << 20;
+/** Each process has a copy of the state, and up to half as much garbage (`heap.ts`). */
+const bytesPerStateByte = 3;
+
+/** `configuredBytes` is `node.memoryBytes`. With 0, the budget is the cgroup's limit or the host's memory. */
+export function memoryBudgetsOf(
+  configuredBytes: number,
+  heapLimitBytes = getHeapStatistics().heap_size_limit,
+): MemoryBudgets {
+  const totalBytes = configuredBytes || Math.min(process.constrainedMemory() || Infinity, totalmem());
+  // About the heap limit that Node.js would derive from this much memory.
+  const heapBytes = Math.min(heapLimitBytes, 0.6 * totalBytes);
+  const spareBytes = Math.max(totalBytes - baseBytes, totalBytes / 4);
   // The listener's defaults assume a 4 GB heap.
   const share = Math.min(1, heapBytes / 2 ** 32);
   const { keptBytes, requests, queuedBytes, responseBytes } = defaultLimits;
   return {
+    totalBytes,
+    // A follower has two states on its heap while it fetches a snapshot.
+    stateBytes: Math.min(spareBytes / bytesPerStateByte, heapLimitBytes / 2),
     textLength: heapBytes / 8,
-    claimBytes: heapBytes / 4,
     noteBytes: Math.floor(heapBytes / 16),
     listener: {
       ...defaultLimits,

@@ -33,6 +33,6 @@ export function nodeLimitsOf({ node }: ClusterConfig, budgets: MemoryBudgets): N
     snapshotPartBytes: snapshotPartBytesMax,
     queuedProposals,
     textLength: budgets.textLength,
-    claimBytes: budgets.claimBytes,
+    stateBytes: budgets.stateBytes,
   };
 }

@@ -40,7 +40,7 @@ import { type NodeHistory, openHistory } from "./history/node-history.ts";
 import { appliedChangesOf } from "./history/records.ts";
 import { LazyIssuers } from "./identity/lazy-issuers.ts";
 import { checkNotLoopback } from "./loopback-check.ts";
-import { memoryBudgetsOf } from "./memory-budgets.ts";
+import { type MemoryBudgets, memoryBudgetsOf } from "./memory-budgets.ts";
 import type { createMetrics, Gauges, Metrics } from "./metrics/metrics.ts";
 import { createNode } from "./node/driver.ts";
 import type { NodeDriver, NodeHost } from "./node/host.ts";
@@ -168,7 +168,7 @@ class RunningServer implements Server {
   #history: NodeHistory | undefined;
   readonly #metrics: Metrics;
   #telemetry: Telemetry | undefined;
-  readonly #budgets = memoryBudgetsOf();
+  readonly #budgets: MemoryBudgets;
   #ticker: NodeJS.Timeout | undefined;
   readonly #certificates: CertificateReloader | undefined;
   /** The timer that checks for new certificates. */
@@ -193,7 +193,8 @@ class RunningServer implements Server {
     if (certificates !== undefined)
       this.#reloadTimer = setInterval(() => certificates.reload(), certificateReloadMs).unref();
     this.#addresses = new AddressBook(options.config);
-    this.#loader = new StateLoader(directoryOptionsOf(options), options.log);
+    this.#budgets = memoryBudgetsOf(options.config.node.memoryBytes);
+    this.#loader = new StateLoader(directoryOptionsOf(options), options.log, this.#budgets.totalBytes);
     this.#issuers = new LazyIssuers(options.dataPath, options.log, (message, to) => {
       for (const { member } of this.#transport?.peers() ?? [])
         if (member !== undefined && member === (to ?? member)) this.#transport?.send(member, message);

@@ -43,15 +43,17 @@ export class StateLoader {
   directory: BootstrappedDirectory | undefined;
   readonly #directoryOptions: Parameters<typeof openDataDirectory>[0];
   readonly #log: Logger;
+  readonly #memoryBytes: number;
   #files: SnapshotFiles | undefined;
   #maker: SnapshotMaker | undefined;
   /** Set while the directory is being reopened. `close` must wait for this promise. */
   #reopening: Promise<BootstrappedDirectory> | undefined;
   #isClosed = false;
 
-  constructor(directoryOptions: Parameters<typeof openDataDirectory>[0], log: Logger) {
+  constructor(directoryOptions: Parameters<typeof openDataDirectory>[0], log: Logger, memoryBytes: number) {
     this.#directoryOptions = directoryOptions;
     this.#log = log;
+    this.#memoryBytes = memoryBytes;
   }
 
   /**
@@ -91,7 +93,7 @@ export class StateLoader {
     const { identity, storage, snapshotsPath, path } = directory;
     const { clusterId } = identity as Identity & { clusterId: string };
     const files = openSnapshotFiles(snapshotsPath);
-    const maker = createMaker(files, createProcessMaker(snapshotsPath));
+    const maker = createMaker(files, createProcessMaker(snapshotsPath, this.#memoryBytes));
     this.#files = files;
     this.#maker = maker;
     const scope = { clusterId, checksum: crc32 };

@@ -29,7 +29,7 @@ const boundless: NodeLimits = {
   snapshotPartBytes: 1_000,
   queuedProposals: 100_000,
   textLength: Infinity,
-  claimBytes: Infinity,
+  stateBytes: Infinity,
 };
 
 /** The default host for a node without peers. Its handlers throw on events that should never happen. */

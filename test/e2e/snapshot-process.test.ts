@@ -19,7 +19,7 @@ const node = `
   const { createProcessMaker } = await import(process.argv[2]);
   const last = { index: 5, term: 1, time: 0, chain: 0 };
   const configuration = { index: 0, configuration: { voters: ["n1"], outgoing: [], wished: [] } };
-  const maker = createProcessMaker(process.argv[3]);
+  const maker = createProcessMaker(process.argv[3], Number(process.argv[4] ?? Infinity));
   const print = (value) => process.stdout.write(JSON.stringify(value) + "\\n");
   maker.make({ base: 0, header: { clusterId: "c", last, configuration } }, (from) => print({ from }), print);
   process.once("SIGUSR2", () => maker.close().then(() => print("closed")));
@@ -66,6 +66,18 @@ it("the snapshot process exits when its node is killed with SIGKILL", async () =
   host.kill("SIGKILL");
 
   await until(() => !isAlive(pid));
+});
+
+it("the snapshot process gives up if it and its node exceed their memory budget", async () => {
+  host.kill("SIGKILL");
+  host = spawn(process.execPath, [join(directory.path, "node.mjs"), built, directory.path, String(8 << 20)]);
+  host.stdout?.on("data", (text) => {
+    output += text;
+  });
+
+  await until(() => output.includes('"interrupted"'));
+
+  expect(output).toContain("memory budget of 8 MiB");
 });
 
 it("the snapshot process does not create its directory if its node is killed during startup", async () => {

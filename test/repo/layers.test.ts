@@ -279,6 +279,7 @@ const layers: Readonly<Record<string, Layer>> = {
     ],
     packages: ["node:", "commander"],
   },
+  "server/snapshots/memory-watch.ts": { pure: false, imports: [], packages: ["node:"] },
   "server/snapshots/backup-file.ts": {
     pure: [],
     imports: ["core/locks/machine.ts", "server/node/snapshot-reader.ts", "server/storage/files.ts"],
@@ -403,6 +404,7 @@ const layers: Readonly<Record<string, Layer>> = {
   "server/snapshots/snapshot-process.ts": {
     pure: false,
     imports: [
+      "server/snapshots/memory-watch.ts",
       "base",
       "core/codec",
       "server/node/snapshot-maker.ts",
@@ -414,6 +416,7 @@ const layers: Readonly<Record<string, Layer>> = {
   "server/snapshots/snapshot-main.ts": {
     pure: false,
     imports: [
+      "server/snapshots/memory-watch.ts",
       "base",
       "core/codec",
       "server/node/snapshot-maker.ts",

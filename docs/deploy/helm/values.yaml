@@ -39,6 +39,8 @@ allowFrom:
 # See docs/operations/sizing.md. A CPU limit would throttle heartbeats and cause elections.
 resources:
   requests: { cpu: "1", memory: 1Gi }
+# Which memory a member stays within: `requests`, or `limits`, which without a limit is all that the machine can allocate.
+memoryBudget: limits
 
 storage: 2Gi
 storageClassName: ""

@@ -3,7 +3,7 @@
  * string length. All are derived from the claims, so snapshots omit them.
  */
 
-import { claimTextLength } from "./memory-usage.ts";
+import { claimExtraBytes, claimTextLength } from "./memory-usage.ts";
 import { indexOwner, unindexOwner } from "./owners.ts";
 import { addTokenUsage } from "./quotas.ts";
 import { type Claim, type LockState, ownDeadline } from "./records.ts";
@@ -21,15 +21,13 @@ export function unindexClaim(state: LockState, claim: Claim): void {
   count(state, claim, -1);
 }
 
-function count(
-  state: LockState,
-  { state: claimState, session, terms, requested }: Claim,
-  delta: 1 | -1,
-): void {
+function count(state: LockState, claim: Claim, delta: 1 | -1): void {
+  const { state: claimState, session, terms, requested } = claim;
   if (claimState === "waiting") state.waitingCount += delta;
   else state.heldCount += delta;
   addTokenUsage(state, session.realm, "claims", delta);
   state.textLength += delta * claimTextLength(terms, requested);
+  state.claimExtraBytes += delta * claimExtraBytes(claim);
 }
 
 /** Adds a mark for the claim's own deadline, if it has one. */

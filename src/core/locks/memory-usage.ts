@@ -1,11 +1,21 @@
 /**
- * Accounts for client-supplied strings: labels, owners, metadata (including Redis values) and names. These
+ * Estimates the state's memory.
+ *
+ * Also accounts for client-supplied strings: labels, owners, metadata (including Redis values) and names. These
  * strings can dominate the memory of a large state. The state therefore tracks their total length, and ended
  * claims drop their metadata.
  */
 import type { ClaimTerms, Metadata, UnstampedCommand } from "./commands.ts";
 import { keysLengthMax } from "./once-keys.ts";
-import type { Claim, ClaimRejection, LockNote, LockState, Resource, Session } from "./records.ts";
+import type {
+  Claim,
+  ClaimRejection,
+  LockNote,
+  LockState,
+  ReadableState,
+  Resource,
+  Session,
+} from "./records.ts";
 import { sharesVersion } from "./versions.ts";
 
 const noMetadata: Metadata = [];
@@ -65,16 +75,46 @@ export function commandTextLength(command: UnstampedCommand): number {
   }
 }
 
-/** Approximate memory used by a held claim and by a waiting claim, respectively. */
-const holdBytes = 256;
-const waiterBytes = 1_024;
+/** Measured bytes per record, excluding strings. `test/core/locks/memory-usage.slow.test.ts` checks them. */
+export const recordBytes = {
+  packedHold: 240,
+  /** With its lock and its deadline. */
+  unpackedClaim: 1_200,
+  /** Claims share their terms, unless they have an owner or metadata. */
+  terms: 250,
+  metadataPair: 130,
+  barrier: 1_000,
+  session: 1_100,
+  /** With typical strings. */
+  rememberedClaim: 650,
+} as const;
 
-/** Returns the approximate memory used by all live claims, excluding their strings. */
-export function claimBytes({
-  heldCount,
-  waitingCount,
-}: Pick<LockState, "heldCount" | "waitingCount">): number {
-  return heldCount * holdBytes + waitingCount * waiterBytes;
+/** Returns the memory of a live claim that neither its record nor `claimTextLength` covers. */
+export function claimExtraBytes({ id, requested, terms }: Pick<Claim, "id" | "requested" | "terms">): number {
+  const pairs = terms.metadata.length;
+  return (
+    2 * (id.length + (requested[0]?.name.length ?? 0)) +
+    (terms.owner === undefined && pairs === 0 ? 0 : recordBytes.terms) +
+    pairs * recordBytes.metadataPair
+  );
+}
+
+/** Estimates the memory of what clients can release. It differs between members, which pack different holds. */
+export function liveBytes(state: ReadableState): number {
+  const packed = state.idleHolds.size;
+  return (
+    packed * recordBytes.packedHold +
+    (state.claims.size - state.remembered.size - packed) * recordBytes.unpackedClaim +
+    state.barriers.size * recordBytes.barrier +
+    state.sessions.size * recordBytes.session +
+    state.claimExtraBytes +
+    2 * state.textLength
+  );
+}
+
+/** Estimates the memory of ended claims and sessions, and of notes. */
+export function retainedBytes({ remembered, tombstones, noteBytes }: ReadableState): number {
+  return remembered.size * recordBytes.rememberedClaim + tombstones.size * recordBytes.session + noteBytes;
 }
 
 function lengthOf(metadata: Metadata): number {

@@ -512,6 +512,7 @@ export interface Records<V> {
 
 /** Scans the packed holds. Each is the only claim on one lock, and is identified here by that lock's name. */
 export interface IdleHolds {
+  readonly size: number;
   scanNames(visit: (name: string) => void): Scan;
   /** Finds the oldest matching holds. */
   scanOldest(wanted: ClaimSelector): Scan<readonly string[]>;
@@ -706,6 +707,8 @@ export interface LockState {
    * Derived from the records, so snapshots omit it.
    */
   textLength: number;
+  /** The sum of `claimExtraBytes` over the live claims. Derived from them, so snapshots omit it. */
+  claimExtraBytes: number;
   /** Approximate memory used by all notes (`noteBytes`). Derived from the notes, so snapshots omit it. */
   noteBytes: number;
   /** The claim changes made by the last entry. */

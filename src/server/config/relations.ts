@@ -53,6 +53,7 @@ function checkTiming({ timing }: ClusterConfig, report: Report): void {
 
 /** A smaller journal would have no room beside its manifest. */
 const historyBytesMin = 131_072;
+const memoryBytesMin = 64 << 20;
 
 function checkLimits({ settings, node }: ClusterConfig, report: Report): void {
   const pairs = [
@@ -65,6 +66,10 @@ function checkLimits({ settings, node }: ClusterConfig, report: Report): void {
     if (lowValue <= highValue) continue;
     const what = `must not exceed ${high} (${highValue}), got ${lowValue}`;
     report([low, high], what, `lower ${low} or raise ${high}`);
+  }
+  if (node.memoryBytes > 0 && node.memoryBytes < memoryBytesMin) {
+    const what = `must be at least ${memoryBytesMin}, got ${node.memoryBytes}`;
+    report(["node.memoryBytes"], what, "give it in bytes, or use 0 to detect it");
   }
   if (node.historyBytes === 0 || node.historyBytes >= historyBytesMin) return;
   const what = `must be at least ${historyBytesMin}, got ${node.historyBytes}`;

@@ -120,6 +120,11 @@ export const fields: readonly Field[] = [
         4_294_967_296,
         "Disk space for the history of finished claims: at least 131072, or 0 to disable history.",
       ],
+      memoryBytes: [
+        0,
+        Number.MAX_SAFE_INTEGER,
+        "Memory for the node and its snapshot process: at least 67108864, or 0 for the cgroup's limit or the host's memory.",
+      ],
     },
     defaultNode,
   ),

@@ -90,6 +90,7 @@ export interface NodeConfig {
   readonly logBytes: number;
   readonly snapshotEveryBytes: number;
   readonly historyBytes: number;
+  readonly memoryBytes: number;
 }
 
 export const defaultTiming: TimingConfig = {
@@ -108,6 +109,7 @@ export const defaultNode: NodeConfig = {
   logBytes: 1_073_741_824,
   snapshotEveryBytes: 33_554_432,
   historyBytes: 268_435_456,
+  memoryBytes: 0,
 };
 
 /** Returns the role of callers without a token. */

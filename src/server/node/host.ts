@@ -158,11 +158,8 @@ export interface NodeLimits {
    * are rejected, because every member keeps the whole state in memory.
    */
   readonly textLength: number;
-  /**
-   * The memory budget for live claims, excluding their strings (see `claimBytes`). New claims are rejected
-   * once it is reached.
-   */
-  readonly claimBytes: number;
+  /** The memory budget of the state. New sessions and claims are rejected once it is reached. */
+  readonly stateBytes: number;
 }
 
 export interface NodeDriver extends HoldfastNode {

@@ -9,7 +9,7 @@ import { DecodeError } from "../../core/codec/entry.ts";
 import type { Command, KeepAliveItem } from "../../core/locks/commands.ts";
 import { nextDeadline } from "../../core/locks/expiry.ts";
 import { hasBootstrapped, timeLogIntervalMs } from "../../core/locks/machine.ts";
-import { claimBytes, commandTextLength } from "../../core/locks/memory-usage.ts";
+import { commandTextLength } from "../../core/locks/memory-usage.ts";
 import type { KeepAliveOutcome, Outcome } from "../../core/locks/outcomes.ts";
 import type { ClaimChange, LockState } from "../../core/locks/records.ts";
 import { replicasWithout } from "../../core/raft/configuration.ts";
@@ -28,6 +28,7 @@ import {
 } from "./proposals.ts";
 import { Reads } from "./reads.ts";
 import { RoundTrips } from "./round-trips.ts";
+import { addsKeys, exceedsBudget } from "./state-budget.ts";
 
 /** The parts of the node that outlive a term. */
 export interface LeaderTermDeps {
@@ -78,7 +79,7 @@ const releaseKinds: ReadonlySet<Proposal["kind"]> = new Set([
  * may exceed the queue's limit by as much again.
  */
 function isReserved(proposal: Proposal): boolean {
-  return releaseKinds.has(proposal.kind) || (proposal.kind === "change-keys" && !addsClaims(proposal));
+  return releaseKinds.has(proposal.kind) || (proposal.kind === "change-keys" && !addsKeys(proposal));
 }
 
 export class LeaderTerm {
@@ -162,7 +163,8 @@ export class LeaderTerm {
       this.#state.textLength + this.#pendingTextLength + textLength > this.#options.limits.textLength
     )
       return reply({ kind: "overloaded", reason: "notes" });
-    if (addsClaims(proposal) && claimBytes(this.#state) >= this.#options.limits.claimBytes)
+    const pending = this.#queue.size + this.#pending.size;
+    if (exceedsBudget(this.#state, proposal, pending, this.#options.limits.stateBytes))
       return reply({ kind: "overloaded", reason: "claims" });
     this.#pendingTextLength += textLength;
     this.#queue.add(proposal, (result) => {
@@ -440,11 +442,6 @@ export class LeaderTerm {
     this.#attachments.startTerm(waiting, this.#host.monotonicMs());
     this.#deps.requestTurn();
   }
-}
-
-function addsClaims(proposal: Proposal): boolean {
-  if (proposal.kind === "change-keys") return proposal.keys.some((key) => key.fate === "new");
-  return proposal.kind === "acquire";
 }
 
 /**

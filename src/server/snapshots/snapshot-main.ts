@@ -9,6 +9,7 @@ import type { LogIndex } from "../../core/raft/types.ts";
 import { limitOldGeneration, limitYoungGeneration } from "../heap.ts";
 import { type EntrySource, makeSnapshot, type SnapshotJobResult } from "../node/snapshot-maker.ts";
 import { snapshotFilesIn } from "../storage/snapshot-files.ts";
+import { watchMemory } from "./memory-watch.ts";
 import type { FromMaker, SnapshotTask, ToMaker } from "./snapshot-process.ts";
 
 limitYoungGeneration();
@@ -56,7 +57,8 @@ function prefetchEntries(last: LogIndex): EntrySource {
   };
 }
 
-process.once("message", ({ path, order: job }: SnapshotTask) => {
+process.once("message", ({ path, order: job, memory }: SnapshotTask) => {
+  watchMemory(memory);
   const ended = (made: SnapshotJobResult): void => send({ kind: "ended", made }, () => process.exit());
   makeSnapshot(snapshotFilesIn(path), job, prefetchEntries(job.header.last.index), ended);
 });

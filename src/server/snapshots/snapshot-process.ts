@@ -13,6 +13,7 @@ import { errorMessageOf } from "../../base/error-message.ts";
 import { encodeEntry } from "../../core/codec/entry.ts";
 import type { LogIndex } from "../../core/raft/types.ts";
 import type { SnapshotJob, SnapshotJobResult, SnapshotMaker } from "../node/snapshot-maker.ts";
+import type { MemoryLimit } from "./memory-watch.ts";
 import { type ProcessExit, ProcessStarter } from "./process-starter.ts";
 
 /** The task sent to the child process. */
@@ -20,6 +21,7 @@ export interface SnapshotTask {
   /** The path of the snapshot directory, which must exist. */
   readonly path: string;
   readonly order: SnapshotJob;
+  readonly memory: MemoryLimit;
 }
 
 /**
@@ -60,20 +62,22 @@ function createStarters(): Starters {
 
 /**
  * Call this while the node's heap is still small, because it spawns the shells that start the child
- * processes.
+ * processes. `totalBytes` is the memory budget of the node and a child together.
  */
 export function createProcessMaker(
   path: string,
+  totalBytes: number,
   { background, normal }: Starters = createStarters(),
 ): SnapshotMaker {
   let isClosed = false;
   return {
     make(job, entries, done) {
       const starter = job.isLate === true ? normal : background;
+      const memory = { totalBytes, nodePid: process.pid, nodeBytes: process.memoryUsage.rss() };
       let result: SnapshotJobResult | undefined;
       let hasEnded = false;
       const onMessage = (message: FromMaker): void => {
-        if (message.kind === "begun") starter.send({ path, order: job } satisfies SnapshotTask);
+        if (message.kind === "begun") starter.send({ path, order: job, memory } satisfies SnapshotTask);
         else if (message.kind === "ended") result = message.made;
         else
           entries(message.from, (batch) => {

@@ -1001,19 +1001,34 @@ describe("driver limits", () => {
   });
 
   it("claims over the memory budget are rejected until other claims end", () => {
-    const fixture = new DriverFixture({ claimBytes: 1_200 }).lead();
+    const fixture = new DriverFixture({ stateBytes: 3_500 }).lead();
     fixture.open("s");
     const first = [fixture.acquire("s", "held"), fixture.acquire("s", "waits", 60_000)];
     fixture.settle();
     const rejected = fixture.acquire("s", "third");
+    expect(fixture.open("t").reply).toEqual(rejected.reply);
+    const retries = [fixture.open("s"), fixture.acquire("s", "held")];
     fixture.release("s", "held");
     fixture.settle();
     const later = fixture.acquire("s", "fourth");
     fixture.settle();
 
     expect(first.map(({ reply }) => reply?.kind)).toEqual(["applied", "applied"]);
+    expect(retries.map(({ reply }) => reply?.kind)).toEqual(["applied", "applied"]);
     expect(rejected.reply).toEqual({ kind: "overloaded", reason: "claims" });
     expect(later.reply).toMatchObject({ kind: "applied" });
+  });
+
+  it("remembered and pending claims count against the memory budget, but never take all of it", () => {
+    const fixture = new DriverFixture({ stateBytes: 20_000 }).lead();
+    fixture.open("s");
+    for (let i = 0; i < 90; i++) fixture.release("s", `ended${i}`);
+    fixture.settle();
+
+    const claims = Array.from({ length: 10 }, (_, i) => fixture.acquire("s", `c${i}`, 60_000));
+    fixture.settle();
+
+    expect(claims.filter(({ reply }) => reply?.kind === "applied")).toHaveLength(4);
   });
 
   it("a full log rejects new claims and sessions but accepts releases, keepalives and time entries", () => {

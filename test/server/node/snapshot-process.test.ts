@@ -49,7 +49,10 @@ const header = { clusterId: "c", last, configuration: { index: 0, configuration:
 it("an overdue snapshot runs at normal priority", async () => {
   const ran: string[] = [];
   const starter = (name: string) => starterOf(() => ran.push(name));
-  const maker = createProcessMaker("x", { background: starter("background"), normal: starter("normal") });
+  const maker = createProcessMaker("x", Infinity, {
+    background: starter("background"),
+    normal: starter("normal"),
+  });
 
   for (const isLate of [false, true])
     maker.make(
@@ -66,7 +69,7 @@ it("a snapshot process that cannot be spawned is reported asynchronously as inte
   const failing = starterOf(() => {
     throw new Error("spawn ENOMEM");
   });
-  const maker = createProcessMaker("x", { background: failing, normal: failing });
+  const maker = createProcessMaker("x", Infinity, { background: failing, normal: failing });
   let hasReturned = false;
 
   const made = await new Promise((resolve) => {

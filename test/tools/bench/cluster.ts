@@ -64,8 +64,8 @@ export class BenchCluster {
           connections === undefined ? line : `connections: ${connections}`,
         )
         .replace(/redirectedClients: \d+/, (line) => (options.isProxied ? "redirectedClients: 0" : line))
-        // An older build would reject this key.
-        .replace(/^ {2}jobs: .*\n/m, "")
+        // An older build would reject these keys.
+        .replace(/^ {2}(jobs|memoryBytes): .*\n/gm, "")
         .replace(/historyBytes: \d+/, (line) => (keepsHistory ? line : "historyBytes: 0"));
     const cluster = await Cluster.create({ parent: data, size: nodes, edit });
     const bench = new BenchCluster(cluster, options);

@@ -70,6 +70,7 @@ spec:
           resources: {{ toJson .Values.resources }}
           env:
             - { name: HOLDFAST_ID, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: HOLDFAST_NODE_MEMORY_BYTES, valueFrom: { resourceFieldRef: { resource: {{ .Values.memoryBudget | default "limits" }}.memory, divisor: "1" } } }
             # For commands run with kubectl exec.
             - { name: HOLDFAST_ENDPOINTS, value: "{{ lower $scheme }}://$(HOLDFAST_ID).{{ include "holdfast.service" . }}:7400" }
             {{- if $hasTls }}

@@ -401,7 +401,7 @@ const overloadMessages = {
   queue: "This node's request queue is full. Back off and retry.",
   notes: "The memory limit for labels and metadata has been reached. Use shorter values, or release claims.",
   claims:
-    "The memory limit for live claims has been reached. Release some claims, or give the nodes more memory.",
+    "The memory limit for sessions and claims has been reached. Release some claims, or give the nodes more memory.",
   "log-full":
     "This node's log has reached its size limit; locks can still be released. An operator must free up space.",
 } as const;

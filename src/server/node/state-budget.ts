@@ -1,0 +1,25 @@
+/** Decides whether a proposal fits the state's memory budget. Only the leader does; followers apply everything. */
+import { liveBytes, recordBytes, retainedBytes } from "../../core/locks/memory-usage.ts";
+import type { ReadableState } from "../../core/locks/records.ts";
+import type { Proposal } from "./contract.ts";
+
+/** Releasing frees no retained record, so if those could take the whole budget, no claim would ever fit again. */
+const retainedShareMax = 3 / 4;
+
+/** `pending` is the number of proposals that are not applied yet. A retry always fits. */
+export function exceedsBudget(
+  state: ReadableState,
+  proposal: Proposal,
+  pending: number,
+  budgetBytes: number,
+): boolean {
+  const retained = Math.min(retainedBytes(state), retainedShareMax * budgetBytes);
+  if (liveBytes(state) + retained + pending * recordBytes.unpackedClaim < budgetBytes) return false;
+  if (proposal.kind === "open-session") return !state.sessions.has(proposal.sessionId);
+  if (proposal.kind === "acquire") return state.claims.get(proposal.claimId) === undefined;
+  return addsKeys(proposal);
+}
+
+export function addsKeys(proposal: Proposal): boolean {
+  return proposal.kind === "change-keys" && proposal.keys.some((key) => key.fate === "new");
+}

@@ -1,0 +1,48 @@
+/** Compares the estimates behind the memory budget with the heap. */
+import { randomUUID } from "node:crypto";
+import { expect, it } from "vitest";
+import { liveBytes, retainedBytes } from "../../../src/core/locks/memory-usage.ts";
+import { heapUsed } from "../../support/garbage.ts";
+import { type AcquireOptions, Bench } from "./bench.ts";
+
+const count = 30_000;
+/** A flat string, like a decoded one. */
+const unique = (length = 36) => Buffer.from(randomUUID().padEnd(length, "x")).toString();
+
+function acquire(b: Bench, options: AcquireOptions = {}): string {
+  const id = unique();
+  b.acquire("s", id, { lock: unique(), ...options });
+  return id;
+}
+
+function usedBytes(): number {
+  // The buffers that one collection finds are freed by the next.
+  heapUsed();
+  return heapUsed() + process.memoryUsage().arrayBuffers;
+}
+
+it.each<[string, (b: Bench, i: number) => unknown]>([
+  ["idle holds", (b) => acquire(b)],
+  ["holds with long names", (b) => acquire(b, { lock: unique(250) })],
+  ["holds with owners", (b) => acquire(b, { owner: unique() })],
+  ["holds with metadata", (b) => acquire(b, { metadata: [..."abcde"].map((key) => [key, unique()]) })],
+  ["holds with a maximum hold time", (b) => acquire(b, { maxHoldMs: 60_000, owner: unique() })],
+  ["permits", (b) => acquire(b, { semaphore: unique(), capacity: 2 })],
+  ["waiters", (b, i) => acquire(b, { lock: `l${i >> 1}`, waitMs: 60_000, owner: unique() })],
+  ["barriers", (b) => b.release("s", acquire(b, { minHoldMs: 1_000 }))],
+  ["remembered claims", (b) => b.release("s", acquire(b, { owner: unique() }))],
+  ["sessions", (b) => b.open(unique())],
+])("the memory of %s is close to its estimate", (_, add) => {
+  const b = new Bench({ claimsPerSession: count, rememberedClaimsPerSession: count });
+  b.checksEach = false;
+  b.raiseVersion();
+  b.open("s");
+  const before = usedBytes();
+
+  for (let i = 0; i < count; i++) add(b, i);
+  b.log.length = 0;
+
+  const ratio = (usedBytes() - before) / (liveBytes(b.state) + retainedBytes(b.state));
+  expect(ratio).toBeGreaterThan(0.5);
+  expect(ratio).toBeLessThan(1.15);
+});
