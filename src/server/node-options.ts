@@ -32,6 +32,7 @@ export function nodeLimitsOf({ node }: ClusterConfig, budgets: MemoryBudgets): N
     interimSnapshotBytes: Math.max(interimSnapshotBytesMin, node.snapshotEveryBytes / 8),
     snapshotPartBytes: snapshotPartBytesMax,
     queuedProposals,
+    defersWaiters: true,
     textLength: budgets.textLength,
     stateBytes: budgets.stateBytes,
   };

@@ -28,6 +28,7 @@ const boundless: NodeLimits = {
   interimSnapshotBytes: Infinity,
   snapshotPartBytes: 1_000,
   queuedProposals: 100_000,
+  defersWaiters: false,
   textLength: Infinity,
   stateBytes: Infinity,
 };

@@ -153,6 +153,8 @@ export interface NodeLimits {
   readonly snapshotPartBytes: number;
   /** The maximum number of proposals waiting for the next batch. */
   readonly queuedProposals: number;
+  /** True if an acquire may wait for the next tick (`hand-offs.ts`), which a stopped test clock never reaches. */
+  readonly defersWaiters: boolean;
   /**
    * The maximum total length of all labels, owners and metadata in the state. Requests that would exceed it
    * are rejected, because every member keeps the whole state in memory.

@@ -18,6 +18,7 @@ import type { LogIndex, ReadReady } from "../../core/raft/types.ts";
 import { type Attachments, type CancelRequest, UndeliveredGrants } from "./attachments.ts";
 import { type ClusterClock, createClusterClock } from "./clock.ts";
 import type { NotLeading, Proposal, ReadReply, Reply, View } from "./contract.ts";
+import { HandOffs } from "./hand-offs.ts";
 import type { NodeHost, RetainedOptions } from "./host.ts";
 import {
   PendingProposals,
@@ -95,6 +96,7 @@ export class LeaderTerm {
   readonly #startMs: number;
   readonly #queue = new ProposalQueue();
   readonly #pending = new PendingProposals();
+  readonly #handOffs: HandOffs | undefined;
   readonly #reads = new Reads();
   readonly #undelivered = new UndeliveredGrants();
   /** The total string length of the proposals that are not applied yet. */
@@ -115,6 +117,7 @@ export class LeaderTerm {
     this.#host = options.host;
     this.#raft = raft;
     this.#attachments = attachments;
+    this.#handOffs = options.limits.defersWaiters ? new HandOffs() : undefined;
     this.#startMs = raft.lastTime();
     this.#clock = createClusterClock({
       stepMaxMs: 2 * options.tickMs,
@@ -167,10 +170,13 @@ export class LeaderTerm {
     if (exceedsBudget(this.#state, proposal, pending, this.#options.limits.stateBytes))
       return reply({ kind: "overloaded", reason: "claims" });
     this.#pendingTextLength += textLength;
-    this.#queue.add(proposal, (result) => {
+    const waiter: ProposalCallback = (result) => {
       this.#pendingTextLength -= textLength;
       this.#respond(result, reply);
-    });
+    };
+    if (this.#handOffs?.mayDefer(this.#state, proposal, this.#pending.size) === true)
+      this.#queue.addDeferred(proposal, waiter);
+    else this.#queue.add(proposal, waiter);
     this.#deps.requestTurn();
   }
 
@@ -268,6 +274,8 @@ export class LeaderTerm {
 
   tick(): void {
     this.#queue.recordTick();
+    this.#handOffs?.tick();
+    if (this.#queue.size > 0) this.#deps.requestTurn();
     const now = this.#stamp();
     if (!this.isServing) return;
     const { settings } = this.#state;
@@ -428,6 +436,7 @@ export class LeaderTerm {
     outcome: Outcome,
     changes: readonly ClaimChange[],
   ): void {
+    this.#handOffs?.record(changes);
     this.#pending.settle(index, term, outcome);
     if (index === this.#raft.termStartIndex) this.#startAttachments();
     for (const change of changes) this.#proposeCancel(this.#attachments.handleChange(change, this.view));

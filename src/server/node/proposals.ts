@@ -58,6 +58,8 @@ export class ProposalQueue {
   #ticksSinceRenewal = keepAliveEveryTicks;
   /** True if a queued keepalive must not be delayed for batching. */
   #isUrgent = false;
+  /** The number of queued proposals that do not start a write by themselves. */
+  #deferred = 0;
 
   /** The number of queued proposals, excluding keepalives. */
   get size(): number {
@@ -66,6 +68,12 @@ export class ProposalQueue {
 
   add(proposal: Proposal, waiter: ProposalCallback): void {
     this.#proposals.push({ proposal, waiter });
+  }
+
+  /** Queues a proposal that goes with the next one, with a keepalive, or on the next tick. It keeps its order. */
+  addDeferred(proposal: Proposal, waiter: ProposalCallback): void {
+    this.#deferred++;
+    this.add(proposal, waiter);
   }
 
   addFirst(proposal: Proposal, waiter: ProposalCallback): void {
@@ -91,6 +99,7 @@ export class ProposalQueue {
   }
 
   recordTick(): void {
+    this.#deferred = 0;
     this.#ticksWaited++;
     this.#ticksSinceRenewal++;
   }
@@ -104,6 +113,8 @@ export class ProposalQueue {
    * whose renewal has already arrived.
    */
   takeBatch(max: number): readonly QueuedProposal[] {
+    if (this.#deferred === this.#proposals.length && this.#keepAlives.length === 0) return [];
+    this.#deferred = 0;
     const isRenewing = this.#proposals.length > 0 || this.#isKeepAliveDue();
     const renewals: QueuedProposal[] = [];
     while (isRenewing && this.#keepAlives.length > 0 && renewals.length < max) {

@@ -250,6 +250,7 @@ export class SimMember {
       settings: this.#o.settings,
       limits: {
         ...(this.#o.isOverloaded && { queuedProposals: 4 }),
+        defersWaiters: true,
         logBytes: this.#o.logBytes,
         logCacheBytes: this.#o.logCacheBytes,
         snapshotEveryBytes: this.#o.snapshotEveryBytes,
