@@ -9,9 +9,9 @@ import type { Distribution } from "./stats.ts";
  * The transport. `net`: the benchmark's own HTTP client. `fetch`: Node's built-in client, which most
  * applications would use. `library`: one Holdfast client shared by all callers. `redis`: the Redis protocol,
  * with one connection per client. `redis-shared`: the Redis protocol, with one connection shared by all
- * clients.
+ * clients. `library-each`: one Holdfast client per caller.
  */
-export type Via = "net" | "fetch" | "library" | "redis" | "redis-shared";
+export type Via = "net" | "fetch" | "library" | "library-each" | "redis" | "redis-shared";
 
 /** W1a: acquire and release in a closed loop, with one lock and one session per client. */
 export interface PairsSpec {

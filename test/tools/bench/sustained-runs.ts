@@ -35,7 +35,7 @@ export async function runSustained(
   };
   progress.begin();
   const cluster = await BenchCluster.start(options);
-  record("Holdfast", await measureWindow(cluster, options, { ...window, via: "net", round: 1 }));
+  record("Holdfast", await measureWindow(cluster, options, { ...window, via: "library-each", round: 1 }));
   await cluster.destroy();
   for (const other of others) {
     progress.begin();

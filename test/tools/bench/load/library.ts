@@ -1,5 +1,5 @@
 /**
- * Runs W1a through the client library: one client shared by concurrent callers, each with its own lock. Calls
+ * Runs W1a through the client library, with one lock per caller. If the callers share a client, calls
  * made in the same event loop iteration are batched into one request.
  */
 import type { PairsSpec } from "../spec.ts";
@@ -42,8 +42,10 @@ const ttlMs = 60_000;
 
 export async function libraryCallers(run: Run, spec: PairsSpec): Promise<readonly Caller[]> {
   const { createHoldfast } = (await import(spec.library)) as Library;
-  const holdfast = createHoldfast({ endpoints: [`http://${spec.endpoint}`], ttlMs });
-  return Array.from({ length: spec.clients }, (_, index) => ({
+  const create = (): LibraryClient => createHoldfast({ endpoints: [`http://${spec.endpoint}`], ttlMs });
+  const shared = spec.via === "library" ? create() : undefined;
+  const clients = Array.from({ length: spec.clients }, () => shared ?? create());
+  return clients.map((holdfast, index) => ({
     open: async () => undefined,
     async loop() {
       const name = `${spec.prefix}/${index}`;
@@ -61,7 +63,7 @@ export async function libraryCallers(run: Run, spec: PairsSpec): Promise<readonl
         run.pairs.push(performance.now() - begun);
       }
     },
-    // All callers share the client, and closing it is idempotent.
+    // Closing a shared client is idempotent.
     close: () => holdfast.close(),
   }));
 }

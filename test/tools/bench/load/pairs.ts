@@ -30,12 +30,11 @@ export interface Run extends MeasurementWindow {
 /** Rejects on the first invalid response. */
 export async function runPairs(spec: PairsSpec, emit: (event: LoadEvent) => void): Promise<void> {
   const run: Run = { acquires: [], pairs: [], isMeasuring: false, isOver: false };
-  const clients =
-    spec.via === "library"
-      ? await libraryCallers(run, spec)
-      : spec.via.startsWith("redis")
-        ? redisCallers(run, spec)
-        : Array.from({ length: spec.clients }, (_, i) => new Client(run, spec, i));
+  const clients = spec.via.startsWith("library")
+    ? await libraryCallers(run, spec)
+    : spec.via.startsWith("redis")
+      ? redisCallers(run, spec)
+      : Array.from({ length: spec.clients }, (_, i) => new Client(run, spec, i));
   await Promise.all(clients.map((client) => client.open()));
   const loops = Promise.all(clients.map((client) => client.loop()));
   const measured = measure(spec, run, emit);
