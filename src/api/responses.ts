@@ -162,6 +162,46 @@ const mutualExclusion = {
     "The caller asserted that the holder has stopped, so the cluster did not wait for its lease to expire.",
 } as const;
 
+const historyCoverage = {
+  node: { ...text, description: "The node that responded." },
+  revision,
+  at: { ...wallTime, description: "The node's time when it began to read." },
+  omitted: {
+    ...count,
+    description: "Number of short, uneventful claims on the requested names that are left out.",
+  },
+  gaps: { ...listOf(ref("HistoryGap")), description: "Periods from which this response may lack claims." },
+} as const;
+
+const historyCaveats = {
+  completeUntil: { ...wallTime, description: "The node may not know what happened after this time." },
+  mayOmitMore: { type: "boolean", description: "`omitted` is a lower bound." },
+  mayOmitLive: {
+    type: "boolean",
+    description: "Live claims may be missing: there are too many, or the node is catching up.",
+  },
+} as const;
+
+const recordedClaim = {
+  resources: listOf({ oneOf: [shape({ lock: text, mode }), shape({ semaphore: text, permits: count })] }),
+  label: text,
+  requestedAt: wallTime,
+  waitedMs: count,
+  ...claimIdentity,
+} as const;
+
+const recordedClaimDetails = {
+  token,
+  fence,
+  heldSince: wallTime,
+  heldMs: count,
+  standby: { type: "boolean", description: "The claim waited as a standby." },
+  estimated: {
+    type: "boolean",
+    description: "The node did not see the request, so `requestedAt` may be off by the length of an outage.",
+  },
+} as const;
+
 /** Keyed by schema name in the OpenAPI document. */
 export const responseSchemas = {
   Session: shape(sessionFields, {
@@ -533,44 +573,75 @@ export const responseSchemas = {
     { token, owner: text },
   ),
   History: shape(
+    { ...historyCoverage, items: listOf(ref("FinishedClaim")) },
     {
-      node: { ...text, description: "The node whose journal was read." },
-      revision,
-      at: { ...wallTime, description: "The node's time when it began to read." },
-      items: listOf(ref("FinishedClaim")),
-      omitted: {
-        ...count,
-        description: "Number of short, uneventful claims on the requested names that were not recorded.",
-      },
-      gaps: { ...listOf(ref("HistoryGap")), description: "Periods from which this page may lack claims." },
-    },
-    {
-      mayOmitMore: {
-        type: "boolean",
-        description: "Too many names were busy to count each, so `omitted` is a lower bound.",
-      },
+      ...historyCaveats,
+      live: { ...listOf(ref("LiveClaim")), description: "Present on the first page, with `live=true`." },
       cursor: {
         ...text,
         description: "Cursor for the next page, valid on any node. Even an empty page may have one.",
       },
     },
   ),
+  HistoryStats: shape(
+    {
+      ...historyCoverage,
+      items: listOf(ref("NameStats")),
+      more: { ...count, description: "Number of rows beyond `limit`." },
+    },
+    {
+      ...historyCaveats,
+      countedSince: {
+        ...wallTime,
+        description: "Some claims between this time and `since` are counted too.",
+      },
+      countedUntil: {
+        ...wallTime,
+        description: "Some claims between `until` and this time are counted too.",
+      },
+      mayOmitRefusals: { type: "boolean", description: "`refusals` is a lower bound." },
+    },
+  ),
+  NameStats: shape(
+    {
+      name: text,
+      kind: {
+        type: "string",
+        enum: ["name", "group", "others"],
+        description:
+          "One name, names that differ in an ID (`orders/*`), or the rest of a prefix (`users/**`).",
+      },
+      holds: count,
+      heldMs: count,
+      waitedMs: { ...count, description: "The sum of all waits, except those of standbys." },
+      medianWaitMs: { ...count, description: "Accurate to 7% if there are many different waits." },
+      longestWaitMs: count,
+      timeouts: count,
+      losses: count,
+      failures: { ...count, description: "Number of holds whose work failed or was terminated." },
+      refusals: { ...count, description: "Number of failed try-locks." },
+      live: { ...count, description: "Number of counted claims that have not ended." },
+    },
+    {
+      partial: {
+        type: "boolean",
+        description: "A row of kind `others` may count some of this row's claims instead.",
+      },
+    },
+  ),
+  LiveClaim: shape(
+    { state: { type: "string", enum: ["waiting", "held"] }, ...recordedClaim },
+    recordedClaimDetails,
+  ),
   FinishedClaim: shape(
     {
-      resources: listOf({ oneOf: [shape({ lock: text, mode }), shape({ semaphore: text, permits: count })] }),
-      label: text,
-      requestedAt: wallTime,
-      waitedMs: count,
+      ...recordedClaim,
       endedAt: wallTime,
       reason: { ...text, description: "Why the claim ended." },
-      ...claimIdentity,
       revision,
     },
     {
-      token,
-      fence,
-      heldSince: wallTime,
-      heldMs: count,
+      ...recordedClaimDetails,
       exitCode: { ...count, description: "The exit code that the holder reported with its release." },
       outcome,
       cause,
@@ -617,7 +688,8 @@ export const responseSchemas = {
     {
       reason: {
         ...text,
-        description: "`snapshot`, `write-error`, `overload`, `damaged`, `rotated` or `rotated-short`.",
+        description:
+          "`snapshot`, `restored`, `write-error`, `overload`, `damaged`, `rotated` or `rotated-short`.",
       },
       to: wallTime,
       afterRevision: count,

@@ -69,6 +69,7 @@ export const routeResponses: Readonly<Record<RouteId, RouteResponses>> = {
   "get-oldest": { ok: { 200: "Oldest" }, codes: [], by: "read" },
   // A node redirects this request only if it does not know the caller's permissions yet.
   "get-changes": { ok: { 200: "Changes" }, codes: [], by: "read" },
+  "get-history-stats": { ok: { 200: "HistoryStats" }, codes: ["not-found"], by: "read" },
   "get-history": { ok: { 200: "History" }, codes: ["not-found"], by: "read" },
   "list-semaphores": { ok: { 200: "Semaphores" }, codes: [], by: "read" },
   "get-semaphore": { ok: { 200: "Semaphore" }, codes: ["not-found", "kind-mismatch"], by: "read" },

@@ -596,7 +596,7 @@ function timestamp(description: string) {
   return { type: "string", pattern, description } as const;
 }
 
-export const historyQuery = object({
+const historyFilters = {
   name: { type: "string", minLength: 1, maxLength: 512, description: "Name of one lock or semaphore." },
   prefix: { type: "string", maxLength: 512, description: "Name prefix." },
   since: timestamp("Matches claims that ended at or after this time, such as 2027-01-31T02:00:00Z."),
@@ -609,6 +609,22 @@ export const historyQuery = object({
     enum: ["true", "false"],
     description: "Lists only holds that were lost, or whose work failed or was terminated.",
   },
+  live: {
+    type: "string",
+    enum: ["true", "false"],
+    description: "Includes the claims that are still waiting or held.",
+  },
+  local: {
+    type: "string",
+    enum: ["true", "false"],
+    description: "Does not fill this node's gaps from other members.",
+  },
+} as const;
+
+export const historyStatsQuery = object({ ...historyFilters, limit: page.limit });
+
+export const historyQuery = object({
+  ...historyFilters,
   latest: {
     type: "string",
     enum: ["true", "false"],

@@ -77,6 +77,9 @@ export type ChangesView = ResponseOf<"Changes">;
 export type HistoryView = ResponseOf<"History">;
 /** A finished claim, as reported by `GET /v1/history`. */
 export type HistoryClaimView = ResponseOf<"FinishedClaim">;
+export type LiveClaimView = ResponseOf<"LiveClaim">;
+export type HistoryStatsView = ResponseOf<"HistoryStats">;
+export type NameStatsView = ResponseOf<"NameStats">;
 export type HistoryGapView = ResponseOf<"HistoryGap">;
 export type JobView = ResponseOf<"Job">;
 export type JobRunView = ResponseOf<"JobRun">;

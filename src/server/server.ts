@@ -36,7 +36,7 @@ import type { HttpServer, HttpServerOptions } from "./frontend/handlers/contract
 import type { createHttpServer } from "./frontend/http/server.ts";
 import type { AccessOptions } from "./frontend/listener/authenticate.ts";
 import type { RedisServer } from "./frontend/redis/server.ts";
-import { type NodeHistory, openHistory } from "./history/node-history.ts";
+import { historyPeersOf, type NodeHistory, openHistory } from "./history/node-history.ts";
 import { appliedChangesOf } from "./history/records.ts";
 import { LazyIssuers } from "./identity/lazy-issuers.ts";
 import { checkNotLoopback } from "./loopback-check.ts";
@@ -343,6 +343,7 @@ class RunningServer implements Server {
         redirectedClients: config.node.redirectedClients,
         leader: () => this.#otherLeader(),
         send: (member, text) => this.#transport?.sendProxied(member, text) === true,
+        historyPeers: () => historyPeersOf(this.#transport?.peers() ?? []),
       },
       listen: bindAddressOf(config.listen.http ?? this.#self.http),
       bodyBytes: config.node.bodyBytes,

@@ -1,13 +1,14 @@
 /**
- * `fixtures/journal-N` is a history folder in format N, with every kind of line and field. This build must read
- * each of them, and write the newest byte for byte. `UPDATE=1` records a format that has no recording yet.
+ * `fixtures/journal-*` are history folders with every kind of line. This build must read each of them, and write
+ * the newest byte for byte. `UPDATE=1` records one that does not exist yet.
  */
 import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { journalFormat } from "../../src/server/history/manifest.ts";
 import { epochMs, Feeder, locks } from "../server/history/feeder.ts";
-import { firstPage, flushed, openJournal } from "../server/history/on-disk.ts";
+import { columnOf } from "../server/history/in-memory.ts";
+import { finished, firstPage, flushed, openJournal } from "../server/history/on-disk.ts";
+import { everything } from "../support/memory-journal.ts";
 import { root } from "../support/root.ts";
 import { type TemporaryDirectory, temporaryDirectory } from "../support/temporary-directory.ts";
 
@@ -20,7 +21,7 @@ beforeEach(() => {
 
 afterEach(() => data.remove());
 
-const recordingOf = (format: number): string => join(root, `test/compat/fixtures/journal-${format}`);
+const recordingOf = (format: string): string => join(root, `test/compat/fixtures/journal-${format}`);
 
 function filesIn(folder: string): Readonly<Record<string, string>> {
   return Object.fromEntries(
@@ -41,23 +42,29 @@ describe("the history journal", () => {
       waitMs: 10,
     });
     feeder.pass(10);
-    for (let i = 0; i < 62; i++) feeder.cycle("busy");
-    journal.recordSnapshot({ revision: 1_000, wallMs: epochMs + 60_000 });
+    for (let i = 0; i < 616; i++) feeder.cycle(`busy/${i}`);
+    journal.recordSnapshot({ ...feeder.state, revision: 2_000, wallMs: epochMs + 60_000 });
     await flushed(journal);
-    const recording = recordingOf(journalFormat);
+    const recording = recordingOf("1-totals");
     if (process.env["UPDATE"] === "1" && !existsSync(recording))
       cpSync(join(data.path, "history"), recording, { recursive: true });
 
     expect(filesIn(join(data.path, "history"))).toEqual(filesIn(recording));
   });
 
-  it.each(Array.from({ length: journalFormat }, (_, i) => i + 1))("is read in format %i", async (format) => {
+  it.each([
+    ["1", 62, 1_000, { "=busy": 60 }],
+    ["1-totals", 616, 2_000, { "~busy/*": 616 }],
+  ])("is read in format %s", async (format, count, throughRevision, holds) => {
     cpSync(recordingOf(format), join(data.path, "history"), { recursive: true });
 
-    const { records, omitted, gaps } = await firstPage(await openJournal(data.path, bytesMax));
+    const journal = await openJournal(data.path, bytesMax);
+    const { records, omitted, gaps } = await firstPage(journal);
+    const summary = await finished(journal.summarize(everything));
 
-    expect([records.length, omitted]).toEqual([62, 2]);
-    expect(gaps).toMatchObject([{ reason: "snapshot", throughRevision: 1_000, toWallMs: epochMs + 60_000 }]);
+    expect([records.length, omitted]).toEqual([count, 2]);
+    expect(columnOf(summary)).toEqual({ ...holds, "=deploy/é": 1, "=pool": 1, "=held": 0 });
+    expect(gaps).toMatchObject([{ reason: "snapshot", throughRevision, toWallMs: epochMs + 60_000 }]);
     expect(records.slice(-2)).toMatchObject([
       { resources: [{ lock: "held", mode: "shared" }], waitedMs: 10, reason: "wait-timeout" },
       {

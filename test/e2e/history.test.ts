@@ -29,7 +29,7 @@ const rowsOf = (text: string): string[][] =>
 /** Waits until the node's history of `name` has `count` claims, and returns it. */
 async function historyOn(node: ClusterNode, name: string, count: number): Promise<HistoryView> {
   const read = async () =>
-    (await bodyOf(`${node.url}/v1/history?name=${name}`)) as Partial<HistoryView> | undefined;
+    (await bodyOf(`${node.url}/v1/history?local=true&name=${name}`)) as Partial<HistoryView> | undefined;
   let page: Partial<HistoryView> | undefined;
   await until(async () => {
     page = await read();

@@ -2,29 +2,47 @@
 import type {
   HistoryPage,
   HistoryQuery,
+  HistorySearch,
+  HistorySummary,
   JournalFiles,
   JournalWrite,
+  NameFilter,
 } from "../../src/server/history/contract.ts";
 import { Journal } from "../../src/server/history/journal.ts";
-import { decodeManifest, emptyManifest } from "../../src/server/history/manifest.ts";
+import {
+  decodeManifest,
+  emptyManifest,
+  type Manifest,
+  type StoredSegment,
+  segmentName,
+} from "../../src/server/history/manifest.ts";
+import { completePage, completeSummary, type Merging } from "../../src/server/history/merge.ts";
 
 export class MemoryFolder implements JournalFiles {
   readonly segments = new Map<string, Buffer>();
   readonly errors: string[] = [];
   manifest: string | undefined;
-  /** True if the write that stored `manifest` then failed, as when the folder cannot be synced. */
-  isManifestOfFailedWrite = false;
+  /**
+   * The new segments of the write that stored `manifest`, if that write then failed, as when the folder cannot be
+   * synced. The journal removes them to free space.
+   */
+  abandoned: readonly StoredSegment[] = [];
+  #created: readonly string[] = [];
   #steps: (() => void)[] = [];
   #done: ((error: Error | undefined) => void) | undefined;
+
+  get stored(): Manifest {
+    const decoded = decodeManifest(this.manifest ?? "");
+    return decoded.kind === "manifest" ? decoded.manifest : emptyManifest("test");
+  }
 
   /** Starts a journal as a restarted node would. Abandons the previous journal's write. */
   open(bytesMax: number): Journal {
     this.#steps = [];
     this.#done = undefined;
-    const decoded = this.manifest === undefined ? undefined : decodeManifest(this.manifest);
     return new Journal({
       files: this,
-      manifest: decoded?.kind === "manifest" ? decoded.manifest : emptyManifest("test"),
+      manifest: this.stored,
       names: [...this.segments.keys()],
       bytesMax,
       onError: (text) => this.errors.push(text),
@@ -34,6 +52,7 @@ export class MemoryFolder implements JournalFiles {
   write({ remove, append, manifest }: JournalWrite, done: (error: Error | undefined) => void): void {
     if (this.#done !== undefined) throw new Error("two writes are in flight");
     this.#done = done;
+    this.#created = append.filter(({ offset }) => offset === 0).map(({ name }) => name);
     this.#steps = [
       ...remove.map((name) => () => void this.segments.delete(name)),
       ...append.flatMap(({ name, offset, bytes }) =>
@@ -44,7 +63,7 @@ export class MemoryFolder implements JournalFiles {
       ),
       () => {
         this.manifest = manifest;
-        this.isManifestOfFailedWrite = false;
+        this.abandoned = [];
       },
       () => this.#end(undefined),
     ];
@@ -65,7 +84,8 @@ export class MemoryFolder implements JournalFiles {
   }
 
   failWrite(): void {
-    if (this.#steps.length === 1) this.isManifestOfFailedWrite = true;
+    if (this.#steps.length === 1)
+      this.abandoned = this.stored.segments.filter((one) => this.#created.includes(segmentName(one)));
     this.#end(new Error("no space left on device"));
   }
 
@@ -77,33 +97,96 @@ export class MemoryFolder implements JournalFiles {
   }
 }
 
-export const everything: HistoryQuery = {
-  prefix: "",
-  isWanted: () => true,
-  mayWant: () => true,
-  sinceWallMs: 0,
-  untilWallMs: Infinity,
-  limit: 1_000,
-};
+export function under(prefix: string): NameFilter {
+  const isWanted = (name: string): boolean => name.startsWith(prefix);
+  return {
+    prefix,
+    isWanted,
+    wantsAll: isWanted,
+    mayWant: (start) => isWanted(start) || prefix.startsWith(start),
+  };
+}
 
-/** Returns all pages of a journal whose folder is in memory. */
-export function pagesOf(journal: Journal, query: Partial<HistoryQuery> = {}): readonly HistoryPage[] {
+export function named(name: string): NameFilter {
+  return {
+    prefix: name,
+    isExact: true,
+    isWanted: (other) => other === name,
+    wantsAll: () => false,
+    mayWant: (start) => name.startsWith(start),
+  };
+}
+
+export const everything: HistoryQuery = { ...under(""), sinceWallMs: 0, untilWallMs: Infinity, limit: 1_000 };
+
+/** Runs a search of a journal whose folder is in memory. */
+export function resultOf<Result>(search: HistorySearch<Result>): Result {
+  const results: Result[] = [];
+  while (results.length === 0) search.step((result) => result && results.push(result));
+  return results[0] as Result;
+}
+
+/** Members are named by their index in `others`. */
+function merged<Result>(
+  merging: Merging<Result>,
+  query: HistoryQuery,
+  others: readonly ((query: HistoryQuery) => HistorySearch<Result>)[],
+): Result {
+  let next = merging.next(undefined);
+  while (next.done !== true) {
+    const { member, ranges } = next.value;
+    const search = others[Number(member)]?.(
+      ranges === undefined ? query : { ...query, ranges, present: undefined },
+    );
+    next = merging.next(search && resultOf(search));
+  }
+  return next.value;
+}
+
+/** Returns all pages, with their gaps filled from `others`. */
+export function pagesOf(
+  journal: Journal,
+  given: Partial<HistoryQuery> = {},
+  others: readonly Journal[] = [],
+): readonly HistoryPage[] {
   const pages: HistoryPage[] = [];
   do {
-    const search = journal.search({ ...everything, ...query, before: pages.at(-1)?.next });
-    for (const count = pages.length; pages.length === count; )
-      search.step((page) => page && pages.push(page));
+    const before = pages.at(-1)?.next;
+    const query = { ...everything, ...given, ...(before && { before, present: undefined }) };
+    const merging = completePage(resultOf(journal.search(query)), Object.keys(others), query);
+    pages.push(
+      merged(
+        merging,
+        query,
+        others.map((other) => other.search.bind(other)),
+      ),
+    );
   } while (pages.at(-1)?.next !== undefined);
   return pages;
 }
 
 /** Returns all pages as one. */
-export function readAll(journal: Journal, query: Partial<HistoryQuery> = {}): Omit<HistoryPage, "next"> {
-  const pages = pagesOf(journal, query);
+export function readAll(...search: Parameters<typeof pagesOf>): Omit<HistoryPage, "next"> {
+  const pages = pagesOf(...search);
   return {
+    ...(pages[0] as HistoryPage),
     records: pages.flatMap(({ records }) => records),
     gaps: pages.flatMap(({ gaps }) => gaps),
     omitted: pages.reduce((sum, { omitted }) => sum + omitted, 0),
     mayOmitMore: pages.some(({ mayOmitMore }) => mayOmitMore),
   };
+}
+
+export function summaryOf(
+  journal: Journal,
+  given: Partial<HistoryQuery> = {},
+  others: readonly Journal[] = [],
+): HistorySummary {
+  const query = { ...everything, ...given };
+  const merging = completeSummary(resultOf(journal.summarize(query)), Object.keys(others));
+  return merged(
+    merging,
+    query,
+    others.map((other) => other.summarize.bind(other)),
+  );
 }

@@ -1,7 +1,7 @@
 /**
  * A family is the start of a name, up to its first separator or digit. The locks of an application that has one
- * per item (`orders/17`, `user:17`, `job-17`) thus belong together. Quotas apply to families, and each segment
- * has a Bloom filter of its families, so that a search for the deploys skips the files of a busy application.
+ * per item (`orders/17`, `user:17`, `job-17`) thus belong together. Each segment of a shared stream has a
+ * Bloom filter of its families, so that a search can skip it.
  */
 import { crc32 } from "node:zlib";
 
@@ -11,6 +11,7 @@ export type FamilyFilter = string;
 const filterBits = 256;
 
 export const noFamilies: FamilyFilter = "0";
+export const allFamilies: FamilyFilter = "1";
 
 export function familyOf(name: string): string {
   const end = name.search(/[/:\d]/);

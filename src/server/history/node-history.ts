@@ -7,7 +7,7 @@ import { RateLimit } from "../node/rate-limit.ts";
 import type { SnapshotMaker } from "../node/snapshot-maker.ts";
 import { dropUncommitted, journalFilesIn, readStoredJournal } from "./files.ts";
 import { Journal } from "./journal.ts";
-import { decodeManifest, emptyManifest, segmentName } from "./manifest.ts";
+import { decodeManifest, emptyManifest, segmentName, segmentsIn, streamKey } from "./manifest.ts";
 
 export interface HistoryOptions {
   readonly dataPath: string;
@@ -41,7 +41,7 @@ export async function openHistory(options: HistoryOptions): Promise<NodeHistory 
       onError(
         `the manifest in ${folder} is damaged or belongs to another cluster, so the history starts over`,
       );
-    const tails = new Map(manifest.segments.map((segment) => [segment.lane, segment]));
+    const tails = new Map(segmentsIn(manifest).map((segment) => [streamKey(segment), segment]));
     for (const tail of tails.values()) await dropUncommitted(folder, segmentName(tail), tail.bytes);
     return new NodeHistory(
       new Journal({ files: journalFilesIn(folder), manifest, names, bytesMax, onError }),
@@ -50,6 +50,23 @@ export async function openHistory(options: HistoryOptions): Promise<NodeHistory 
     onError(`history is disabled, because ${folder} is unusable: ${errorMessageOf(error)}`);
     return undefined;
   }
+}
+
+interface Peer {
+  readonly member: string | undefined;
+  readonly knownVersion: number | undefined;
+  readonly lastContactMs: number | undefined;
+}
+
+/** The lock machine version of the first release that answers history queries from members. */
+const memberQueriesVersion = 11;
+
+/** Returns the members to query. A paused one costs a timeout, so the most recently heard come first. */
+export function historyPeersOf(peers: readonly Peer[]): readonly string[] {
+  return peers
+    .filter(({ knownVersion = 0 }) => knownVersion >= memberQueriesVersion)
+    .sort((a, b) => (a.lastContactMs ?? Infinity) - (b.lastContactMs ?? Infinity))
+    .flatMap(({ member }) => member ?? []);
 }
 
 export class NodeHistory {

@@ -1,6 +1,6 @@
-/** Counts the claims that the quotas leave out, so that a response can say how many it does not show. */
+/** Counts the claims that sampling leaves out, so that a response can say how many it does not show. */
 import type { ResourceRequest } from "../../core/locks/commands.ts";
-import type { Position } from "./contract.ts";
+import type { NameSet, Position } from "./contract.ts";
 import { familyOf } from "./families.ts";
 
 /** A line of the journal. A multi-lock claim counts once for each of its names. */
@@ -11,6 +11,9 @@ export interface Omissions {
   readonly position: Position;
   readonly fromWallMs: number;
   readonly toWallMs: number;
+  /** The revision of the first claim, and the consumer. Release 0.4.0 writes neither. */
+  readonly firstRevision?: number;
+  readonly names?: NameSet;
 }
 
 const namesMax = 200;
@@ -23,6 +26,13 @@ export class OmissionCounter {
   readonly #families = new Set<string>();
   #fromWallMs = Infinity;
   #toWallMs = 0;
+  readonly #firstRevision: number;
+  readonly #names: NameSet;
+
+  constructor(firstRevision: number, names: NameSet) {
+    this.#firstRevision = firstRevision;
+    this.#names = names;
+  }
 
   add(resources: readonly ResourceRequest[], fromWallMs: number, toWallMs: number): void {
     this.#fromWallMs = Math.min(this.#fromWallMs, fromWallMs);
@@ -34,15 +44,15 @@ export class OmissionCounter {
     }
   }
 
-  /** Returns the counts as of `revision`, or undefined if nothing was omitted. */
-  lineAt(revision: number): Omissions | undefined {
-    if (this.#counts.size === 0) return undefined;
+  lineAt(revision: number): Omissions {
     return {
       omitted: [...this.#counts],
       families: [...this.#families],
       position: [revision, lastOrdinal],
       fromWallMs: this.#fromWallMs,
       toWallMs: this.#toWallMs,
+      firstRevision: this.#firstRevision,
+      names: this.#names,
     };
   }
 }

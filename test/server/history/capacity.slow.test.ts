@@ -2,9 +2,11 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { defaultNode } from "../../../src/server/config/types.ts";
 import type { HistoryPage } from "../../../src/server/history/contract.ts";
+import { Totals } from "../../../src/server/history/totals.ts";
+import { everything, named } from "../../support/memory-journal.ts";
 import { type TemporaryDirectory, temporaryDirectory } from "../../support/temporary-directory.ts";
 import { epochMs, Feeder, locks } from "./feeder.ts";
-import { firstPage, flushed, historyBytesIn, openJournal } from "./on-disk.ts";
+import { finished, firstPage, flushed, historyBytesIn, openJournal } from "./on-disk.ts";
 
 let data: TemporaryDirectory;
 
@@ -14,7 +16,7 @@ beforeEach(() => {
 
 afterEach(() => data.remove());
 
-const deploys = { prefix: "deploy/prod", isWanted: (name: string) => name === "deploy/prod" };
+const deploys = named("deploy/prod");
 
 it("keeps last night's deploy through a million short cycles, within its bound", async () => {
   // At the default size, these cycles would not even fill the journal.
@@ -32,8 +34,10 @@ it("keeps last night's deploy through a million short cycles, within its bound",
 
   expect(await firstPage(journal, deploys)).toMatchObject({
     records: [{ claimId, exitCode: 0 }],
-    gaps: [{ reason: "rotated-short" }],
+    gaps: [],
   });
+  const { rows, gaps } = await finished(journal.summarize(everything));
+  expect([rows.reduce((sum, row) => sum + Totals.decode(row).holds, 0), gaps]).toEqual([1_000_001, []]);
 });
 
 it("searches a full journal for one lock in a single page, and for a rare match in bounded pages", async () => {
@@ -41,10 +45,10 @@ it("searches a full journal for one lock in a single page, and for a rare match 
   const feeder = new Feeder(journal);
   const names = Array.from({ length: 16 }, (_, i) => `jobs/${i}`.padEnd(500, "x"));
   const expected: string[] = [];
-  for (let i = 0; i < 24_000; i++) {
+  for (let i = 0; i < 32_000; i++) {
     feeder.cycle(locks(...names), { heldMs: 6_000 });
     if (i % 200 === 0) await flushed(journal);
-    if (i > 12_000 && i % 1_000 === 0) expected.unshift(feeder.cycle("deploy/prod", { heldMs: 60_000 }));
+    if (i > 20_000 && i % 1_000 === 0) expected.unshift(feeder.cycle("deploy/prod", { heldMs: 60_000 }));
   }
   const sinceWallMs = epochMs + feeder.state.now - 86_400_000;
 
@@ -60,6 +64,6 @@ it("searches a full journal for one lock in a single page, and for a rare match 
   });
   expect(pages.length).toBeGreaterThan(4);
   expect(pages.flatMap(({ records }) => records)).toEqual(lastDay.records);
-  expect(pages.at(-1)?.gaps).toMatchObject([{ reason: "rotated" }]);
+  expect(pages.at(-1)?.gaps).toMatchObject([{ reason: "rotated-short" }]);
   expect(historyBytesIn(data.path)).toBeLessThanOrEqual(defaultNode.historyBytes);
 });

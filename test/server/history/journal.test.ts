@@ -1,31 +1,17 @@
 /** Tests the journal with a real lock machine and a folder in memory. */
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
-import type { ClaimRecord, Gap, HistoryQuery } from "../../../src/server/history/contract.ts";
+import type { ClaimRecord, Gap } from "../../../src/server/history/contract.ts";
 import { withGap } from "../../../src/server/history/gaps.ts";
 import { recordedName } from "../../../src/server/history/records.ts";
-import { MemoryFolder, pagesOf, readAll } from "../../support/memory-journal.ts";
+import { named, pagesOf, readAll } from "../../support/memory-journal.ts";
 import { check } from "../../support/prop.ts";
 import { epochMs, Feeder, locks, sessionId } from "./feeder.ts";
+import { start } from "./in-memory.ts";
 
 const smallest = 131_072;
 const minute = 60_000;
 
-function start(bytesMax = 1_000_000) {
-  const folder = new MemoryFolder();
-  const journal = folder.open(bytesMax);
-  const write = (): void => {
-    journal.maybeFlush();
-    folder.settle();
-  };
-  return { folder, journal, feeder: new Feeder(journal), write };
-}
-
-const named = (name: string): Partial<HistoryQuery> => ({
-  prefix: name,
-  isExact: true,
-  isWanted: (other) => other === name,
-});
 const idsOf = ({ records }: { readonly records: readonly ClaimRecord[] }) =>
   records.map(({ claimId }) => claimId);
 
@@ -84,49 +70,6 @@ describe("a record", () => {
   });
 });
 
-describe("a busy lock", () => {
-  it("has its short holds counted beyond a quota, while another lock's are recorded", () => {
-    const { journal, feeder } = start();
-    for (let i = 0; i < 500; i++) feeder.cycle("busy");
-    const demo = feeder.cycle("demo");
-
-    expect(readAll(journal, named("busy"))).toMatchObject({ records: { length: 60 }, omitted: 440 });
-    expect(readAll(journal, named("demo"))).toMatchObject({ records: [{ claimId: demo }], omitted: 0 });
-  });
-
-  it("gets a new quota every minute", () => {
-    const { journal, feeder } = start();
-    for (let i = 0; i < 200; i++) feeder.cycle("busy", { heldMs: i === 100 ? minute : 0 });
-
-    expect(readAll(journal)).toMatchObject({ records: { length: 121 }, omitted: 79 });
-  });
-
-  it("shares a quota with its family, whose omissions are reported even if they are too many to count", () => {
-    const { journal, feeder } = start();
-    for (let i = 0; i < 1_000; i++) feeder.cycle(`orders/${i}`);
-    const demo = feeder.cycle("demo");
-
-    const others = readAll(journal, { ...named("demo"), mayWant: (family) => "demo".startsWith(family) });
-
-    expect(readAll(journal)).toMatchObject({ records: { length: 301 }, omitted: 200, mayOmitMore: true });
-    expect(others).toMatchObject({ records: [{ claimId: demo }], omitted: 0, mayOmitMore: false });
-  });
-
-  it("does not evict a deploy or a quick cron job, even if its own commands fail", () => {
-    const { journal, feeder, write } = start(smallest);
-    const kept = [feeder.cycle("deploy", { heldMs: 5_000 }), feeder.cycle("backup", { exitCode: 0 })];
-    for (let i = 0; i < 2_000; i++) {
-      feeder.cycle("busy", { heldMs: 100, exitCode: 1 });
-      if (i % 50 === 0) write();
-    }
-
-    const { records, gaps, omitted } = readAll(journal);
-
-    expect(idsOf({ records }).slice(-2).reverse()).toEqual(kept);
-    expect([gaps.map(({ reason }) => reason), omitted]).toEqual([["rotated-short"], 0]);
-  });
-});
-
 describe("a search", () => {
   const cycles = fc.array(
     fc.record({
@@ -182,7 +125,7 @@ describe("a search", () => {
   it("reads only the files that have claims of the requested family", () => {
     const { folder, journal, feeder, write } = start(2 * smallest);
     const deploy = feeder.cycle("deploy/prod", { heldMs: minute });
-    for (let i = 0; i < 200; i++) feeder.cycle(`orders/${i}`, { heldMs: minute });
+    for (let i = 0; i < 200; i++) feeder.cycle(`orders/${i}`, { heldMs: i < 60 ? 1_440 * minute : minute });
     write();
     const read = vi.spyOn(folder, "read");
 
@@ -244,7 +187,7 @@ describe("after a crash", () => {
 
       const { gaps } = readAll(folder.open(smallest));
 
-      expect([gaps.map(({ reason }) => reason), folder.errors]).toEqual([["rotated"], []]);
+      expect([gaps.map(({ reason }) => reason), folder.errors]).toEqual([["rotated-short"], []]);
     }
   });
 });
@@ -253,7 +196,7 @@ describe("a gap", () => {
   it("covers the entries that a snapshot skipped, for searches that a claim ending in it could match", () => {
     const { journal, feeder } = start();
     feeder.cycle("deploy", { heldMs: minute });
-    journal.recordSnapshot({ revision: 50, wallMs: epochMs + 3 * minute });
+    journal.recordSnapshot({ ...feeder.state, revision: 50, wallMs: epochMs + 3 * minute });
 
     const gap = {
       afterRevision: 6,
@@ -285,18 +228,13 @@ describe("a gap", () => {
     expect(folder.errors).toEqual(["cannot write the history: no space left on device"]);
   });
 
-  it("covers what does not fit in memory while the disk is stuck", () => {
-    const { journal, feeder } = start(100_000_000);
-    const names = Array.from({ length: 64 }, (_, i) => `${i}`.padEnd(500, "x"));
-    journal.maybeFlush();
-    for (let i = 0; i < 150; i++) feeder.cycle(locks(...names), { heldMs: 1_000 });
+  it("counts as damage if all files are missing at startup", () => {
+    const { folder, feeder, write } = start();
+    feeder.cycle("deploy");
+    write();
+    folder.segments.clear();
 
-    const { records, gaps } = readAll(journal);
-
-    expect(records.length).toBeLessThan(125);
-    expect(gaps.length).toBeGreaterThan(0);
-    expect(new Set(gaps.map(({ reason }) => reason))).toEqual(new Set(["overload"]));
-    expect(Math.max(...gaps.map((gap) => gap.throughRevision))).toBe(feeder.state.revision);
+    expect(readAll(folder.open(1_000_000)).gaps).toMatchObject([{ reason: "damaged" }]);
   });
 
   it("stays covered when the list of gaps is full", () => {

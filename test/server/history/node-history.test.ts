@@ -30,10 +30,10 @@ afterEach(() => data.remove());
 const pathOf = (name = ""): string => join(data.path, "history", name);
 const firstSegment = "00000001-main.ndjson";
 
-async function withOneDeploy() {
+async function withOneDeploy(heldMs = 1_000) {
   const journal = await openJournal(data.path, bytesMax, logged);
   const feeder = new Feeder(journal);
-  const deploy = (): string => feeder.cycle("deploy", { heldMs: 60_000 });
+  const deploy = (): string => feeder.cycle("deploy", { heldMs });
   const first = deploy();
   await flushed(journal);
   const restart = async () => {
@@ -52,7 +52,7 @@ function open(options: { readonly clusterId?: string; readonly bytesMax?: number
 
 describe("the history folder", () => {
   it("stays within its bound, keeps the newest claims and reports the rest as rotated", async () => {
-    const { journal, deploy } = await withOneDeploy();
+    const { journal, deploy } = await withOneDeploy(86_400_000);
     let last = "";
     for (let round = 0; round < 6; round++) {
       for (let i = 0; i < 100; i++) last = deploy();

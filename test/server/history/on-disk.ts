@@ -2,7 +2,12 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { present } from "../../../src/base/assert.ts";
-import type { HistoryPage, HistoryQuery, HistoryReader } from "../../../src/server/history/contract.ts";
+import type {
+  HistoryPage,
+  HistoryQuery,
+  HistoryReader,
+  HistorySearch,
+} from "../../../src/server/history/contract.ts";
 import type { Journal } from "../../../src/server/history/journal.ts";
 import { openHistory } from "../../../src/server/history/node-history.ts";
 import { everything } from "../../support/memory-journal.ts";
@@ -25,14 +30,14 @@ export function flushed(journal: Journal): Promise<void> {
   return new Promise((resolve) => journal.flush(resolve));
 }
 
-export async function firstPage(
-  journal: HistoryReader,
-  query: Partial<HistoryQuery> = {},
-): Promise<HistoryPage> {
-  const search = journal.search({ ...everything, ...query });
+export function firstPage(journal: HistoryReader, query: Partial<HistoryQuery> = {}): Promise<HistoryPage> {
+  return finished(journal.search({ ...everything, ...query }));
+}
+
+export async function finished<Result>(search: HistorySearch<Result>): Promise<Result> {
   for (;;) {
-    const page = await new Promise<HistoryPage | undefined>((resolve) => search.step(resolve));
-    if (page !== undefined) return page;
+    const result = await new Promise<Result | undefined>((resolve) => search.step(resolve));
+    if (result !== undefined) return result;
   }
 }
 

@@ -13,7 +13,7 @@ async function readJournal(url: string): Promise<NodeJournal> {
   let cursor: string | undefined;
   do {
     const response = await fetch(
-      `${url}/v1/history?limit=200${cursor === undefined ? "" : `&cursor=${cursor}`}`,
+      `${url}/v1/history?local=true&limit=200${cursor === undefined ? "" : `&cursor=${cursor}`}`,
     );
     if (!response.ok) throw new Error(`${url}/v1/history responded with ${await response.text()}`);
     const page = (await response.json()) as HistoryView;

@@ -1,17 +1,21 @@
 /**
  * Runs the real journal on every member, and checks it at the end against the applied entries and against what
- * the clients recorded. A seed produces the same run with or without the journals, because they have their
+ * the clients recorded. The oracle checks random queries during the run and at its end.
+ * A seed produces the same run with or without the journals, because they have their
  * own PRNG and schedule no events: their writes advance as entries are applied.
  */
 import { createPrng, type Prng } from "../../../src/base/prng.ts";
 import type { ReadableState } from "../../../src/core/locks/records.ts";
-import type { AppliedChanges, GapReason } from "../../../src/server/history/contract.ts";
+import type { AppliedChanges, Gap, GapReason, RevisionRange } from "../../../src/server/history/contract.ts";
 import type { Journal } from "../../../src/server/history/journal.ts";
+import { rangeOf } from "../../../src/server/history/manifest.ts";
+import { subtract } from "../../../src/server/history/ranges.ts";
 import { recordedName } from "../../../src/server/history/records.ts";
 import type { NodeEvent } from "../../../src/server/node/host.ts";
 import { MemoryFolder, readAll } from "../../support/memory-journal.ts";
 import type { History } from "../check/history.ts";
 import { checkJournal, isInGap, missingRule, type NodeJournal, wrongRule } from "../check/journal.ts";
+import { HistoryOracle, queryRule } from "./history-oracle.ts";
 import { Violation } from "./recorder.ts";
 
 interface EndedClaim {
@@ -25,22 +29,46 @@ export class Journals {
   readonly #members = new Map<string, MemberJournal>();
   /** The claims that ended, by revision and ID. */
   readonly #ended = new Map<string, EndedClaim>();
+  readonly #oracle = new HistoryOracle({ hasSkew: true });
+  readonly #random: Prng;
+  readonly #events = new Set<string>();
+  #violation: Violation | undefined;
   #appliedUpTo = 0;
 
   constructor(seed: number) {
     this.#seed = seed;
+    this.#random = createPrng(seed, "history queries");
   }
 
   of(member: string): MemberJournal {
     const random = createPrng(this.#seed, `journal ${member}`);
-    const journal = new MemberJournal(member, random, (applied) => this.#recordApplied(applied));
+    const journal: MemberJournal = new MemberJournal(member, random, {
+      applied: (applied) => this.#recordApplied(applied, journal),
+      skipped: (after, through) => this.#oracle.recordSkipped(after, through),
+    });
     this.#members.set(member, journal);
     return journal;
   }
 
-  #recordApplied({ revision, changes }: AppliedChanges): void {
+  #query({ journal, state }: MemberJournal): void {
+    // Another member's statistics are as of its own revision, so the member must have applied every entry.
+    if (state?.revision !== this.#appliedUpTo) return;
+    const others = [...this.#members.values()]
+      .map((member) => member.journal)
+      .filter((other) => other !== journal);
+    const problem = this.#oracle.check({ journal, state, others }, this.#random, (event) =>
+      this.#events.add(event),
+    );
+    if (problem !== undefined) this.#violation ??= new Violation(queryRule, problem);
+  }
+
+  #recordApplied(applied: AppliedChanges, member: MemberJournal): void {
+    const { revision, changes } = applied;
     if (revision <= this.#appliedUpTo) return;
     this.#appliedUpTo = revision;
+    this.#oracle.recordApplied(applied);
+    // A query costs more as the history grows.
+    if (this.#random.chance(3 / (200 + revision))) this.#query(member);
     for (const { claim, state } of changes) {
       const { id, end, requested, enqueuedAt } = claim;
       if (state !== "ended" || end === undefined || end.reason === "refused" || requested.length === 0)
@@ -60,8 +88,10 @@ export class Journals {
       if (finding !== undefined) return new Violation(finding.rule, finding.detail);
       const violation = this.#checkAgainstLog(journal);
       if (violation !== undefined) return violation;
+      this.#query(member);
     }
-    return undefined;
+    for (const event of this.#events) count(event);
+    return this.#violation;
   }
 
   /** The log also has the claims whose clients crashed, so the count of omissions must be exact. */
@@ -84,42 +114,53 @@ export class Journals {
   }
 }
 
+interface JournalEvents {
+  applied(applied: AppliedChanges): void;
+  skipped(afterRevision: number, throughRevision: number): void;
+}
+
 export class MemberJournal {
   readonly #member: string;
   readonly #random: Prng;
-  readonly #onApplied: (applied: AppliedChanges) => void;
+  readonly #events: JournalEvents;
   readonly #folder = new MemoryFolder();
   readonly #bytesMax: number;
   readonly #errorChance: number;
   /** The reasons for which this member may report a gap. A crash alone is not one. */
   readonly #gapReasons = new Set<GapReason>(["rotated", "rotated-short"]);
+  /** The revisions of the files that a failed write left listed but removed. Only they may count as damaged. */
+  readonly #abandoned: RevisionRange[] = [];
   #journal: Journal;
+  state: ReadableState | undefined;
   #revision = 0;
   /** The highest revision that any process of this member has applied. */
   #revisionMax = 0;
 
-  constructor(member: string, random: Prng, onApplied: (applied: AppliedChanges) => void) {
+  constructor(member: string, random: Prng, events: JournalEvents) {
     this.#member = member;
     this.#random = random;
-    this.#onApplied = onApplied;
+    this.#events = events;
     this.#bytesMax = random.pick([131_072, 268_435_456]);
     this.#errorChance = random.pick([0, 0, 0, 0.002]);
     if (this.#errorChance > 0) this.#gapReasons.add("write-error").add("snapshot");
     this.#journal = this.#folder.open(this.#bytesMax);
   }
 
+  get journal(): Journal {
+    return this.#journal;
+  }
+
   /** Whatever the previous process had not written is lost. */
   started(state: ReadableState): void {
-    // The journal removes the new files of a failed write to free space, although this manifest lists them.
-    if (this.#folder.isManifestOfFailedWrite) this.#gapReasons.add("damaged");
+    this.#abandoned.push(...this.#folder.abandoned.map(rangeOf));
     this.#journal = this.#folder.open(this.#bytesMax);
-    this.#journal.recordSnapshot(state);
-    this.#revision = state.revision;
+    this.#revision = this.#folder.stored.revision;
+    this.installed(state);
   }
 
   applied(applied: AppliedChanges): void {
-    this.#onApplied(applied);
     this.#journal.recordApplied(applied);
+    this.#events.applied(applied);
     this.#revision = applied.revision;
     this.#revisionMax = Math.max(this.#revisionMax, applied.revision);
     if (this.#random.chance(0.02)) this.#journal.maybeFlush();
@@ -128,6 +169,8 @@ export class MemberJournal {
   }
 
   installed(state: ReadableState): void {
+    this.#events.skipped(this.#revision, state.revision);
+    this.state = state;
     this.#journal.recordSnapshot(state);
     this.#revision = state.revision;
   }
@@ -144,7 +187,11 @@ export class MemberJournal {
     const { records, gaps, omitted, mayOmitMore } = readAll(this.#journal, {
       limit: this.#random.pick([97, 1_000]),
     });
-    const needless = gaps.find(({ reason }) => !this.#gapReasons.has(reason));
+    const hasCause = (gap: Gap): boolean =>
+      gap.reason === "damaged"
+        ? subtract([gap], this.#abandoned).length === 0
+        : this.#gapReasons.has(gap.reason);
+    const needless = gaps.find((gap) => !hasCause(gap));
     if (needless !== undefined)
       return new Violation(
         missingRule,

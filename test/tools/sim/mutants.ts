@@ -1667,6 +1667,24 @@ export const mutants: readonly Mutant[] = [
     killedBy: ["journal-missing"],
   },
   {
+    name: "history leaves out the current waiters",
+    file: "src/server/history/live.ts",
+    changes: [["[...resource.holders, ...resource.queue]", "[...resource.holders]"]],
+    killedBy: ["history-query"],
+  },
+  {
+    name: "history dates a request as if cluster time never stopped",
+    file: "src/server/history/waits.ts",
+    changes: [["> toleranceMs ? wallMs : assumedMs", "< 0 ? wallMs : assumedMs"]],
+    killedBy: ["history-query"],
+  },
+  {
+    name: "history counts a claim from both its totals and its record",
+    file: "src/server/history/summary.ts",
+    changes: [["subtract(ranges, this.#counted)", "subtract(ranges, this.#counted.slice(1))"]],
+    killedBy: ["history-query"],
+  },
+  {
     name: "the journal reports no gap after a snapshot install",
     file: "src/server/history/journal.ts",
     changes: [['this.#addGap("snapshot", this.#applied, { revision, wallMs });', ""]],

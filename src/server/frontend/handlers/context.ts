@@ -3,18 +3,15 @@ import { randomBytes } from "node:crypto";
 import type { Socket } from "node:net";
 import { LinkedList } from "../../../base/linked-list.ts";
 import { isSecure } from "../listener/authenticate.ts";
-import { FairShare } from "../listener/fair-share.ts";
 import { defaultLimits, type ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
 import type { HttpContext, HttpHost } from "./exchange.ts";
+import { HistorySearches } from "./history/searches.ts";
 import { Admission } from "./load-shedding/admission.ts";
 import { RequestQueue } from "./load-shedding/request-queue.ts";
 import { SliceScheduler } from "./load-shedding/slice-scheduler.ts";
 import { FailoverPolls } from "./watch/failover-polls.ts";
 import { createWatchers, type Watchers } from "./watch/watchers.ts";
-
-/** Each search holds up to a page of results in memory. */
-const historySearchesMax = 32;
 
 const realHost: HttpHost = {
   after: (ms, run) => {
@@ -41,9 +38,7 @@ export function createContext(
     admission: new Admission(limits),
     failoverPolls: new FailoverPolls(after, options.connections),
     scans: new SliceScheduler(() => performance.now(), after),
-    // A search spends much of its time waiting for a file, so it pauses less.
-    historySearches: new SliceScheduler(() => performance.now(), after, 0.5),
-    historySlots: new FairShare(historySearchesMax),
+    historySearches: new HistorySearches(options, host),
     oldestCache: new Map(),
     watchersOf: (node) => (watchers ??= createWatchers(node, after)),
     countWatchers: () => watchers?.size ?? 0,

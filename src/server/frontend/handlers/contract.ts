@@ -34,6 +34,8 @@ export interface OtherMembers {
    * `handlePeerDisconnect` is called on both sides.
    */
   send(member: string, message: string): boolean;
+  /** Returns the connected members that answer history queries. */
+  historyPeers?(): readonly string[];
 }
 
 export interface HttpServerOptions extends GateOptions {

@@ -12,9 +12,10 @@ import { LinkedList, type ListNode } from "../../../base/linked-list.ts";
 import type { Outcome } from "../../../core/locks/outcomes.ts";
 import type { Settings } from "../../../core/locks/settings.ts";
 import type { HoldfastNode, NotLeading, Proposal, View } from "../../node/contract.ts";
-import { type FairShare, ownerOf, perClass } from "../listener/fair-share.ts";
+import { ownerOf, perClass } from "../listener/fair-share.ts";
 import type { ListenerLimits } from "../listener/limits.ts";
 import type { HttpServerOptions } from "./contract.ts";
+import type { HistorySearches } from "./history/searches.ts";
 import { type Admission, unreadBytesMax } from "./load-shedding/admission.ts";
 import type { RequestQueue } from "./load-shedding/request-queue.ts";
 import { ResponseBudget } from "./load-shedding/response-budget.ts";
@@ -110,8 +111,7 @@ export interface HttpContext {
   readonly admission: Admission;
   readonly failoverPolls: FailoverPolls;
   readonly scans: SliceScheduler;
-  readonly historySearches: SliceScheduler;
-  readonly historySlots: FairShare;
+  readonly historySearches: HistorySearches;
   /** Responses to `GET /v1/oldest`, keyed by the caller's permissions and the list length. */
   readonly oldestCache: Map<string, { readonly atMs: number; readonly response: OldestView }>;
   /** Creates the watchers on first use, because the server starts before its node. */

@@ -6,6 +6,7 @@ import { formatAddress } from "../../../base/host-port.ts";
 import { createContext } from "../handlers/context.ts";
 import type { HttpServer, HttpServerOptions } from "../handlers/contract.ts";
 import type { HttpContext, HttpHost } from "../handlers/exchange.ts";
+import type { HistoryMessage } from "../handlers/history/searches.ts";
 import { RequestQueue } from "../handlers/load-shedding/request-queue.ts";
 import { runGuarded } from "../handlers/render/problems.ts";
 import { defaultLimits, type ListenerLimits } from "../listener/limits.ts";
@@ -148,8 +149,9 @@ class RunningServer implements HttpServer {
 
   handlePeerMessage(member: string, json: string): void {
     runGuarded(this.#context.options, "forwarded", () => {
-      const message = JSON.parse(json) as ForwardedFrames | ForwardedResponses;
-      if ("frames" in message) this.#forwarding?.inbound.handleMessage(member, message);
+      const message = JSON.parse(json) as ForwardedFrames | ForwardedResponses | HistoryMessage;
+      if ("history" in message) this.#context.historySearches.handleMessage(member, message);
+      else if ("frames" in message) this.#forwarding?.inbound.handleMessage(member, message);
       else this.#forwarding?.outbound.handleMessage(member, message);
     });
   }

@@ -24,7 +24,7 @@ beforeAll(async () => {
   const feeder = new Feeder(journal);
   feeder.cycle("a/deploy", { heldMs: 60_000, exitCode: 1 });
   feeder.cycle(locks("a/both", "secret/both"), { heldMs: 60_000 });
-  for (let i = 0; i < 600; i++) feeder.cycle(`secret/${i}`);
+  for (let i = 0; i < 1_000; i++) feeder.cycle(`secret/${i}`);
 });
 
 afterAll(() => server.close());
@@ -35,6 +35,7 @@ describe("GET /v1/history", () => {
       node: "n1",
       revision: expect.any(Number),
       at: expect.any(String),
+      completeUntil: expect.any(String),
       items: [
         {
           resources: [{ lock: "a/deploy", mode: "exclusive" }],
@@ -121,10 +122,12 @@ describe("GET /v1/history", () => {
     const steps: (() => void)[] = [];
     let isStuck = true;
     const stuck: HistoryReader = {
+      summarize: (query) => journal.summarize(query),
       search: () => ({
+        cancel: () => undefined,
         step(done) {
           const finish = (): void =>
-            done({ records: [], omitted: 0, mayOmitMore: false, gaps: [], next: undefined });
+            done({ revision: 0, records: [], omitted: 0, mayOmitMore: false, gaps: [], next: undefined });
           if (isStuck) steps.push(finish);
           else finish();
         },
@@ -144,6 +147,87 @@ describe("GET /v1/history", () => {
 
     expect([steps.length, other.status]).toEqual([1, 200]);
     expect(statuses).toEqual([...Array(11).fill(503), ...Array(29).fill(200)]);
+  });
+});
+
+describe("GET /v1/history/stats", () => {
+  const stats = async (token: string, query = "") =>
+    (await send(token, "GET", `/v1/history/stats?${query}`)).body;
+
+  it("groups per-item names, and says how many rows are beyond the limit", async () => {
+    expect(await stats(firstToken, "limit=1")).toMatchObject({
+      items: [{ name: "secret/*", kind: "group", holds: 1_000 }],
+      more: 3,
+      omitted: 0,
+    });
+  });
+
+  it("counts only names that the token may read, even within a group", async () => {
+    const grants = [{ role: "read", names: "secret/7" }];
+    const one = (await send(firstToken, "PUT", "/v1/tokens/one", { grants })).body["token"] as string;
+
+    expect(await stats(teamA)).toMatchObject({
+      items: [{ name: "a/both" }, { name: "a/deploy", failures: 1 }],
+      more: 0,
+    });
+    expect(await stats(one)).toMatchObject({ items: [{ name: "secret/7", holds: 1 }], more: 0 });
+    expect((await send(teamA, "GET", "/v1/history/stats?name=secret/7")).status).toBe(403);
+  });
+});
+
+describe("the live claims", () => {
+  it("are listed on request, on the first page, without the names that the token may not read", async () => {
+    const history = new MemoryFolder().open(10_000_000);
+    const other = await serve(server.node, { http: { access: () => securedAccess, history: () => history } });
+    const { sessionId } = (await send(firstToken, "POST", "/v1/sessions", {})).body;
+    for (const lock of ["a/live", "secret/live"])
+      await send(firstToken, "POST", "/v1/claims", { sessionId, lock });
+    const get = async (query: string) =>
+      (await other.request("GET", `/v1/history?${query}`, undefined, { "holdfast-token": teamA })).body[
+        "live"
+      ];
+
+    const found = await Promise.all(["live=true", "", "live=true&cursor=1.0"].map(get)).finally(() =>
+      other.server.close(),
+    );
+
+    expect(found).toMatchObject([[{ state: "held", resources: [{ lock: "a/live" }] }], undefined, undefined]);
+  });
+});
+
+describe("a node with a gap", () => {
+  it("fills it from a member that responds, with the caller's permissions", async () => {
+    const empty = new MemoryFolder().open(10_000_000);
+    empty.recordSnapshot({ clusterId: "test", revision: 20, now: 0, wallMs: 1 });
+    const join = (name: string, history: HistoryReader | undefined) => {
+      const otherMembers = {
+        redirectedClients: 1,
+        leader: () => undefined,
+        historyPeers: () => ["unreachable", "disabled", "full"],
+        send: (to: string, text: string): boolean => {
+          setImmediate(() => nodes.get(to)?.server.handlePeerMessage(name, text));
+          return nodes.has(to);
+        },
+      };
+      return serve(server.node, {
+        http: { access: () => securedAccess, history: () => history, otherMembers },
+      });
+    };
+    const nodes = new Map<string, Awaited<ReturnType<typeof serve>>>();
+    for (const [name, history] of Object.entries({ empty, disabled: undefined, full: journal }))
+      nodes.set(name, await join(name, history));
+    const get = async (path: string) =>
+      (await nodes.get("empty")?.request("GET", path, undefined, { "holdfast-token": teamA }))?.body;
+
+    const bodies = await Promise.all(["/v1/history", "/v1/history/stats", "/v1/history?local=true"].map(get));
+    await Promise.all([...nodes.values()].map((one) => one.server.close()));
+
+    expect(bodies).toMatchObject([
+      { items: [{ claimId: "claim-2" }, { claimId: "claim-1" }], gaps: [] },
+      { items: [{ name: "a/both" }, { name: "a/deploy" }], gaps: [] },
+      { items: [], gaps: [{ reason: "snapshot" }] },
+    ]);
+    expect(JSON.stringify(bodies)).not.toContain("secret");
   });
 });
 

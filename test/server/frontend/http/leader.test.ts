@@ -80,7 +80,7 @@ describe("a follower", () => {
     const localRoutes = routeIds.filter((id) => ["node", "process"].includes(routeResponses[id].by));
     // Any node serves the change feed and the history. A follower redirects the request only for a token that
     // the follower does not recognize.
-    localRoutes.push("get-changes", "get-history");
+    localRoutes.push("get-changes", "get-history", "get-history-stats");
 
     expect([...covered, ...localRoutes].sort()).toEqual([...routeIds].sort());
   });

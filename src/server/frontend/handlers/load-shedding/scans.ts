@@ -1,6 +1,5 @@
-/** Runs scans of all locks or sessions, and history searches, in time slices (`slice-scheduler.ts`). */
+/** Runs scans of all locks or sessions in time slices (`slice-scheduler.ts`). */
 import type { Scan } from "../../../../base/scan.ts";
-import type { HistoryPage, HistorySearch } from "../../../history/contract.ts";
 import type { View } from "../../../node/contract.ts";
 import { ownerOf } from "../../listener/fair-share.ts";
 import type { Exchange } from "../exchange.ts";
@@ -47,25 +46,4 @@ export function scheduleScan<Result>(
     done(hasMore);
   });
   unchanged = undefined;
-}
-
-/** Calls `respond` with the page, unless the request ends first. */
-export function runHistorySearch(
-  exchange: Exchange,
-  search: HistorySearch,
-  respond: (page: HistoryPage) => void,
-): void {
-  const { historySearches, historySlots } = exchange.context;
-  const caller = ownerOf(exchange.request.caller);
-  if (!historySlots.take(caller))
-    return exchange.reject("overloaded", "Too many concurrent history requests. Retry, or try another node.");
-  historySearches.submit(caller, (done) => {
-    const finishStep = (page?: HistoryPage): void => {
-      if (page !== undefined) exchange.guard(() => respond(page));
-      if (exchange.isOver) historySlots.release(caller);
-      done(!exchange.isOver);
-    };
-    if (exchange.isOver) finishStep();
-    else search.step(finishStep);
-  });
 }

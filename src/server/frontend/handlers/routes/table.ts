@@ -11,7 +11,7 @@ import { getChanges } from "./changes.ts";
 import { acquireLock, acquireSemaphore, claim, getClaim, releaseClaim, shrinkClaim } from "./claims.ts";
 import { getCluster, transferLeadership } from "./cluster.ts";
 import { connect } from "./connect.ts";
-import { getHistory } from "./history.ts";
+import { getHistory, getHistoryStats } from "./history.ts";
 import { listJobs, removeJob, reportJob, startJob } from "./jobs.ts";
 import { deleteMember, postMembers } from "./members.ts";
 import { listNotes, removeNotes } from "./note-lists.ts";
@@ -48,6 +48,7 @@ export const handlers: Readonly<
   "get-oldest": getOldest,
   "get-changes": getChanges,
   "get-history": getHistory,
+  "get-history-stats": getHistoryStats,
   "get-lock": getLock,
   "acquire-semaphore": acquireSemaphore,
   "list-semaphores": listSemaphores,
