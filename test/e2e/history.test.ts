@@ -51,7 +51,7 @@ describe("holdfast history", () => {
 
     const { stdout, stderr, code } = await cli("history", "jobs/backup", "--since", "1h");
 
-    expect([code, stderr]).toEqual([0, ""]);
+    expect([code, stderr]).toEqual([0, expect.stringMatching(/^from .* to now\n$/)]);
     expect(rowsOf(stdout)).toEqual(
       ["0", "3", "127"].map((exitCode) => [
         expect.stringMatching(/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d (UTC|[+-]\d\d:\d\d)$/),
@@ -82,6 +82,45 @@ describe("holdfast history", () => {
     expect(JSON.parse(stats.stdout)).toMatchObject({
       items: [{ name: "stats/a", holds: 1, medianWaitMs: 0, timeouts: 0, losses: 0, failures: 1 }],
     });
+  });
+
+  it("ranks the bottleneck first, lists its waiter under a prefix, and keeps JSON per name", async () => {
+    const { url } = await cluster.leader();
+    const post = async (path: string, body: object) => {
+      const request = {
+        method: "POST",
+        headers: { "content-type": "application/json" },
+        body: JSON.stringify(body),
+      };
+      return (await (await fetch(url + path, request)).json()) as { readonly sessionId: string };
+    };
+    const open = async () => (await post("/v1/sessions", { ttlMs: 300_000 })).sessionId;
+    const [worker, holder, waiter] = [await open(), await open(), await open()];
+    await Promise.all(
+      Array.from({ length: 101 }, (_, i) =>
+        post("/v1/claims", { sessionId: worker, lock: `shop/orders/${i}` }),
+      ),
+    );
+    await fetch(`${url}/v1/sessions/${worker}`, { method: "DELETE" });
+    for (const sessionId of [holder, waiter])
+      await post("/v1/claims", {
+        sessionId,
+        lock: "shop/stock",
+        waitMs: 300_000,
+        pollMs: 0,
+        onDisconnect: "keep",
+      });
+
+    const text = await cli("history", "shop/", "--stats");
+    const json = await cli("history", "shop/", "--stats", "-o", "json");
+    const now = await cli("history", "shop/", "--at", "now");
+
+    expect(rowsOf(text.stdout).map((row) => row.slice(0, 2))).toEqual([
+      ["shop/stock", "1"],
+      ["shop/orders/*", "101"],
+    ]);
+    expect(JSON.parse(json.stdout).items).toHaveLength(101);
+    expect(rowsOf(now.stdout).map((row) => row[7])).toEqual(["still held", "still waiting"]);
   });
 
   it("includes the current holder, and keeps terminal escapes out of its output", async () => {
@@ -142,10 +181,12 @@ describe("holdfast history", () => {
       return (await cluster.leader()) === node;
     });
 
+    const merged = await bodyOf(`${node.url}/v1/history?name=gap`);
     const filled = await holdfast(["history", "gap"], [node.url]);
     await Promise.all(cluster.nodes.filter((other) => other !== node).map((other) => other.kill()));
     const alone = await holdfast(["history", "gap"], [node.url]);
 
+    expect(merged).toMatchObject({ node: "n2", items: { length: 1 }, gaps: [] });
     expect([rowsOf(filled.stdout).map((row) => row[1]), filled.stderr]).toEqual([["gap"], ""]);
     expect([alone.code, alone.stdout]).toEqual([0, ""]);
     expect(alone.stderr).toMatch(

@@ -1,6 +1,7 @@
 /** Tests the status page in a real browser against a cluster of real processes. */
 import { accessSync, constants, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
+import axe from "axe-core";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { bodyOf, Cluster, type ClusterNode, eventually } from "../support/cluster.ts";
@@ -209,6 +210,50 @@ describe.skipIf(program === undefined)("the status page in a browser", () => {
       expect(await page.evaluate(fitsViewport)).toBe(true);
       expect(complaints).toEqual([]);
       await page.close();
+    });
+
+    it("draws an idle semaphore's timeline on a follower, for a chosen day", async () => {
+      const sessionId = await claim(leader.url, "pooled");
+      await post(leader.url, "/v1/semaphores/idle-pool:acquire", { sessionId, capacity: 2 });
+      await fetch(`${leader.url}/v1/sessions/${sessionId}`, { method: "DELETE" });
+      const { page } = await open(`${follower.url}/#semaphore=idle-pool`);
+      await page.getByRole("table", { name: "Claims" }).getByText("pooled").waitFor();
+
+      await page.getByLabel("Day").fill("2020-01-31");
+      await page.getByRole("button", { name: "Show day" }).click();
+      await page.getByText("No claims in this period.").waitFor();
+
+      expect(page.url()).toContain(
+        `range=${Date.parse("2020-01-31T00:00")}-${Date.parse("2020-02-01T00:00")}`,
+      );
+      await page.close();
+    });
+
+    it("shows the most contended locks, and gives axe-core nothing to report", async () => {
+      const sessions = [];
+      for (let i = 0; i < 14; i++) sessions.push(await claim(leader.url, `client ${i}`, "axe/busy"));
+      const { page } = await open(`${follower.url}/#find=axe%2F`);
+      await page
+        .getByRole("table", { name: "Most contended" })
+        .getByRole("link", { name: "axe/busy" })
+        .waitFor();
+      await page.evaluate(axe.source);
+      const audit =
+        "axe.run().then(({ violations }) => violations.map(({ id, nodes }) => [id, nodes[0].html]))";
+
+      for (const [hash, heading, colorScheme] of [
+        ["#find=axe%2F", "Timeline", "light"],
+        ["#lock=axe%2Fbusy", "axe/busy", "dark"],
+        ["#", "Members", "light"],
+        ["#jobs", "Monitored jobs", "dark"],
+      ] as const) {
+        await page.emulateMedia({ colorScheme });
+        await page.evaluate(`location.hash = "${hash}"`);
+        await page.getByRole("heading", { name: heading }).first().waitFor();
+        expect(await page.evaluate(audit), hash).toEqual([]);
+      }
+      await page.close();
+      for (const id of sessions) await fetch(`${leader.url}/v1/sessions/${id}`, { method: "DELETE" });
     });
 
     it("debounces search input and throttles refreshes", async () => {

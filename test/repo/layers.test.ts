@@ -197,6 +197,7 @@ const layers: Readonly<Record<string, Layer>> = {
   "server/frontend/page": {
     pure: [
       "bars.ts",
+      "contention.ts",
       "idle-names.ts",
       "time-axis.ts",
       "timeline.ts",

@@ -214,8 +214,8 @@ export const lockCommands: CommandTable = {
   "history [name]": {
     summary: "show who held a lock and who waited, how each claim ended, and exit codes",
     details: [
-      "Lists claims, oldest first, including the current holders. A claim matches a time if it was waiting or held then. A time is",
-      'a duration ago (12h), a time of day (02:30, 3am), a date (2027-01-31, today, "yesterday 23:00") or an RFC 3339 timestamp.',
+      "Lists claims, oldest first, including the current holders and waiters. A claim matches a time if it was waiting or held then. A time is",
+      'a duration ago (12h, "2 days ago"), a time of day (02:30, 3am), a date (today, "Jan 31 23:00") or a timestamp.',
       "Times are local unless they name a zone. Gaps in the history and omitted short claims are reported on stderr.",
     ],
     operands: { name: "a lock or semaphore, or a prefix that ends in / (default: all that you may read)" },
@@ -231,12 +231,14 @@ export const lockCommands: CommandTable = {
         "read at most this many finished claims (default: 50, or all with --since, --at or --stats)",
         integerRange(1, Number.MAX_SAFE_INTEGER),
       ],
-      "--stats": "summarize per name: holds, time held, median and longest wait, timeouts, losses, failures",
+      "--stats": "show totals per name or group, by total wait (as JSON: per name, in name order)",
+      "--ranked": "like --stats, but grouped and ranked as JSON too",
     },
     examples: {
       "holdfast history backup": "check whether the backup ran and succeeded",
       "holdfast history deploy/prod --at 02:30": "find out who held deploy/prod last night",
       "holdfast history deploy/ --since 7d --stats": "summarize a week of deploys",
+      "holdfast history --since 1h --stats": "find the bottleneck",
     },
     load: async () => (await import("./history.ts")).history,
   },

@@ -1,11 +1,13 @@
 /** Collects what the pages of a history leave out, and reports it on stderr. */
-import type { HistoryGapView, HistoryView } from "../../api/types.ts";
+import type { HistoryGapView, HistoryStatsView, HistoryView } from "../../api/types.ts";
 import { printable } from "../../base/printable.ts";
 import type { Output } from "../output.ts";
 import { formatTime } from "../times.ts";
+import { type Bounds, formatBounds } from "./period.ts";
 
 const causes: Readonly<Record<string, string>> = {
   snapshot: "the node skipped that part of the log by loading a snapshot",
+  restored: "the cluster was restored from a backup, which has no history",
   "write-error": "the node could not write its history",
   overload: "claims ended faster than the node could record them",
   damaged: "a history file is damaged",
@@ -13,18 +15,63 @@ const causes: Readonly<Record<string, string>> = {
   "rotated-short": "they were removed to stay within node.historyBytes",
 };
 
+/** A healthy follower is current to within a heartbeat. */
+const lagMsMax = 2_000;
+
 export class Caveats {
   readonly #gaps = new Map<string, HistoryGapView & { readonly node: string }>();
   #omitted = 0;
   #mayOmitMore = false;
+  readonly #bounds: Bounds;
+  /** By event. */
+  readonly #notes = new Map<string, string>();
+  mayOmitLive = false;
 
-  add({ node, gaps, omitted, mayOmitMore = false }: HistoryView): void {
+  constructor(bounds: Bounds) {
+    this.#bounds = bounds;
+  }
+
+  addStats(stats: HistoryStatsView): void {
+    const {
+      countedSince: since = this.#bounds.since,
+      countedUntil: until = this.#bounds.until,
+      more,
+    } = stats;
+    this.add(stats);
+    if ((stats.countedSince ?? stats.countedUntil) !== undefined)
+      this.#notes.set(
+        "widened",
+        `totals are kept by the minute or hour, so some cover ${formatBounds({ since, until })}`,
+      );
+    if (stats.mayOmitRefusals === true) this.#notes.set("refusals", "some failed try-locks may be uncounted");
+    if (stats.items.some(({ partial }) => partial))
+      this.#notes.set(
+        "partial",
+        "too many names to count each: a row that ends in ** may include claims of the other rows under its prefix",
+      );
+    if (more > 0) this.#notes.set("more", `${more} less contended rows are not shown; pass a longer prefix`);
+  }
+
+  add(view: HistoryView | HistoryStatsView): void {
+    const { node, gaps, omitted, mayOmitMore = false, at, completeUntil = at } = view;
+    if (Date.parse(at) - Date.parse(completeUntil) > lagMsMax)
+      this.#notes.set(
+        "stale",
+        `${node} may not know what happened after ${formatTime(completeUntil)}: it is behind, or there is no leader`,
+      );
+    this.mayOmitLive ||= view.mayOmitLive === true;
     for (const gap of gaps) this.#gaps.set(`${gap.reason} ${gap.afterRevision}`, { ...gap, node });
     this.#omitted += omitted;
     this.#mayOmitMore ||= mayOmitMore;
   }
 
   report(output: Output): void {
+    if (this.mayOmitLive || this.#notes.has("stale"))
+      output.note(
+        "live",
+        `current holders may be missing${this.#notes.has("stale") ? "" : ": the node is not up to date, or too many of the names are in use"}`,
+      );
+    for (const [event, text] of this.#notes) output.note(event, printable(text));
     for (const gap of this.#gaps.values()) output.note("gap", printable(formatGap(gap)), gap);
     const omitted = this.#omitted;
     const mayOmitMore = this.#mayOmitMore;

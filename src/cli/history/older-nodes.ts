@@ -1,8 +1,7 @@
-/** Reads the claims that have not ended. The journal has only finished ones. */
+/** Approximates the live claims for nodes of release 0.4.0, whose history has only finished ones. */
 import type { HistoryClaimView, ListView, LockView, SemaphoreView } from "../../api/types.ts";
 import { viewOf } from "../../clients/typescript/cli-values.ts";
-import type { HttpClient } from "../http-client.ts";
-import { pathWith } from "./pages.ts";
+import { type HistoryRun, type Parameters, pathWith, leaderTimeoutMs as timeoutMs } from "./pages.ts";
 
 /** A claim that is still held or waiting. Its times are estimated from this host's clock. */
 export interface LiveClaim
@@ -13,19 +12,13 @@ export interface LiveClaim
   readonly waitedMs?: number;
 }
 
-export interface LiveClaims {
-  readonly claims: readonly LiveClaim[];
-  /** False if there was no leader to ask, or too many names are in use. */
-  readonly isComplete: boolean;
-}
-
-export type NameFilter = { readonly name: string } | { readonly prefix: string };
-
-/** History must stay readable while there is no leader, so this is much shorter than `--timeout`. */
-const timeoutMs = 5_000;
-
 /** Lists the holders, and for a single name also the waiters. */
-export async function fetchLiveClaims(client: HttpClient, filter: NameFilter): Promise<LiveClaims> {
+export async function fetchLiveClaims({
+  client,
+  filter,
+  parameters,
+  caveats,
+}: HistoryRun): Promise<readonly LiveClaim[]> {
   type Found = LockView | SemaphoreView | ListView<LockView | SemaphoreView>;
   const get = async (collection: string): Promise<Found | undefined> => {
     const path =
@@ -43,10 +36,17 @@ export async function fetchLiveClaims(client: HttpClient, filter: NameFilter): P
     const others = byId.get(claim.claimId)?.resources ?? [];
     byId.set(claim.claimId, { ...claim, resources: [...others, ...claim.resources] });
   }
-  return {
-    claims: [...byId.values()],
-    isComplete: found.every((one) => one !== undefined && !("cursor" in one)),
-  };
+  if (found.some((one) => one === undefined || "cursor" in one)) caveats.mayOmitLive = true;
+  return [...byId.values()].filter((claim) => isRequested(claim, parameters));
+}
+
+function isRequested(claim: LiveClaim, { since, until, token, fence }: Parameters): boolean {
+  return (
+    (since === undefined || Date.parse(since) <= Date.now()) &&
+    (until === undefined || (claim.heldSince ?? claim.requestedAt ?? "") <= until) &&
+    (token === undefined || claim.token === token) &&
+    (fence === undefined || claim.fence === Number(fence))
+  );
 }
 
 function claimsOn(view: LockView | SemaphoreView, nowMs: number): readonly LiveClaim[] {

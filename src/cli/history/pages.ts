@@ -1,9 +1,26 @@
-/** Fetches the pages of `GET /v1/history`. For a page with a gap, asks the other nodes too. */
-import type { HistoryGapView, HistoryView } from "../../api/types.ts";
+/**
+ * Fetches the pages of `GET /v1/history`. A node fills its own gaps, except from members that it cannot reach or
+ * that run release 0.4.0. If a gap remains, the other nodes are therefore tried too.
+ */
+import type { HistoryClaimView, HistoryView } from "../../api/types.ts";
 import { viewOf } from "../../clients/typescript/cli-values.ts";
 import { mustSucceed } from "../api-failure.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import type { ApiResponse, HttpClient } from "../http-client.ts";
+import type { Caveats } from "./caveats.ts";
+
+export type NameFilter = { readonly name: string } | { readonly prefix: string };
+
+export interface HistoryRun {
+  readonly client: HttpClient;
+  readonly filter: NameFilter;
+  readonly parameters: Parameters;
+  readonly caveats: Caveats;
+}
+
+export const pageItems = 1_000;
+/** History must stay readable while there is no leader, so this is much shorter than `--timeout`. */
+export const leaderTimeoutMs = 5_000;
 
 export type Parameters = Readonly<Record<string, string | undefined>>;
 
@@ -12,15 +29,56 @@ export function pathWith(path: string, parameters: Parameters): string {
   return `${path}?${new URLSearchParams(given).toString()}`;
 }
 
+/** Directs later requests to the leader, if there is one. A follower may lack a claim that has just ended. */
+export async function preferLeader(client: HttpClient): Promise<void> {
+  await client.plain
+    .request({ method: "GET", path: "/v1/semaphores?limit=1", timeoutMs: leaderTimeoutMs })
+    .catch(() => undefined);
+}
+
+/** Returns the first page with the live claims, or undefined if the node runs release 0.4.0 or keeps no history. */
+export async function fetchLivePage(
+  { client, parameters }: HistoryRun,
+  limit: number,
+): Promise<HistoryView | undefined> {
+  const path = pathWith("/v1/history", {
+    ...parameters,
+    live: "true",
+    limit: String(Math.min(limit, pageItems)),
+  });
+  return viewOf<HistoryView>(await client.request({ method: "GET", path }));
+}
+
+/** Passes up to `limit` finished claims to `take`, newest first. Returns true if there may be more. */
+export async function readClaims(
+  { client, parameters, caveats }: HistoryRun,
+  limit: number,
+  take: (claim: HistoryClaimView) => void,
+  first?: HistoryView,
+): Promise<boolean> {
+  let left = limit;
+  const fetchAt = (cursor?: string): Promise<HistoryView> =>
+    fetchPage(client, { ...parameters, limit: String(Math.min(left, pageItems)), cursor });
+  let page = first === undefined || missingRevisions(first) > 0 ? await fetchAt() : first;
+  for (;;) {
+    caveats.add(page);
+    for (const claim of page.items) take(claim);
+    left -= page.items.length;
+    if (page.cursor === undefined || left <= 0) return page.cursor !== undefined;
+    page = await fetchAt(page.cursor);
+  }
+}
+
 /** Returns the page from the node whose gaps are smallest. */
-export async function fetchPage(client: HttpClient, parameters: Parameters): Promise<HistoryView> {
+async function fetchPage(client: HttpClient, parameters: Parameters): Promise<HistoryView> {
+  const missingIn = (response: ApiResponse): number => missingRevisions(viewOf<HistoryView>(response));
   const request = { method: "GET", path: pathWith("/v1/history", parameters) } as const;
   let best = await client.request(request);
-  if (missingRevisions(best) > 0) {
+  if (missingIn(best) > 0) {
     await client.learnMembers();
     const isEnough = (response: ApiResponse): boolean => {
-      if (missingRevisions(response) < missingRevisions(best)) best = response;
-      return missingRevisions(best) === 0;
+      if (missingIn(response) < missingIn(best)) best = response;
+      return missingIn(best) === 0;
     };
     // The first response stands if the others fail.
     await client.plain.request({ ...request, isEnough, timeoutMs: otherNodesMs }).catch(() => undefined);
@@ -32,14 +90,9 @@ export async function fetchPage(client: HttpClient, parameters: Parameters): Pro
 
 const otherNodesMs = 8_000;
 
-/** Nodes rotate their journals at about the same point, so another node cannot fill such a gap. */
-export function isRotation({ reason }: HistoryGapView): boolean {
-  return reason.startsWith("rotated");
-}
-
-function missingRevisions(response: ApiResponse): number {
-  const gaps = viewOf<HistoryView>(response)?.gaps;
-  if (gaps === undefined) return Infinity;
-  const fillable = gaps.filter((gap) => !isRotation(gap));
+function missingRevisions(view: Pick<HistoryView, "gaps"> | undefined): number {
+  if (view === undefined) return Infinity;
+  // Nodes rotate their journals at about the same point, and a restore affects them all.
+  const fillable = view.gaps.filter(({ reason }) => !reason.startsWith("rotated") && reason !== "restored");
   return fillable.reduce((sum, gap) => sum + gap.throughRevision - gap.afterRevision, 0);
 }

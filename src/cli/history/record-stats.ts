@@ -1,4 +1,4 @@
-/** Summarizes finished claims by name, for `holdfast history --stats`. */
+/** Sums records by name, where a node's totals do not apply: with `--limit`, within a group, and on release 0.4.0. */
 import type { HistoryClaimView } from "../../api/types.ts";
 import { verdictOf } from "../../base/job-outcomes.ts";
 import { compareStrings } from "../../base/order.ts";
@@ -14,13 +14,14 @@ export interface NameStats {
   readonly losses: number;
   /** The number of holds whose work failed or was terminated. */
   readonly failures: number;
+  readonly waitedMs: number;
 }
 
 export function namesOf({ resources }: Pick<HistoryClaimView, "resources">): readonly string[] {
   return resources.map((one) => ("lock" in one ? one.lock : one.semaphore));
 }
 
-export class HistoryStats {
+export class RecordStats {
   readonly #isWanted: (name: string) => boolean;
   readonly #byName = new Map<string, ReturnType<typeof emptyTotals>>();
 
@@ -35,6 +36,7 @@ export class HistoryStats {
       const totals = this.#byName.get(name) ?? emptyTotals();
       this.#byName.set(name, totals);
       totals.waits.push(waitedMs);
+      if (claim.standby !== true) totals.waitedMs += waitedMs;
       totals.heldMs += heldMs ?? 0;
       if (heldMs !== undefined) totals.holds++;
       if (verdict === "lost") totals.losses++;
@@ -58,8 +60,8 @@ export class HistoryStats {
 }
 
 function emptyTotals(): { waits: number[] } & Record<
-  "holds" | "heldMs" | "timeouts" | "losses" | "failures",
+  "holds" | "heldMs" | "timeouts" | "losses" | "failures" | "waitedMs",
   number
 > {
-  return { waits: [], holds: 0, heldMs: 0, timeouts: 0, losses: 0, failures: 0 };
+  return { waits: [], holds: 0, heldMs: 0, timeouts: 0, losses: 0, failures: 0, waitedMs: 0 };
 }

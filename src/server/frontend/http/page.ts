@@ -125,6 +125,8 @@ async function loadDataFor(
   if (rejection !== undefined) return { refused: new PageLoadError(401, rejection.problem.detail) };
   const get: HttpGet = (path) =>
     new Promise((resolve) => {
+      // History reads files and may query other members, so leave it to the script.
+      if (path.startsWith("v1/history")) return resolve({ status: 0, body: undefined });
       const cancelTimer = host.after(loadTimeoutMs, () => {
         hangUp();
         resolve({ status: 503, body: { detail: "This node did not respond in time." } });

@@ -1,6 +1,5 @@
 /** Turns finished and live claims into the bars of a timeline, and arranges them in rows. Pure. */
-import type { HistoryClaimView } from "../../../api/types.ts";
-import { itemName, kindOf, type NamedView } from "./model.ts";
+import type { HistoryClaimView, LiveClaimView } from "../../../api/types.ts";
 import type { Span } from "./time-axis.ts";
 
 /** One claim on one name. It waits from `fromMs`, and holds from `grantedMs` until `toMs`. */
@@ -12,8 +11,7 @@ export interface Bar extends Span {
   readonly token?: string;
   readonly sessionRef: string;
   readonly grantedMs: number | undefined;
-  /** Unknown for a current holder. */
-  readonly waitedMs: number | undefined;
+  readonly waitedMs: number;
   readonly heldMs: number | undefined;
   readonly fence: number | undefined;
   readonly outcome: "live" | "ok" | "failed" | "lost" | "timeout";
@@ -33,12 +31,26 @@ const tracksMax = 6;
 const cleanEnds: ReadonlySet<string> = new Set(["released", "session-closed", "cancelled"]);
 
 export function finishedBars(claim: HistoryClaimView): readonly Bar[] {
-  const { claimId, label, token, sessionRef, waitedMs, heldMs, heldSince, fence } = claim;
   const outcome = outcomeOf(claim);
+  return barsOf(claim, { toMs: Date.parse(claim.endedAt), outcome, ending: endingOf(claim, outcome) });
+}
+
+/** `elapsedMs` is the cluster time that has passed since the node reported the claim. */
+export function liveBars(claim: LiveClaimView, nowMs: number, elapsedMs: number): readonly Bar[] {
+  const { waitedMs, heldMs, state } = claim;
+  const grown = heldMs === undefined ? { waitedMs: waitedMs + elapsedMs } : { heldMs: heldMs + elapsedMs };
+  return barsOf({ ...claim, ...grown }, { toMs: nowMs, outcome: "live", ending: `still ${state}` });
+}
+
+function barsOf(
+  claim: HistoryClaimView | LiveClaimView,
+  end: Pick<Bar, "toMs" | "outcome" | "ending">,
+): readonly Bar[] {
+  const { claimId, label, token, sessionRef, waitedMs, heldMs, heldSince, fence } = claim;
   return claim.resources.map((resource) => {
     const name = "lock" in resource ? resource.lock : resource.semaphore;
     return {
-      key: `${claimId} ${fence ?? `at ${claim.revision}`} ${name}`,
+      key: `${claimId} ${fence ?? ("revision" in claim ? `at ${claim.revision}` : "waiting")} ${name}`,
       kind: "lock" in resource ? "lock" : "semaphore",
       name,
       label,
@@ -46,12 +58,10 @@ export function finishedBars(claim: HistoryClaimView): readonly Bar[] {
       sessionRef,
       fromMs: Date.parse(claim.requestedAt),
       grantedMs: heldSince === undefined ? undefined : Date.parse(heldSince),
-      toMs: Date.parse(claim.endedAt),
       waitedMs,
       heldMs,
       fence,
-      outcome,
-      ending: endingOf(claim, outcome),
+      ...end,
     };
   });
 }
@@ -70,31 +80,6 @@ function endingOf({ reason, outcome, cause, exitCode }: HistoryClaimView, kind: 
   return exitCode === undefined || (kind === "failed" && exitCode === 0)
     ? (outcome ?? reason)
     : `exit code ${exitCode}`;
-}
-
-export function liveBars(item: NamedView, nowMs: number): readonly Bar[] {
-  const name = itemName(item);
-  return [...item.holders, ...(item.queue ?? [])].map((one) => {
-    const { claimId, label, token, sessionRef } = one;
-    const isHeld = "fence" in one;
-    const fromMs = nowMs - (isHeld ? one.heldMs : one.waitedMs);
-    return {
-      key: `${claimId} ${isHeld ? one.fence : "waiting"} ${name}`,
-      kind: kindOf(item),
-      name,
-      label,
-      ...(token !== undefined && { token }),
-      sessionRef,
-      fromMs,
-      grantedMs: isHeld ? fromMs : undefined,
-      toMs: nowMs,
-      waitedMs: isHeld ? undefined : one.waitedMs,
-      heldMs: isHeld ? one.heldMs : undefined,
-      fence: isHeld ? one.fence : undefined,
-      outcome: "live",
-      ending: isHeld ? "still held" : "still waiting",
-    };
-  });
 }
 
 /** Groups the bars by `keyOf`, keeping the `rowsMax` groups that were active last, in key order. */

@@ -4,7 +4,7 @@ import { counted, duration, number, untrustedText } from "./format.ts";
 import type { ClusterHealth } from "./health.ts";
 import { hashOf } from "./location.ts";
 import type { NamedView } from "./model.ts";
-import { type Child, part, type Tree } from "./vdom.ts";
+import { type Child, part, type Tree, type VirtualElement } from "./vdom.ts";
 
 export interface BannerContent {
   readonly title: string;
@@ -154,7 +154,12 @@ export interface PageRow {
   readonly cells: readonly Child[];
 }
 
-export function table(title: string, head: readonly string[], rows: readonly PageRow[], none = ""): Tree {
+export function table(
+  title: string,
+  head: readonly string[],
+  rows: readonly PageRow[],
+  none = "",
+): VirtualElement {
   return part(
     "section",
     {},

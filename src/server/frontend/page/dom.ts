@@ -48,7 +48,7 @@ export interface DomDocument {
 
 export interface DomWindow {
   readonly document: DomDocument;
-  readonly location: { readonly hash: string };
+  readonly location: { hash: string };
   readonly history: { replaceState(state: null, title: "", url: string): void };
   scrollTo(x: number, y: number): void;
   addEventListener(event: string, listener: () => void): void;

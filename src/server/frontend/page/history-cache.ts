@@ -23,8 +23,8 @@ const reuseMsMax = 10_000;
 /** How long a refresh waits for history. */
 const waitMs = 1_000;
 const timeoutMs = 30_000;
-/** One location needs up to two requests. */
-const entriesMax = 2;
+/** One location needs up to three requests. */
+const entriesMax = 3;
 const noResponse: GetResponse = { status: 0, body: undefined };
 
 export class HistoryCache {
@@ -41,7 +41,7 @@ export class HistoryCache {
   /** Returns a `get` for one refresh, which sends history requests through the cache. */
   wrap(get: HttpGet): HttpGet {
     this.isBehind = false;
-    return (path) => (path.startsWith("v1/history?") ? this.#get(path) : get(path));
+    return (path) => (path.startsWith("v1/history") ? this.#get(path) : get(path));
   }
 
   /** Call when the token changes. */

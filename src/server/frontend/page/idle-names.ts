@@ -5,13 +5,13 @@ import { untrustedText } from "./format.ts";
 import { itemName, type NamesContent } from "./model.ts";
 import { localTime } from "./time-axis.ts";
 import { clientOf, endingOf } from "./timeline.ts";
-import type { Tree } from "./vdom.ts";
+import type { VirtualElement } from "./vdom.ts";
 
 export function idleTable(
   { items, cursor, noted = [], latest = [] }: NamesContent,
   prefix: string,
   zone: string,
-): Tree {
+): VirtualElement {
   const inUse = new Set(items.map(itemName));
   const notes = new Map(noted.map(({ lock, note }) => [lock, note]));
   const lastBars = new Map(

@@ -7,6 +7,7 @@ import type {
   ChangesView,
   ClusterView,
   FeedEventView,
+  HistoryStatsView,
   HistoryView,
   JobsView,
   ListView,
@@ -16,6 +17,7 @@ import type {
   SessionView,
   WhoamiView,
 } from "../../../api/types.ts";
+import { contentionRange } from "./contention.ts";
 import type { PageLocation, TimeRange } from "./location.ts";
 import {
   itemName,
@@ -36,6 +38,7 @@ const itemsMax = 100;
 const changesMax = 10;
 /** Maximum number of finished claims in a timeline. */
 const claimsMax = 200;
+const contendedMax = 5;
 const overviewJobsMax = 8;
 
 /**
@@ -52,18 +55,18 @@ export async function loadPageData(get: HttpGet, location: PageLocation): Promis
   const mayReadAll = readable.some(({ names }) => names === "*");
   const seen: Omit<PageData, "found"> = { location, cluster, isReader };
   if (!isReader) return { ...seen, found: { kind: "nothing", why: "Viewing locks requires the read role." } };
-  try {
-    const found = await find(get, location, mayReadAll);
-    // Read this second, so that a claim that ends in between appears in at least one response.
-    const history = await timelineHistory(get, location);
-    if (found.kind !== "name") return { ...seen, found, history };
-    const name = itemName(found.item);
-    const isOperator = identity.grants.some((grant) => isForOperators(grant) && covers(grant.names, name));
-    return { ...seen, found: { ...found, isOperator }, history };
-  } catch (error) {
-    if (!(error instanceof PageLoadError)) throw error;
-    return { ...seen, found: { kind: "nothing", why: explainError(error, location, cluster) } };
-  }
+  const [found, history, stats] = await Promise.all([
+    find(get, location, mayReadAll).catch((error: unknown): PageContent => {
+      if (!(error instanceof PageLoadError)) throw error;
+      return { kind: "nothing", why: explainError(error, location, cluster) };
+    }),
+    timelineHistory(get, location),
+    contention(get, location),
+  ]);
+  if (found.kind !== "name") return { ...seen, found, history, stats };
+  const name = itemName(found.item);
+  const isOperator = identity.grants.some((grant) => isForOperators(grant) && covers(grant.names, name));
+  return { ...seen, found: { ...found, isOperator }, history };
 }
 
 function isForOperators({ role }: WhoamiView["grants"][number]): boolean {
@@ -171,7 +174,19 @@ async function timelineHistory(get: HttpGet, location: PageLocation): Promise<Hi
     return undefined;
   if (location.kind === "find" && location.cursor !== undefined) return undefined;
   const names = location.kind === "find" ? { prefix: location.text } : { name: location.name };
-  return getHistory(get, { ...names, ...periodOf(location.range), limit: claimsMax });
+  return getHistory(get, { ...names, ...periodOf(location.range), live: "true", limit: claimsMax });
+}
+
+async function contention(get: HttpGet, location: PageLocation): Promise<HistoryStatsView | undefined> {
+  if (location.kind !== "overview" && (location.kind !== "find" || location.cursor !== undefined))
+    return undefined;
+  const { text: prefix = "", range = contentionRange } = location.kind === "find" ? location : {};
+  // The overview lists the current waits anyway, and refreshes too often to scan all locks.
+  const live = String(location.kind === "find");
+  const { status, body } = await get(
+    pathWith("v1/history/stats", { prefix, ...periodOf(range), live, limit: contendedMax }),
+  );
+  return status === 200 ? (body as HistoryStatsView) : undefined;
 }
 
 function periodOf(range: TimeRange | undefined): Query {

@@ -276,6 +276,15 @@ function search(text: string): void {
   timer = setTimeout(startRefresh, typingMs);
 }
 
+/** `date` is a local day, such as `2027-01-31`. */
+function showDay(date: string): void {
+  const location = parseLocation(window.location.hash);
+  if (!("text" in location || "name" in location)) return;
+  const at = (time: string): number => Date.parse(`${date}T${time}`);
+  const range = { fromMs: at("00:00"), toMs: at("24:00") };
+  if (range.fromMs >= 0) window.location.hash = hashOf({ ...location, range });
+}
+
 function showLocation(): void {
   const find = document.getElementById("find");
   const location = parseLocation(window.location.hash);
@@ -289,6 +298,7 @@ document.addEventListener("input", ({ target }) => {
 });
 document.addEventListener("submit", (event) => {
   event.preventDefault();
+  if (event.target.id === "period") return showDay(document.getElementById("day")?.value ?? "");
   const claimId = event.target.getAttribute("data-claim");
   const reason = document.getElementById("reason");
   if (claimId !== null && reason !== null) void revoke(claimId, reason.value);

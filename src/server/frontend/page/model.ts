@@ -3,6 +3,7 @@ import type {
   ClusterView,
   FeedEventView,
   HistoryClaimView,
+  HistoryStatsView,
   HistoryView,
   JobsView,
   ListView,
@@ -22,6 +23,8 @@ export interface PageData {
   readonly found: PageContent;
   /** The timeline's claims. Undefined if the location has no timeline or the node provided no history. */
   readonly history?: HistoryView | undefined;
+  /** The most contended names, on the overview and in a search. */
+  readonly stats?: HistoryStatsView | undefined;
 }
 
 /** Maximum number of rows in the longest-held and longest-waiting lists. */

@@ -70,6 +70,7 @@ input { width: 100%; }
 button { cursor: pointer; font-weight: 600; white-space: nowrap; }
 h1 { font-size: 1.5rem; line-height: 1.25; margin: 0.75rem 0 0.25rem; overflow-wrap: anywhere; white-space: pre-wrap; }
 h1.long { font-size: 1rem; }
+.unseen { position: absolute; width: 1px; height: 1px; overflow: hidden; clip-path: inset(50%); }
 h1:focus { outline: none; }
 h2 { font-size: 1rem; margin: 0 0 0.4rem; }
 section, .panel { background: var(--panel); border: 1px solid var(--line); border-radius: 8px; padding: 0.75rem 1rem; margin: 0 0 1rem; min-width: 0; }
@@ -118,6 +119,8 @@ tr.selected { background: color-mix(in srgb, var(--link) 12%, transparent); }
 @media (min-width: 62rem) {
   .timeline { grid-template-columns: minmax(0, 1fr) 25rem; }
 }
+.period { display: flex; flex-wrap: wrap; align-items: center; gap: 0.5rem 0.75rem; margin: 0.5rem 0; font-size: 0.85rem; }
+.period input { width: auto; }
 .title { display: flex; flex-wrap: wrap; justify-content: space-between; align-items: baseline; gap: 0 1rem; }
 .title a { display: inline-block; padding: 0.15rem 0.5rem; border-radius: 6px; font-size: 0.85rem; text-decoration: none; }
 .title a[aria-current] { color: var(--panel); background: var(--link); }

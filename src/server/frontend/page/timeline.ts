@@ -4,16 +4,13 @@ import { type Bar, finishedBars, liveBars, rowsOf } from "./bars.ts";
 import { nameLink, type PageRow, table, tokenBadge, under } from "./components.ts";
 import { counted, duration, number, untrustedText } from "./format.ts";
 import { hashOf, type TimelineLocation } from "./location.ts";
-import type { NamedView } from "./model.ts";
 import { dayMs, hourMs, localTime, type Span } from "./time-axis.ts";
 import { chartOf, legend } from "./timeline-chart.ts";
-import { type Child, part, type Tree } from "./vdom.ts";
+import { type Child, part, type Tree, type VirtualElement } from "./vdom.ts";
 
 export interface Timeline {
   readonly location: TimelineLocation;
   readonly history: HistoryView;
-  /** The resources in use, whose holders and waiters are drawn up to the present. */
-  readonly live: readonly NamedView[];
   readonly nowMs: number;
   readonly zone: string;
   /** The key of the bar that was last hovered or focused. */
@@ -21,6 +18,9 @@ export interface Timeline {
 }
 
 const rowsMax = 20;
+const liveMax = 200;
+/** A healthy follower is current to within a heartbeat. */
+const lagMsMax = 2_000;
 
 const choices: readonly (readonly [title: string, lastMs: number | undefined])[] = [
   ["Latest", undefined],
@@ -67,6 +67,7 @@ export function timelineOf(timeline: Timeline): Tree {
             legend,
             detailsOf(selected, timeline),
           ],
+      periodControls(location, span, zone),
       caveats.map((text) => under(text)),
     ),
     bars.length === 0
@@ -82,13 +83,20 @@ export function timelineOf(timeline: Timeline): Tree {
 }
 
 /** Returns the bars of the location's names, newest first. */
-function barsOf({ location, history, live, nowMs }: Timeline): readonly Bar[] {
-  const bars = [...live.flatMap((item) => liveBars(item, nowMs)), ...history.items.flatMap(finishedBars)];
+function barsOf({ location, history, nowMs }: Timeline): readonly Bar[] {
+  const { items, live = [], at } = history;
+  const elapsedMs = isStale(history) ? 0 : Math.max(0, nowMs - Date.parse(at));
+  const bars = [
+    ...live.slice(-liveMax).flatMap((claim) => liveBars(claim, nowMs, elapsedMs)),
+    ...items.flatMap(finishedBars),
+  ];
   const isShown = ({ name }: Bar): boolean =>
     location.kind === "find" ? name.startsWith(location.text) : name === location.name;
-  // A hold that ended between the two requests appears in both. The finished one comes later, and wins.
-  const distinct = new Map(bars.filter(isShown).map((bar) => [bar.key, bar]));
-  return [...distinct.values()].sort((a, b) => (b.grantedMs ?? b.fromMs) - (a.grantedMs ?? a.fromMs));
+  return bars.filter(isShown).sort((a, b) => (b.grantedMs ?? b.fromMs) - (a.grantedMs ?? a.fromMs));
+}
+
+function isStale({ at, completeUntil = at }: HistoryView): boolean {
+  return Date.parse(at) - Date.parse(completeUntil) > lagMsMax;
 }
 
 function spanOf({ location: { range }, nowMs }: Timeline, bars: readonly Bar[]): Span {
@@ -115,11 +123,52 @@ function rangeLinks(location: TimelineLocation): Tree {
   );
 }
 
+/** Unlike the links above, these lead to an address that shows the same period tomorrow. */
+function periodControls(location: TimelineLocation, { fromMs, toMs }: Span, zone: string): Tree {
+  const { range } = location;
+  const isFixed = range !== undefined && "fromMs" in range;
+  const linkOf = (title: string, lengths: number): Tree => {
+    const shifted = (ms: number): number => Math.max(0, Math.round(ms + lengths * (toMs - fromMs)));
+    return part(
+      "a",
+      { href: hashOf({ ...location, range: { fromMs: shifted(fromMs), toMs: shifted(toMs) } }) },
+      title,
+    );
+  };
+  const value = isFixed ? localTime(fromMs, zone).slice(0, 10) : undefined;
+  return part(
+    "form",
+    { id: "period", class: "period" },
+    // The key replaces the input when the period changes, because an edited input ignores its `value` attribute.
+    part("input", {
+      id: "day",
+      type: "date",
+      "aria-label": "Day",
+      required: "",
+      value,
+      "data-key": `day ${value}`,
+    }),
+    part("button", {}, "Show day"),
+    isFixed ? [linkOf("Earlier", -1), linkOf("Later", 1)] : linkOf("Link to this period", 0),
+  );
+}
+
 function caveatsOf(history: HistoryView, gaps: readonly HistoryGapView[], zone: string): readonly string[] {
-  const { node, items, cursor, omitted, mayOmitMore = false } = history;
+  const {
+    node,
+    items,
+    cursor,
+    omitted,
+    mayOmitMore = false,
+    live = [],
+    mayOmitLive = false,
+    completeUntil = "",
+  } = history;
   const timeOf = (timestamp: string): string => localTime(Date.parse(timestamp), zone);
   const omissions = `${mayOmitMore ? "At least " : ""}${counted(omitted, "short, uneventful claim")}`;
   return [
+    ...(isStale(history) ? [`${node} may not know what happened after ${timeOf(completeUntil)}.`] : []),
+    ...(mayOmitLive || live.length > liveMax ? ["Some current holders and waiters may be missing."] : []),
     ...(cursor === undefined
       ? []
       : [`Showing the latest ${number(items.length)} finished claims. There may be earlier ones.`]),
@@ -130,8 +179,7 @@ function caveatsOf(history: HistoryView, gaps: readonly HistoryGapView[], zone: 
     ...gaps.map(({ reason, from, to }) => {
       const when = from === undefined ? `before ${timeOf(to)}` : `between ${timeOf(from)} and ${timeOf(to)}`;
       const what = reason === "rotated-short" ? "short claims and those of busy locks" : "claims";
-      const advice = reason.startsWith("rotated") ? "" : " Another node may have them.";
-      return `${node} lacks ${what} that ended ${when} (${reason}).${advice}`;
+      return `${node} lacks ${what} that ended ${when} (${reason}).`;
     }),
   ];
 }
@@ -148,7 +196,7 @@ export function endingOf({ outcome, ending }: Bar): Child {
   return part("span", { class: outcome === "failed" || outcome === "lost" ? "alarm" : undefined }, ending);
 }
 
-function factsOf({ fromMs, grantedMs, waitedMs = 0, heldMs, fence }: Bar, zone: string): string {
+function factsOf({ fromMs, grantedMs, waitedMs, heldMs, fence }: Bar, zone: string): string {
   const waited = `Waited ${duration(waitedMs)} from ${localTime(fromMs, zone)}`;
   if (grantedMs === undefined) return waited;
   const held = `Held for ${duration(heldMs ?? 0)} from ${localTime(grantedMs, zone)}`;
@@ -194,13 +242,17 @@ function rowOf(bar: Bar, { location, zone, selected }: Timeline): PageRow {
         clientOf(bar),
         under(localTime(grantedMs ?? fromMs, zone), ", ", endingOf(bar)),
       ],
-      waitedMs === undefined ? "–" : duration(waitedMs),
+      duration(waitedMs),
       heldMs === undefined ? "–" : duration(heldMs),
     ],
   };
 }
 
-/** Limits the height of a long table. */
-export function scrolling(section: Tree): Tree {
-  return part("div", { class: "scrolling" }, section);
+/** Limits the height of a long table. The keyboard can scroll only what it can focus. */
+export function scrolling(section: VirtualElement): Tree {
+  return part(
+    "div",
+    { class: "scrolling" },
+    { ...section, attributes: { ...section.attributes, tabindex: "0" } },
+  );
 }

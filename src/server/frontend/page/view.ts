@@ -16,6 +16,7 @@ import {
   table,
   under,
 } from "./components.ts";
+import { contentionTable } from "./contention.ts";
 import { namePage, sessionPage } from "./detail.ts";
 import { counted, duration, number, untrustedText } from "./format.ts";
 import { healthOf } from "./health.ts";
@@ -24,7 +25,7 @@ import { jobsTable } from "./jobs.ts";
 import { hashOf, type PageLocation } from "./location.ts";
 import { itemName, kindOf, type NamedView, type NamesContent, type PageData, rowsMax } from "./model.ts";
 import { scrolling, timelineOf } from "./timeline.ts";
-import { type Child, part, type Tree } from "./vdom.ts";
+import { type Child, part, type Tree, type VirtualElement } from "./vdom.ts";
 
 export interface PageState {
   /** The latest data, if any. */
@@ -79,6 +80,9 @@ export function pageOf(state: PageState): readonly Tree[] {
     part(
       "main",
       {},
+      location.kind === "overview" || location.kind === "find"
+        ? part("h1", { class: "unseen" }, location.kind === "find" ? "Locks" : "Cluster status")
+        : undefined,
       part(
         "div",
         { "aria-live": "polite", class: "banners" },
@@ -216,6 +220,7 @@ function contentOf(seen: PageData, state: PageState): Child {
             lost.length > 0
               ? resourceTable("In lock-delay after the holder was lost", "held", lost, "")
               : undefined,
+            seen.stats && contentionTable(seen.stats, undefined),
             found.semaphores && semaphoresOf(found.semaphores),
             found.sessions && sessionsOf(found.sessions, cluster),
           ),
@@ -236,7 +241,13 @@ function contentOf(seen: PageData, state: PageState): Child {
     case "jobs":
       return [headingOf(location), jobsTable(found.jobs, "next", state.nowMs)];
     case "names":
-      return location.kind === "find" ? [namesOf(found, location, zone), timeline] : undefined;
+      return location.kind === "find"
+        ? [
+            namesOf(found, location, zone),
+            timeline,
+            seen.stats && contentionTable(seen.stats, location.range),
+          ]
+        : undefined;
     case "session":
       return sessionPage(found.session, cluster.leader !== undefined);
     default:
@@ -273,7 +284,7 @@ function namesOf(
   ];
 }
 
-function timelineIn({ location, found, history }: PageData, state: PageState): Child {
+function timelineIn({ location, history }: PageData, state: PageState): Child {
   if (
     history === undefined ||
     location.kind === "overview" ||
@@ -282,8 +293,7 @@ function timelineIn({ location, found, history }: PageData, state: PageState): C
   )
     return undefined;
   const { zone = "UTC", nowMs = Date.parse(history.at), selectedBar: selected } = state;
-  const live = found.kind === "names" ? found.items : found.kind === "name" ? [found.item] : [];
-  return timelineOf({ location, history, live, nowMs, zone, selected });
+  return timelineOf({ location, history, nowMs, zone, selected });
 }
 
 const demoCommand = part("pre", {}, "holdfast run demo -- sleep 60");
@@ -311,7 +321,7 @@ function resourceTable(
   by: "held" | "waited",
   items: readonly NamedView[],
   none: string,
-): Tree {
+): VirtualElement {
   const columns = by === "held" ? ["Name", "Held for", "Waiting"] : ["Name", "Waited", "Waiting"];
   return table(
     title,

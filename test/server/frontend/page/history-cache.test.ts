@@ -43,14 +43,14 @@ describe("the page's history cache", () => {
 
   it("cancels the requests of earlier searches, and those of an earlier token", async () => {
     const { cache, signals, refresh } = cacheOf(20_000);
-    for (const prefix of ["a", "ab", "abc"]) await refresh(`prefix=${prefix}`);
+    for (const prefix of ["a", "ab", "abc", "abcd"]) await refresh(`prefix=${prefix}`);
     const before = signals.map(({ aborted }) => aborted);
 
     cache.clear();
 
     expect([before, signals.map(({ aborted }) => aborted)]).toEqual([
-      [true, false, false],
-      [true, true, true],
+      [true, false, false, false],
+      [true, true, true, true],
     ]);
   });
 });

@@ -34,7 +34,6 @@ function render(history: Partial<HistoryView>, more: Partial<Timeline> = {}): st
     timelineOf({
       location: { kind: "lock", name: "deploy", range: { fromMs: startMs, toMs: startMs + 100_000 } },
       history: { node: "n1", revision: 1, at: at(100), items: [], omitted: 0, gaps: [], ...history },
-      live: [],
       nowMs: startMs + 100_000,
       zone: "Europe/Berlin",
       selected: undefined,
@@ -64,21 +63,25 @@ describe("the timeline", () => {
     expect(render({ items }).match(/(?<=class="bar )\w+/g)).toEqual(["ok", "failed", "lost"]);
   });
 
-  it("draws a current holder up to the present, but not twice if it has just ended", () => {
-    const holder = {
-      claimId: "c60",
-      sessionRef: "0123456789abcdef",
-      label: "",
-      fence: 60,
-      heldMs: 40_000,
-      metadata: {},
-    };
-    const live = [{ lock: "deploy", state: "held", holders: [holder], queueLength: 0, revision: 1 }] as const;
+  it("draws a current holder from its recorded times, although an outage shortened its hold", () => {
+    const live = [{ ...claim(50, 60, 65), state: "held" }] as const;
 
-    expect(render({}, { live })).toMatch(/class="bar live".*class="hold" x="60.000%" width="40.000%"/);
-    expect(render({ items: [claim(60, 60, 99)] }, { live }).match(/class="bar \w+/g)).toEqual([
-      'class="bar ok',
-    ]);
+    expect(render({ live })).toMatch(
+      /class="bar live".*class="wait" x="50.000%".*class="hold" x="60.000%" width="40.000%"/,
+    );
+  });
+
+  it("links a relative period to a fixed one, and a fixed one to its neighbors", () => {
+    const location = { kind: "lock", name: "deploy", range: { lastMs: 100_000 } } as const;
+
+    expect(render({}, { location })).toContain(`range=${startMs}-${startMs + 100_000}">Link to this period`);
+    expect(render({})).toContain(`range=${startMs - 100_000}-${startMs}">Earlier`);
+  });
+
+  it("says since when a node without a leader knows nothing", () => {
+    expect(render({ completeUntil: at(40) })).toContain(
+      "n1 may not know what happened after 2027-01-31 03:00:40",
+    );
   });
 
   it("says what it does not show", () => {
