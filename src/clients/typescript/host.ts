@@ -67,12 +67,12 @@ export function jitter(host: ClientHost): number {
 const timerMsMax = 2 ** 31 - 1;
 
 /** Implements `ClientHost.after` with the given timers. */
-export function afterOn(timers: {
-  setTimeout(run: () => void, ms: number): NodeJS.Timeout;
-  clearTimeout(timer: NodeJS.Timeout): void;
+export function afterOn<Timer extends { unref(): unknown }>(timers: {
+  setTimeout(run: () => void, ms: number): Timer;
+  clearTimeout(timer: Timer): void;
 }): ClientHost["after"] {
   return (ms, run, isIdle = false) => {
-    let timer: NodeJS.Timeout;
+    let timer: Timer;
     const wait = (leftMs: number): void => {
       timer = timers.setTimeout(
         () => (leftMs > timerMsMax ? wait(leftMs - timerMsMax) : run()),
