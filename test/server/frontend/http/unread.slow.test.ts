@@ -74,7 +74,9 @@ const requests: Readonly<Record<string, () => Request>> = {
  */
 async function allDone(): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, 2 * waitMs));
-  for (let i = 0; i < 4; i++) await server.request("GET", "/v1/locks/free");
+  // A request that a long queue rejects has not waited behind anything.
+  for (let served = 0; served < 4; )
+    if ((await server.request("GET", "/v1/locks/free")).status === 200) served++;
 }
 
 /**
