@@ -45,9 +45,10 @@ const script =
 
 /**
  * Node.js options. Use a single GC thread, because on a two-core host the default five threads would starve
- * the node of CPU.
+ * the node of CPU. Nearly everything that the program allocates survives, so a larger young generation would only
+ * take memory.
  */
-const options = ["--single-threaded-gc"];
+const options = ["--single-threaded-gc", "--max-semi-space-size=16"];
 
 /** The number of trailing stderr characters to report when the program fails. */
 const stderrTailMax = 2_000;
@@ -105,7 +106,7 @@ export class ProcessStarter {
 
   #spawn(): ChildProcess {
     const { execPath } = process;
-    const execArgv = [...process.execArgv, ...options];
+    const execArgv = [...options, ...process.execArgv];
     const child = this.#hasShell
       ? spawn(shell, ["-c", script, "holdfast", execPath, ...execArgv, this.#program], {
           detached: true,

@@ -6,13 +6,12 @@
 import { writeFileSync } from "node:fs";
 import { decodeEntry } from "../../core/codec/entry.ts";
 import type { LogIndex } from "../../core/raft/types.ts";
-import { limitOldGeneration, limitYoungGeneration } from "../heap.ts";
+import { limitOldGeneration } from "../heap.ts";
 import { type EntrySource, makeSnapshot, type SnapshotJobResult } from "../node/snapshot-maker.ts";
 import { snapshotFilesIn } from "../storage/snapshot-files.ts";
 import { watchMemory } from "./memory-watch.ts";
 import type { FromMaker, SnapshotTask, ToMaker } from "./snapshot-process.ts";
 
-limitYoungGeneration();
 limitOldGeneration({ servesClients: false });
 process.on("disconnect", () => process.exit());
 // Ignore these signals. A terminal or service manager broadcasts them, but only the node should decide when

@@ -91,7 +91,7 @@ it("a snapshot process that cannot be spawned is reported asynchronously as inte
 it("entries that are read after their snapshot process has exited are not sent to the next one", () => {
   const starter = { run: vi.fn(), send: vi.fn(), stop: async () => undefined };
   const entries = vi.fn();
-  createProcessMaker("x", { background: starter, normal: starter }).make(
+  createProcessMaker("x", Infinity, { background: starter, normal: starter }).make(
     { base: 0, header },
     entries,
     vi.fn(),
