@@ -66,10 +66,15 @@ export function jitter(host: ClientHost): number {
  */
 const timerMsMax = 2 ** 31 - 1;
 
+/** Not `NodeJS.Timeout`, because users may lack those types. */
+interface Timer {
+  unref(): unknown;
+}
+
 /** Implements `ClientHost.after` with the given timers. */
-export function afterOn<Timer extends { unref(): unknown }>(timers: {
+export function afterOn(timers: {
   setTimeout(run: () => void, ms: number): Timer;
-  clearTimeout(timer: Timer): void;
+  clearTimeout(timer: unknown): void;
 }): ClientHost["after"] {
   return (ms, run, isIdle = false) => {
     let timer: Timer;
